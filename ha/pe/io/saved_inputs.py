@@ -3,9 +3,11 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections import deque
 from contextlib import suppress
+from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -24,6 +26,9 @@ MAX_BYTES = 200_000_000
 
 MIN_KEPT = 10
 """However large they are: what led to a mishap is a few decisions back."""
+
+WEIGHED_AT_ONCE = 50
+"""Of what earlier workers have left, with each decision: a new DC has no time to look at thousands of files."""
 
 _NAME = re.compile(r"^pe-input-(\d+)\.xml$")
 
@@ -55,17 +60,30 @@ class SavedInputs:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self._saved: deque[tuple[Path, int]] = deque()
-        """With their sizes, the oldest first."""
+        self._saved: deque[int] = deque()
+        """Their numbers, the oldest first."""
+        self._sizes: dict[int, int] = {}
+        """Of the newest ones, by number."""
         self._bytes = 0
         self._next = 0
         self._wanted = MAX_KEPT
 
     def open(self) -> None:
         self.folder.mkdir(mode=0o750, parents=True, exist_ok=True)
-        self._saved = deque((path, path.stat().st_size) for path in reversed(newest_first(self.folder)))
-        self._bytes = sum(size for _, size in self._saved)
-        self._next = max((_number(path) for path, _ in self._saved), default=-1) + 1
+        self._saved = deque(sorted(int(match[1]) for match in map(_NAME.match, os.listdir(self.folder)) if match))
+        self._next = self._saved[-1] + 1 if self._saved else 0
+
+    def _path(self, number: int) -> Path:
+        return self.folder / f"pe-input-{number}.xml"
+
+    def _weigh_some(self) -> None:
+        known = len(self._sizes)
+        for number in islice(reversed(self._saved), known, known + WEIGHED_AT_ONCE):
+            try:
+                self._sizes[number] = self._path(number).stat().st_size
+            except FileNotFoundError:
+                self._sizes[number] = 0  # somebody has made room
+            self._bytes += self._sizes[number]
 
     def save(self, request: Decide) -> str:
         """With the date of the decision in the cib element, in one piece. Returns the path. Raises OSError."""
@@ -74,11 +92,13 @@ class SavedInputs:
         if start >= 0 and b"execution-date=" not in text[start : text.find(b">", start)]:
             at = start + len(b"<cib")
             text = text[:at] + f' execution-date="{request.now_s}"'.encode() + text[at:]
-        path = self.folder / f"pe-input-{self._next}.xml"
+        path = self._path(self._next)
         whole_file.replace(path, text, mode=0o640, durable=False)
-        self._next += 1
-        self._saved.append((path, len(text)))
+        self._saved.append(self._next)
+        self._sizes[self._next] = len(text)
         self._bytes += len(text)
+        self._next += 1
+        self._weigh_some()
         self._drop_oldest()
         return str(path)
 
@@ -92,6 +112,6 @@ class SavedInputs:
 
     def _drop_oldest(self) -> None:
         while len(self._saved) > self._wanted or (self._bytes > MAX_BYTES and len(self._saved) > MIN_KEPT):
-            path, size = self._saved.popleft()
-            self._bytes -= size
-            path.unlink(missing_ok=True)
+            number = self._saved.popleft()
+            self._bytes -= self._sizes.pop(number, 0)
+            self._path(number).unlink(missing_ok=True)

@@ -192,6 +192,18 @@ def test_a_large_cib_does_not_fill_the_disk(tmp_path: Path, monkeypatch: pytest.
     assert sum(path.stat().st_size for path in newest_first(kept.folder)) <= 20_000
 
 
+def test_inputs_of_earlier_workers_count_in_the_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    request, earlier = Decide(bytes(100), NOW), inputs(tmp_path)
+    for _ in range(4 * saved_inputs.WEIGHED_AT_ONCE):
+        last = earlier.save(request)
+    monkeypatch.setattr(saved_inputs, "MAX_BYTES", 12_000)
+    kept = inputs(tmp_path)
+    Path(last).unlink()
+    saved = [Path(kept.save(request)) for _ in range(3)]
+    assert newest_first(kept.folder)[:3] == saved[::-1]
+    assert len(newest_first(kept.folder)) == 120
+
+
 def test_a_request_that_is_repeated_gets_the_answer_that_was_under_way() -> None:
     """The crmd asks again after two minutes; a decision that takes longer would never count."""
     machine = build()
