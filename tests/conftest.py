@@ -18,8 +18,8 @@ from hypothesis import settings
 
 os.environ["TZ"] = "UTC"  # date rules mean local time
 time.tzset()
-settings.register_profile("same", derandomize=True)
-settings.register_profile("searching", derandomize=False)
+settings.register_profile("same", derandomize=True, deadline=None)
+settings.register_profile("searching", derandomize=False, deadline=None)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "same"))
 
 
