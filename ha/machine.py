@@ -59,6 +59,13 @@ class Everyone(msgspec.Struct, frozen=True, order=True):
     module: str
 
 
+class Members(msgspec.Struct, frozen=True, order=True):
+    """A module on every member of the view, this one included, reached through ccm: in one order per sender, and those
+    that go together into the next view have heard the same before it (docs/ground.md)."""
+
+    module: str
+
+
 class Client(msgspec.Struct, frozen=True, order=True):
     """One connection of a program (`cibadmin`, `crm_mon` ...). `serial` is never used twice by one worker.
 
@@ -83,7 +90,7 @@ class Wire(msgspec.Struct, frozen=True, order=True):
     peer: str = ""
 
 
-Address: TypeAlias = Local | Remote | Everyone | Client | Wire
+Address: TypeAlias = Local | Remote | Everyone | Members | Client | Wire
 
 
 class Packet(Message, frozen=True, kw_only=True, tag="wire.Packet"):
@@ -159,7 +166,7 @@ Event: TypeAlias = Started | Wall | Connected | Lost | Received | Fired | Finish
 
 
 class Send(msgspec.Struct, frozen=True):
-    to: Local | Remote | Everyone | Wire
+    to: Local | Remote | Everyone | Members | Wire
     message: Message
 
 

@@ -166,7 +166,9 @@ class Spread(Message, frozen=True, kw_only=True):
 
 
 class AskTable(Message, frozen=True, kw_only=True):
-    """Answered by Table."""
+    """Answer with Table. `mutual`: and ask for mine, which may have what you have missed."""
+
+    mutual: bool = False
 
 
 class Table(Message, frozen=True, kw_only=True):

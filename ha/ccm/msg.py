@@ -94,12 +94,20 @@ class MembershipEvent(Message, frozen=True, kw_only=True):
     """To every connected module of the node, at once when it connects and then on each change.
 
     Source: the classic CCM (class OC_EV_MEMB_CLASS). NEW_MEMBERSHIP: a view with quorum. INVALID: a view without.
-    NOT_PRIMARY: the view is in doubt, begin nothing new. PRIMARY_RESTORED: it stands after all, same members.
-    EVICTED: this node is out; `view` is None.
+    NOT_PRIMARY: the view is in doubt, begin nothing new. PRIMARY_RESTORED: it stands after all, same members; a view
+    without quorum is INVALID again then. EVICTED: this node is out; `view` is None.
     """
 
     event: EventName
     view: View | None
+
+
+class Multicast(Message, frozen=True, kw_only=True):
+    """From a module's shell, for `Send(Members)`: `body`, an encoded message, is for `to_module` on every member. It
+    arrives as `ha.heartbeat.msg.Deliver`, in its place among the MembershipEvents."""
+
+    to_module: str
+    body: bytes
 
 
 class GetMembership(Message, frozen=True, kw_only=True):
@@ -202,7 +210,7 @@ class Report(msgspec.Struct, frozen=True):
     to an instance up to `promised` any more; `promise` is the agreed proposal that may yet become its view. `base` is
     the latest view with quorum that it held in this life, `synchronized` the latest one whose CIB it has had (said only
     where there is a tie-breaker). It counts by version `node_list` of the node list; `change` is the one that it has
-    accepted and that may come next.
+    accepted and that may come next. `multicasts`: it is of a release that knows Casts.
     """
 
     node: str
@@ -222,6 +230,7 @@ class Report(msgspec.Struct, frozen=True):
     missed: dict[str, str] = {}
     node_list: int = 0
     change: Change | None = None
+    multicasts: bool = False
 
 
 class Ended(msgspec.Struct, frozen=True):
@@ -260,10 +269,59 @@ class Propose(Message, frozen=True, kw_only=True):
     node_list: int = 0
 
 
+WINDOW = 256
+"""Most casts of one ccm that not all members have acknowledged."""
+
+
+class Cast(msgspec.Struct, frozen=True):
+    """One multicast. `stream` is the incarnation of the ccm on `node`; `number` counts from 1 in each view."""
+
+    node: str
+    stream: str
+    number: int
+    from_module: str
+    to_module: str
+    body: bytes
+
+
+class Casts(Message, frozen=True, kw_only=True):
+    """To each other member of `view`: deliver these. Those up to `stable` all members have: forget them."""
+
+    view: ViewId
+    stream: str
+    stable: int
+    casts: Annotated[tuple[Cast, ...], msgspec.Meta(max_length=WINDOW)] = ()
+
+
+class CastsTaken(Message, frozen=True, kw_only=True):
+    """Answers Casts: I have delivered your stream up to `last`."""
+
+    view: ViewId
+    stream: str
+    last: int
+
+
+class Delivered(msgspec.Struct, frozen=True):
+    """What a node has delivered in `view`: the `last` number of each stream, and the casts that others may lack."""
+
+    view: ViewId
+    last: dict[str, int] = {}
+    kept: tuple[Cast, ...] = ()
+
+
 class Accept(Message, frozen=True, kw_only=True):
-    """To the proposer: I have promised, durably, to agree to nothing older than this."""
+    """To the proposer: I have promised, durably, to agree to nothing older than this, and deliver no more in the view
+    that I come from, if there is one."""
 
     id: ViewId
+    delivered: Delivered | None = None
+
+
+class Flush(Message, frozen=True, kw_only=True):
+    """From the proposer of `id`: others have delivered these in the view you come from. Do so, and accept again."""
+
+    id: ViewId
+    casts: tuple[Cast, ...]
 
 
 class Enrol(Message, frozen=True, kw_only=True):

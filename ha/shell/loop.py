@@ -26,8 +26,8 @@ from typing import Any
 
 from ha.apphbd.io.beats import inherited_line
 from ha.apphbd.io.pulse import inherited_page
-from ha.heartbeat.msg import Deliver, Transmit
-from ha.ipc import codec
+from ha.heartbeat.msg import Deliver
+from ha.ipc import codec, ground
 from ha.ipc.journal import Journal
 from ha.ipc.moderation import Moderation, Trouble
 from ha.machine import (
@@ -48,6 +48,7 @@ from ha.machine import (
     Local,
     Lost,
     Machine,
+    Members,
     Message,
     Note,
     Packet,
@@ -238,7 +239,7 @@ class Loop:
         self.post(Lost(peer))
 
     def heard(self, peer: Local | Client, message: Message) -> None:
-        if isinstance(message, Deliver) and peer == Local("heartbeat"):
+        if isinstance(message, Deliver) and peer in ground.CARRIERS:
             try:
                 body = codec.decode(message.body)
             except codec.CodecError as error:
@@ -428,21 +429,16 @@ class Loop:
                     raise AssertionError(f"no effect: {effect!r}")
         self._board.flush()
 
-    def _send(self, to: Local | Remote | Everyone | Wire, message: Message) -> None:
+    def _send(self, to: Local | Remote | Everyone | Members | Wire, message: Message) -> None:
         match to:
             case Local(module):
                 self._board.to_worker(module, message)
-            case Remote(node, module):
-                self._transmit(node, module, message)
-            case Everyone(module):
-                self._transmit(None, module, message)
             case Wire():
                 assert isinstance(message, Packet), type(message)
                 assert self._media, f"{self.worker} has no medium"
                 self._media[0].send(to, message)
-
-    def _transmit(self, node: str | None, module: str, message: Message) -> None:
-        self._board.to_worker("heartbeat", Transmit(to_node=node, to_module=module, body=codec.encode(message)))
+            case _:
+                self._board.to_worker(*ground.envelope(to, message))
 
     def _persist(self, effect: Persist) -> None:
         self._persisting = effect

@@ -40,8 +40,8 @@ def run_seed(seed: int) -> Result:
         return Swarm(seed, make_world, swarm_configuration).run()
     finally:
         gc.enable()
-        gc.unfreeze()
         gc.collect()
+        gc.unfreeze()
 
 
 def commit() -> str:

@@ -55,6 +55,7 @@ class Network:
         """Addresses of ping nodes that do not answer."""
         self.lossy_nodes: dict[str, float] = {}
         """Nodes with a bad cable: the share of packets lost on it, to them and from them."""
+        self._owners: dict[str, list[Node]] = {}
         self.sent = 0
         self.lost = 0
 
@@ -111,8 +112,9 @@ class Network:
         nodes = self.world.nodes.values()
         if not wire.peer:
             return [node for node in nodes if node is not sender]
-        address = wire.peer.rsplit(":", 1)[0]
-        return [node for node in nodes if node.address == address]
+        if wire.peer not in self._owners:
+            self._owners[wire.peer] = [node for node in nodes if node.address == wire.peer.rsplit(":", 1)[0]]
+        return self._owners[wire.peer]
 
     def _carry(self, receiver: Node, source: Wire, packet: Packet) -> None:
         delay_us = self.weather.delay_us

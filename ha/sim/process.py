@@ -14,8 +14,8 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Any
 
-from ha.heartbeat.msg import Deliver, Transmit
-from ha.ipc import codec
+from ha.heartbeat.msg import Deliver
+from ha.ipc import codec, ground
 from ha.machine import (
     Arm,
     Client,
@@ -23,7 +23,6 @@ from ha.machine import (
     Disarm,
     Effect,
     Event,
-    Everyone,
     Execute,
     Fence,
     Finished,
@@ -31,7 +30,6 @@ from ha.machine import (
     Keep,
     Local,
     Machine,
-    Message,
     Note,
     Packet,
     Persist,
@@ -157,7 +155,7 @@ class Process:
     def _from_socket(self, sender: Local | Client, data: bytes) -> Event:
         message = codec.decode(data)
         if isinstance(message, Deliver):
-            assert sender == Local("heartbeat"), f"{self!r}: only heartbeat delivers, not {sender}"
+            assert sender in ground.CARRIERS, f"{self!r}: only the ground delivers, not {sender}"
             return Received(Remote(message.from_node, message.from_module), codec.decode(message.body))
         return Received(sender, message)
 
@@ -194,20 +192,15 @@ class Process:
             self.node.supervisor.exited(self)
 
     def _send(self, effect: Send) -> None:
-        match effect.to:
-            case Local(module):
-                self.send_local(module, codec.encode(effect.message))
-            case Remote(node, module):
-                self._transmit(node, module, effect.message)
-            case Everyone(module):
-                self._transmit(None, module, effect.message)
-            case Wire():
-                assert isinstance(effect.message, Packet), f"{self!r}: only packets travel on a wire"
-                self.world.network.send(self.node, effect.to, effect.message.data)
-
-    def _transmit(self, to_node: str | None, to_module: str, message: Message) -> None:
-        body = codec.encode(message)
-        self.send_local("heartbeat", codec.encode(Transmit(to_node=to_node, to_module=to_module, body=body)))
+        to = effect.to
+        if isinstance(to, Local):
+            self.send_local(to.module, codec.encode(effect.message))
+        elif isinstance(to, Wire):
+            assert isinstance(effect.message, Packet), f"{self!r}: only packets travel on a wire"
+            self.world.network.send(self.node, to, effect.message.data)
+        else:
+            carrier, envelope = ground.envelope(to, effect.message)
+            self.send_local(carrier, codec.encode(envelope))
 
     def send_local(self, module: str, data: bytes) -> None:
         """To a worker of this node: over the link that stands, else kept for the next one."""

@@ -11,14 +11,14 @@ import hashlib
 
 from msgspec import Struct
 
-from ha.ccm.msg import MembershipEvent, NodesInForce, View, ViewId
+from ha.ccm.msg import MembershipEvent, Multicast, NodesInForce, View, ViewId
 from ha.cib.model.store import PublishCib
 from ha.cib.msg import Changed, Follow, Lead, Version
 from ha.crm.msg import JoinRelease
-from ha.heartbeat.msg import Deliver
+from ha.heartbeat.msg import Deliver, Transmit
 from ha.ipc import codec
 from ha.lrm.msg import RunOperation
-from ha.machine import Effect, Event, Everyone, Execute, Local, Message, Received, Remote, Send
+from ha.machine import Connected, Effect, Event, Everyone, Execute, Local, Message, Received, Remote, Send, Started
 from ha.rmd.msg import LeftCluster
 from ha.sim.agents import AgentCall
 from ha.sim.node import Node
@@ -230,7 +230,10 @@ class OrderedMessages(Watcher):
             self._remember(process, effect.to.node, effect.to.module, effect.message)
         elif isinstance(effect.to, Everyone):
             self._remember(process, None, effect.to.module, effect.message)
-        elif isinstance(effect.message, Deliver) and isinstance(effect.to, Local):
+        elif isinstance(effect.message, Transmit):
+            sent = self._sent.setdefault((node, process.name), [])
+            sent.append((effect.message.to_node, effect.message.to_module, effect.message.body))
+        elif isinstance(effect.message, Deliver) and isinstance(effect.to, Local) and process.name == "heartbeat":
             self._arrives(node, effect.to.module, effect.message)
 
     def _remember(self, process: Process, to_node: str | None, to_module: str, message: Message) -> None:
@@ -253,7 +256,72 @@ class OrderedMessages(Watcher):
         raise Violation("order", f"{node}/{module} hears out of order or twice from {source}: {said}")
 
 
+class _Hearer(Struct):
+    """A module, since its link to ccm stands. `is_whole`: it was there when `view` began; `is_early`: it is there
+    before the next one that it hears of begins."""
+
+    view: ViewId | None = None
+    is_whole: bool = False
+    is_early: bool = False
+    heard: list[tuple[str, bytes]] = []
+    latest: dict[Process, int] = {}
+
+
+class ViewSynchrony(Watcher):
+    """The contract of `ha.machine.Members`: multicasts arrive in their sender's order, none twice, and modules that
+    hear of the same two views, one after the other, have heard the same ones between them.
+
+    It begins anew for a module whenever its link to ccm does.
+    """
+
+    def __init__(self) -> None:
+        self._said: dict[tuple[str, bytes], list[tuple[Process, int]]] = {}
+        """By node and body: which ccm was told it, at which of its steps."""
+        self._first_runs: set[Process] = set()
+        self._hearers: dict[tuple[Process, str], _Hearer] = {}
+        self._between: dict[tuple[str, ViewId, ViewId], tuple[str, list[tuple[str, bytes]]]] = {}
+
+    def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None:
+        if process.name != "ccm":
+            return
+        if isinstance(event, Started) and not event.persisted:
+            self._first_runs.add(process)
+        elif isinstance(event, Connected):
+            key = process, event.peer.module
+            is_early = process in self._first_runs and key not in self._hearers and not effects
+            self._hearers[key] = _Hearer(is_early=is_early)
+        elif isinstance(event, Received) and isinstance(event.message, Multicast):
+            self._said.setdefault((process.node.name, event.message.body), []).append((process, process.steps))
+        for effect in effects:
+            match effect:
+                case Send(Local(module), Deliver() as message):
+                    self._hears(process, self._hearers[process, module], message)
+                case Send(Local(module), MembershipEvent(view=view)):
+                    self._goes_on(process, module, None if view is None else view.id)
+
+    def _hears(self, process: Process, hearer: _Hearer, message: Deliver) -> None:
+        hearer.heard.append((message.from_node, message.body))
+        for sender, step in self._said.get(hearer.heard[-1], ()):
+            if step > hearer.latest.get(sender, 0):
+                hearer.latest[sender] = step
+                return
+        raise Violation("synchrony", f"{process!r} delivers out of order or twice: {codec.decode(message.body)}")
+
+    def _goes_on(self, process: Process, module: str, view: ViewId | None) -> None:
+        hearer, node = self._hearers[process, module], process.node.name
+        if view == hearer.view:
+            return
+        if hearer.is_whole and hearer.view is not None and view is not None:
+            first, heard = self._between.setdefault((module, hearer.view, view), (node, sorted(hearer.heard)))
+            if heard != sorted(hearer.heard):
+                odd = [codec.decode(body) for _, body in sorted(set(heard) ^ set(hearer.heard))]
+                raise Violation("synchrony", f"of {first} and {node} only one has heard before view {view}: {odd}")
+        hearer.is_whole, hearer.is_early = hearer.is_early, True
+        hearer.view, hearer.heard = view, []
+
+
 def all_promises(world: World) -> list[Watcher]:
     return [
         OneCopy(world), AgreedViews(), OneQuorum(world), EqualCibs(), CurrentOrders(), NoRestarts(), OrderedMessages(),
+        ViewSynchrony(),
     ]  # fmt: skip

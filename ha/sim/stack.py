@@ -19,7 +19,7 @@ from ha.ccm.msg import MembershipEvent, Synchronized, View
 from ha.crm.model import FEATURE_SET
 from ha.heartbeat import core as heartbeat_core
 from ha.heartbeat.model import AuthKeys, HaCf, parse, parse_authkeys
-from ha.machine import Effect, Event, Instant, Local, Machine, Received, Send
+from ha.machine import Client, Effect, Event, Instant, Local, Machine, Members, Received, Send
 from ha.recording import Header, RecordingError
 from ha.sim.adapters import cib, lrm, pe, register, stonith
 from ha.sim.administrators import LIVE
@@ -29,7 +29,8 @@ from ha.sim.swarm import Plan
 from ha.sim.world import Setup, Stack, WorkerKind, World, Wrap
 
 OLDER_FEATURE_SET = "3.1.0"
-KEYS = "auth 1\n1 hmac-sha256 simulated\n"
+KEYS = f"auth 1\n1 chacha20-poly1305 {bytes(range(32)).hex()}\n"
+"""Of the kind that `ha keys generate` makes."""
 
 MEDIA = ("bcast eth0", "bcast eth1")
 """Two rings, as an operator is told to have."""
@@ -117,12 +118,15 @@ def _tengine(setup: Setup) -> Machine:
 
 
 class Listener:
-    """In a cluster of the ground alone it stands for all that is above: it hears of every view and lacks nothing."""
+    """In a cluster of the ground alone it stands for all that is above: it hears of every view and lacks nothing, and
+    multicasts what programs tell it."""
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
         match event:
             case Received(Local("ccm"), MembershipEvent(view=View(id=view))):
                 return [Send(Local("ccm"), Synchronized(view=view))]
+            case Received(Client(), message):
+                return [Send(Members("attrd"), message)]
         return []
 
 

@@ -17,6 +17,7 @@ from typing import TypeVar
 
 from msgspec import Struct
 
+from ha.attrd.msg import Attributes, QueryAttributes, UpdateAttribute
 from ha.cib.msg import Operation, Write, Written
 from ha.machine import Message
 from ha.sim.administrators import ADMINISTRATORS, EXTRA, WITH_FENCING, as_it_was, strike_at_migration
@@ -229,6 +230,7 @@ class Swarm:
             self._heal()
             self._check_replicas()
             self._check_writes()
+            self._check_attributes()
         except Violation as violation:
             return self._result(violation.promise, str(violation))
         except (NotIdle, OperatorError) as error:
@@ -270,6 +272,7 @@ class Swarm:
                 self._lost = lose_most(self.cluster, chance)
                 self.acknowledged.clear()  # what only they had is lost
             chance.choice(self.plan.troublemakers)(trouble)
+            self._set_attribute(number)
             if chance.random() < 0.5:
                 self._write_mark(chance)
             self.world.run_until_us(self.world.agenda.now_us + chance.randrange(*FAULT_PAUSE_US))
@@ -416,6 +419,23 @@ class Swarm:
         program.say(
             Write(request_id=f"swarm-{name}", operation="modify", scope="crm_config", xml=xml, allow_create=True)
         )
+
+    def _set_attribute(self, number: int) -> None:
+        """Somebody sets one while nobody knows of the fault yet: its multicast may reach only some of the members."""
+        process = self.world.chance("attributes").choice(list(self.world.nodes.values())).processes.get("attrd")
+        if process is not None:
+            update = UpdateAttribute(request_id=f"swarm-{number}", name=f"mark-{number}", value="1", private=True)
+            Program("swarm", process, lambda answer: None).say(update)
+
+    def _check_attributes(self) -> None:
+        """When all is at rest, every node knows the same attributes."""
+        if not self.configuration:
+            return
+        query = QueryAttributes(request_id="swarm")
+        known = {name: set(self.cluster.ask(name, "attrd", query, Attributes).attributes) for name in self.counted()}
+        everything = set().union(*known.values())
+        if lacks := {name: sorted(everything - some) for name, some in known.items() if some != everything}:
+            raise Violation("synchrony", f"at rest these attributes are not known to all: {lacks}")
 
     def _check_replicas(self) -> None:
         """P3: when all is at rest, every node has the same CIB."""

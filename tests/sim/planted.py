@@ -11,11 +11,12 @@ from random import Random
 
 from msgspec.structs import replace
 
+from ha.attrd.msg import Table
 from ha.ccm.model.register import Contents, Outdated
 from ha.ccm.model.register import Written as Granted
 from ha.ccm.model.register import decode as decode_grant
 from ha.ccm.model.register import encode as encode_grant
-from ha.ccm.msg import MembershipEvent
+from ha.ccm.msg import Accept, Casts, MembershipEvent
 from ha.cib.model.store import PublishCib
 from ha.cib.msg import Answer, Lead, Write, Written
 from ha.heartbeat.msg import Deliver, NothingRuns
@@ -131,6 +132,40 @@ class CredulousCcm(Planted):
     def hears(self, event: Event) -> Event | None:
         if isinstance(event, Finished) and isinstance(event.outcome, Outdated):
             return Finished(event.operation, Granted())
+        return event
+
+
+class SecretiveCcm(Planted):
+    """Accepts a view without telling which multicasts it has delivered: nobody is given what it lacks."""
+
+    worker = "ccm"
+
+    def hears(self, event: Event) -> Event | None:
+        if isinstance(event, Received) and isinstance(event.message, Accept):
+            return replace(event, message=replace(event.message, delivered=None))
+        return event
+
+
+class TrustingCcm(Planted):
+    """Forgets a multicast as soon as it has delivered it, as if all members had it."""
+
+    worker = "ccm"
+
+    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+        if isinstance(event, Received) and isinstance(event.message, Casts) and event.message.casts:
+            stable = replace(event.message, stable=event.message.casts[-1].number, casts=())
+            self.inner.step(replace(event, message=stable), now)
+        return effects
+
+
+class ContentAttrd(Planted):
+    """Compares no tables with members that may have heard other multicasts."""
+
+    worker = "attrd"
+
+    def hears(self, event: Event) -> Event | None:
+        if isinstance(event, Received) and isinstance(event.message, Table):
+            return replace(event, message=replace(event.message, entries=[]))
         return event
 
 
@@ -341,6 +376,9 @@ PLANTS: tuple[Plant, ...] = (
     Plant("a tie-breaker that both halves overwrite", FlatteredCcm, "P2", ground=True, likely=3),
     Plant("a tie-breaker that refused taken for one that granted", CredulousCcm, "P2", ground=True, likely=3),
     Plant("messages delivered twice", StutteringHeartbeat, "order", ground=True),
+    Plant("a view without a flush", SecretiveCcm, "synchrony", ground=True, likely=4),
+    Plant("multicasts forgotten before they are stable", TrustingCcm, "synchrony", ground=True, likely=4),
+    Plant("no state transfer after a merge", ContentAttrd, "synchrony"),
     Plant("a stale DC", StaleDc, "P2", likely=2),
     Plant("two DCs in a view", UsurperCrmd, "P2"),
     Plant("a lost acknowledgement", LosingCib, "P3", likely=4),

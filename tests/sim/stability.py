@@ -11,10 +11,12 @@ it), and bytes a node sent per second, at rest and through the event.
 from __future__ import annotations
 
 import argparse
+import gc
+import multiprocessing
 import sys
 import time
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from ha.ccm.msg import MembershipEvent
 from ha.machine import Effect, Packet, Send
@@ -24,7 +26,8 @@ from ha.sim.stack import make_world
 from ha.sim.world import Watcher, World
 
 SIZES = (3, 8, 16, 32, 64, 128)
-REST_MS = 5_000
+REST_MS = 2_000
+START_LIMIT_MS = 15_000
 
 
 class Views(Watcher):
@@ -52,19 +55,14 @@ class Case:
     act: Callable[[Cluster], None]
     sick: Callable[[list[str]], set[str]]
     lasts_ms: int = 10_000
-    lossy: dict[str, float] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
 class Figures:
-    nodes: int
-    case: str
     left_out: int
     views: int
     agreed_ms: int | None
-    rest_bytes_s: float
     event_bytes_s: float
-    took_s: float
 
 
 def _names(cluster: Cluster) -> list[str]:
@@ -78,7 +76,7 @@ def _one_way(cluster: Cluster) -> None:
 
 
 def _flip_flop(cluster: Cluster) -> None:
-    """The last node's cable is out and in by turns, 20 s each time, for two minutes."""
+    """The last node's cable is out and in by turns, 20 s each time, three times."""
     names = _names(cluster)
     last = names[-1]
 
@@ -91,9 +89,11 @@ def _flip_flop(cluster: Cluster) -> None:
         cluster.world.agenda.after(turn * 40_000_000 + 20_000_000, cluster.heal)
 
 
-def _loss(cluster: Cluster) -> None:
-    last = _names(cluster)[-1]
-    cluster.world.network.lossy_nodes[last] = 0.8
+def _loss(name: str, rank: int) -> Case:
+    def act(cluster: Cluster) -> None:
+        cluster.world.network.lossy_nodes[_names(cluster)[rank]] = 0.8
+
+    return Case(name, act, lambda names: {names[rank]}, lasts_ms=30_000)
 
 
 def _crashes(cluster: Cluster) -> None:
@@ -118,15 +118,16 @@ def _switch_reboots(cluster: Cluster) -> None:
 
 CASES = (
     Case("one-way loss", _one_way, lambda names: {names[-1], names[0]}),
-    Case("flip-flop of 20 s", _flip_flop, lambda names: {names[-1]}, lasts_ms=130_000),
-    Case("80 % loss on one node", _loss, lambda names: {names[-1]}, lasts_ms=30_000),
+    Case("flip-flop of 20 s", _flip_flop, lambda names: {names[-1]}, lasts_ms=110_000),
+    _loss("80 % loss on one node", -1),
+    _loss("80 % loss on the coordinator", 0),
     Case("a quarter crashes at once", _crashes, lambda names: set(_crashing(names))),
-    Case("switch reboots, 30 s", _switch_reboots, lambda names: set(), lasts_ms=45_000),
+    Case("switch reboots, 30 s", _switch_reboots, lambda names: set(), lasts_ms=40_000),
 )
 
 
-def measure(count: int, case: Case, profile: str) -> Figures:
-    began = time.monotonic()
+def settle(count: int, profile: str) -> tuple[Cluster, Views, float]:
+    """A cluster in one view, what watches it, and the bytes that a node sends in a second at rest."""
     names = [f"n{number}" for number in range(1, count + 1)]
     world = make_world(names, {"layers": "ground", "profile": profile}, 1)
     world.network.weather.jitter_us = 200
@@ -134,12 +135,16 @@ def measure(count: int, case: Case, profile: str) -> Figures:
     world.watch(views)
     cluster = Cluster(world)
     cluster.start(names)
-    world.run_for(15_000)
+    world.run_while(lambda: not (views.told and world.is_quiet(REST_MS)), START_LIMIT_MS)
     whole = [event for _, _, event in views.told if event.view is not None and len(event.view.members) == count]
     assert len({event.view.id for event in whole if event.view}) == 1, f"{count} nodes do not begin in one view"
     before = sum(views.bytes.values())
     world.run_for(REST_MS)
-    rest_bytes = sum(views.bytes.values()) - before
+    return cluster, views, (sum(views.bytes.values()) - before) / count / (REST_MS / 1000)
+
+
+def measure(case: Case, cluster: Cluster, views: Views) -> Figures:
+    world, names = cluster.world, _names(cluster)
     started_ms = world.agenda.now_us // 1000
     views.told.clear()
     before = sum(views.bytes.values())
@@ -148,14 +153,10 @@ def measure(count: int, case: Case, profile: str) -> Figures:
     event_bytes = sum(views.bytes.values()) - before
     healthy = set(names) - case.sick(names)
     return Figures(
-        nodes=count,
-        case=case.name,
         left_out=_left_out(views, healthy),
         views=_most_views(views, healthy),
         agreed_ms=_agreed_ms(views, healthy, started_ms),
-        rest_bytes_s=rest_bytes / count / (REST_MS / 1000),
-        event_bytes_s=event_bytes / count / (case.lasts_ms / 1000),
-        took_s=time.monotonic() - began,
+        event_bytes_s=event_bytes / len(names) / (case.lasts_ms / 1000),
     )
 
 
@@ -180,6 +181,15 @@ def _agreed_ms(views: Views, healthy: set[str], started_ms: int) -> int | None:
     return max(first.values()) if first else None
 
 
+def show(case: Case, cluster: Cluster, views: Views, rest_bytes_s: float) -> None:
+    row, count = measure(case, cluster, views), len(cluster.world.nodes)
+    print(
+        f"| {count} | {case.name} | {row.left_out} | {row.views} | {row.agreed_ms or '-'} | {rest_bytes_s:.0f} "
+        f"| {row.event_bytes_s:.0f} |", flush=True,
+    )  # fmt: skip
+    print(f"{count} {case.name}: {time.process_time():.0f} s", file=sys.stderr, flush=True)
+
+
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.sim.stability", description=__doc__.split("\n")[0])
     parser.add_argument("sizes", metavar="N", type=int, nargs="*", help="numbers of nodes (default: 3 to 128)")
@@ -188,16 +198,16 @@ def main(arguments: list[str]) -> int:
     options = parser.parse_args(arguments)
     print("| nodes | event | healthy left out | views | agreed after, ms | bytes/s a node, at rest | through it |")
     print("|---|---|---|---|---|---|---|")
+    gc.disable()  # a world makes next to no garbage, and a large one takes long to look through
     for count in options.sizes or SIZES:
-        for case in CASES:
-            if options.case in case.name:
-                row = measure(count, case, "fast" if options.fast else "default")
-                agreed = "-" if row.agreed_ms is None else str(row.agreed_ms)
-                print(
-                    f"| {row.nodes} | {row.case} | {row.left_out} | {row.views} | {agreed} | {row.rest_bytes_s:.0f} "
-                    f"| {row.event_bytes_s:.0f} |", flush=True,
-                )  # fmt: skip
-                print(f"{row.nodes} {row.case}: {row.took_s:.0f} s", file=sys.stderr, flush=True)
+        settled = settle(count, "fast" if options.fast else "default")
+        for case in (case for case in CASES if options.case in case.name):
+            # Each event strikes a copy: the start of a large cluster takes longer than most of them.
+            copy = multiprocessing.get_context("fork").Process(target=show, args=(case, *settled))
+            copy.start()
+            copy.join()
+            if copy.exitcode:
+                return 1
     return 0
 
 

@@ -23,6 +23,7 @@ FOUND = (
     5091,  # without fencing, what a lost node was just starting was in nobody's status, and started elsewhere (P1)
     5219,  # a deleted node that came back waited for ever for those who do not speak to it
     70,  # the grace of an old loss let a node start what the lost one had started in the other partition since (P1)
+    315,  # a view without quorum was split, the next one waited for the tie-breaker, and both sides had a DC (P2)
 )
 
 

@@ -6,9 +6,10 @@
     cib_writer  one request at the cib at a time
 
 Each node's attributes have one owner: the node's own attrd, or the oldest member's while the node is no member. Only
-the owner changes them, so counting is not lost between two askers; it stamps each value, spreads it to every attrd and
-writes it into the CIB. After a split the greater stamp wins. A caller is answered when the CIB has the value (at once
-for private and dampened ones).
+the owner changes them, so counting is not lost between two askers; it stamps each value, multicasts it to the members
+and writes it into the CIB. So those who outlive it have the same table; who joins, or may have missed something,
+compares tables, and the greater stamp wins. A caller is answered when the CIB has the value (at once for private and
+dampened ones).
 
 A node that starts a new life (boot, clean leave) has no attributes; the restart of its attrd alone loses none: the
 others know them, and the CIB does. A node that left its resources running has kept what their agents had noted: they

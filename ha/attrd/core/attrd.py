@@ -43,12 +43,12 @@ from ha.machine import (
     Disarm,
     Effect,
     Event,
-    Everyone,
     Fired,
     Instant,
     Level,
     Local,
     Lost,
+    Members,
     Message,
     Note,
     Persist,
@@ -87,6 +87,8 @@ KEPT_NAME = "kept"
 """Durable: what a node has noted that left its resources running."""
 
 INVALID_PARAMETER, BUSY, TIMED_OUT = 2, 69, 124
+
+MEMBERS = Members("attrd")
 
 Asker = Local | Client
 
@@ -127,7 +129,8 @@ class Attrd:
         self._life = self._life_before = ""
         self._restarted = False
         self._ready = False
-        self._missing: set[str] = set()
+        self._missing: dict[str, AskTable] = {}
+        """The members whose tables are asked for until they come."""
         self._cib_unread = False
         self._asks: dict[str, Ask] = {}
         self._waiting: dict[str, Waiting] = {}
@@ -168,6 +171,8 @@ class Attrd:
         elif event.peer.module == "heartbeat":
             self._ask_tables()
             self._repeat_changes()
+        elif event.peer.module == "ccm":
+            self._compare_tables(self._others())  # multicasts may have ended with its predecessor, ours and theirs
 
     def on_lost(self, event: Lost) -> None:
         if event.peer == CIB:
@@ -283,7 +288,7 @@ class Attrd:
         self._answer(sender, Attributes(request_id=message.request_id, attributes=found))
 
     def on_refresh(self, sender: Asker, message: Refresh) -> None:
-        self._effects.append(Send(Everyone("attrd"), Rewrite()))
+        self._effects.append(Send(MEMBERS, Rewrite()))
         self._answer(sender, Updated(request_id=message.request_id))
 
     def _ask(self, asker: Asker | None, request_id: str, changes: list[Change]) -> None:
@@ -376,7 +381,9 @@ class Attrd:
             self._finish(change.request_id, {asker})
             return
         self.table.merge([entry], {})
-        self._effects.append(Send(Everyone("attrd"), Spread(entries=[entry])))
+        self._effects.append(Send(MEMBERS, Spread(entries=[entry])))
+        if asker != self.node:  # our answer may overtake the multicast, and who has it must find the value
+            self._effects.append(Send(Remote(asker, "attrd"), Spread(entries=[entry])))
         if entry.private:
             self._finish(change.request_id, {asker})
             return
@@ -389,7 +396,7 @@ class Attrd:
     def _clear(self, node: str) -> None:
         stamp = self.table.stamp()
         self.table.clear(node, stamp)
-        self._effects.append(Send(Everyone("attrd"), Spread(entries=[], cleared={node: stamp})))
+        self._effects.append(Send(MEMBERS, Spread(entries=[], cleared={node: stamp})))
         self.writer.mark_clear(node)
         self._release(node)
 
@@ -423,13 +430,15 @@ class Attrd:
         self._learn(message)
 
     def on_ask_table(self, sender: Remote, message: AskTable) -> None:
+        if message.mutual and sender.node in self._others():
+            self._compare_tables([sender.node], mutual=False)
         if sender.node != self.node:
             table = Table(entries=self.table.listed(), cleared=dict(sorted(self.table.cleared.items())))
             self._effects.append(Send(Remote(sender.node, "attrd"), table))
 
     def on_table(self, sender: Remote, message: Table) -> None:
         self._learn(message)
-        self._missing.discard(sender.node)
+        self._missing.pop(sender.node, None)
         self._consider_ready()
 
     def on_rewrite(self, sender: Remote, message: Rewrite) -> None:
@@ -447,7 +456,7 @@ class Attrd:
         if message.module == "attrd" and message.up and message.node != self.node:
             self._repeat_changes()
             if message.node in self._missing:
-                self._effects.append(Send(Remote(message.node, "attrd"), AskTable()))
+                self._effects.append(Send(Remote(message.node, "attrd"), self._missing[message.node]))
 
     def on_membership(self, sender: Local, message: MembershipEvent) -> None:
         before = self._view
@@ -457,6 +466,8 @@ class Attrd:
         self._view = message.view
         self.writer.hurry()
         if message.view is None:
+            if self._ready:
+                self._missing.clear()
             return
         if not self._ready:
             self._gather(message.view)
@@ -470,9 +481,11 @@ class Attrd:
                 keys = self._public(key for key in self.table.entries if key[0] == node)
                 self.writer.mark(keys, self._now + SETTLE_MS)
         joined = [node for node in message.view.joined if node != self.node]
+        self._missing = {node: ask for node, ask in self._missing.items() if node in message.view.names()}
+        # Members may come from a view between the two, with multicasts of its own.
+        is_next = before is not None and message.view.id.instance == before.id.instance + 1
+        self._compare_tables(joined if is_next else self._others())
         if joined:
-            for node in joined:
-                self._effects.append(Send(Remote(node, "attrd"), AskTable()))
             self._settled_at = self._now + SETTLE_MS
         for ask in list(self._asks.values()):
             self._pass_on(list(ask.changes.values()))
@@ -496,15 +509,21 @@ class Attrd:
         life = lives(view.members).get(self.node, "")
         self._restarted = bool(life) and life == self._life_before
         self._life = life
-        self._missing = {node for node in view.names() if node != self.node}
+        self._missing = dict.fromkeys(self._others(), AskTable())
         self._cib_unread = self._restarted and not self._missing
         self._ask_tables()
         self._read_cib()
         self._consider_ready()
 
     def _ask_tables(self) -> None:
-        for node in sorted(self._missing):
-            self._effects.append(Send(Remote(node, "attrd"), AskTable()))
+        self._effects.extend(Send(Remote(node, "attrd"), ask) for node, ask in sorted(self._missing.items()))
+
+    def _compare_tables(self, nodes: Iterable[str], *, mutual: bool = True) -> None:
+        """State transfer, with members that may not have heard the same multicasts as we."""
+        for node in nodes:
+            if mutual or node not in self._missing:
+                self._missing[node] = AskTable(mutual=mutual)
+                self._effects.append(Send(Remote(node, "attrd"), self._missing[node]))
 
     def _read_cib(self) -> None:
         if self._cib_unread:
@@ -539,7 +558,6 @@ class Attrd:
     def _become_ready(self) -> None:
         assert not self._ready
         self._ready = True
-        self._missing.clear()
         self._cib_unread = False
         self._effects.append(Disarm("gather"))
         if not self._restarted:
@@ -562,7 +580,7 @@ class Attrd:
         if kept.boot_id == self._boot_id:
             entries = [replace(entry, stamp=self.table.stamp()) for entry in kept.entries]
             self.table.merge(entries, {})
-            self._effects.append(Send(Everyone("attrd"), Spread(entries=entries)))
+            self._effects.append(Send(MEMBERS, Spread(entries=entries)))
 
     # Small questions -------------------------------------------------------------------------------------------------
 
@@ -573,6 +591,9 @@ class Attrd:
             return ""
         names = self._view.names()
         return node if node in names else names[0]
+
+    def _others(self) -> list[str]:
+        return [] if self._view is None else [node for node in self._view.names() if node != self.node]
 
     def _public(self, keys: Iterable[Key]) -> list[Key]:
         return [key for key in sorted(keys) if key in self.table.entries and not self.table.entries[key].private]

@@ -3,6 +3,7 @@
 
     membership    the Machine: events, lives, timers
     agreement     what is promised, proposed, accepted, installed, doubted
+    multicast     what the modules say to all members, and that survivors have heard the same of it
     reporter      what this node says of itself to the others
     context       what these share: the durable state, the effects
     connectivity  who hears whom, from heartbeat and from the others' reports
@@ -26,9 +27,10 @@ The protocol
 3. Accept. A member whose own group and coordinator are the same, and that promised no such or higher instance, makes
    the promise durable, the proposal with it, and accepts. Until it agrees it answers with its Reach; it keeps the
    proposal and accepts as soon as its own heartbeat has seen what the coordinator has.
-4. Install. When all members accepted and nothing higher was promised meanwhile, the coordinator makes the view durable,
-   tells its modules and reports it as held. That report is the order to install: whoever promised a view and learns
-   that anyone holds it knows that all its members had agreed, whatever became of the coordinator.
+4. Install. When all members accepted, none lacks a multicast, and nothing higher was promised meanwhile, the
+   coordinator makes the view durable, tells its modules and reports it as held. That report is the order to install:
+   whoever promised a view and learns that anyone holds it knows that all its members had agreed, whatever became of
+   the coordinator.
 
 A loss that all survivors have seen is thus agreed after two message delays, and everywhere in force after three.
 Timers only repeat what may be lost, and give up on a ccm that says nothing at all though its node is heard.
@@ -65,6 +67,9 @@ from ha.machine import Machine
 REPEAT_MS = 50
 """How soon what was not answered is said again; twice as long after each time without progress."""
 
+REPEAT_MS_PER_NODE = 8
+"""Not sooner than so long for each node: when all ask all, the answers must be through before they ask again."""
+
 
 def build(
     *,
@@ -98,7 +103,7 @@ def build(
         autojoin=autojoin,
         silence_ms=2 * deadtime_ms + 4 * keepalive_ms,
         initdead_ms=initdead_ms,
-        repeat_ms=repeat_ms,
+        repeat_ms=max(repeat_ms, REPEAT_MS_PER_NODE * len(nodes)),
     )
     if tie_breaker is not None:
         kind: Kind = "ping" if tie_breaker.kind == "ping" else "register"

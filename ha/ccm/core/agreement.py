@@ -13,8 +13,9 @@ from msgspec import Struct
 from ha.ccm.core import succession
 from ha.ccm.core.connectivity import SETTLED, dropped
 from ha.ccm.core.context import Context
+from ha.ccm.core.multicast import Multicaster, lacking
 from ha.ccm.core.reporter import Reporter
-from ha.ccm.msg import Accept, EventName, Propose, View, ViewId, lives
+from ha.ccm.msg import Accept, Delivered, EventName, Flush, Propose, View, ViewId, lives
 from ha.machine import Remote, Send
 
 STEPS_LIMIT = 20
@@ -22,10 +23,10 @@ STEPS_LIMIT = 20
 
 
 class Proposal(Struct):
-    """Our own proposal under way and who has accepted it."""
+    """Our own proposal under way and who has accepted it, with what each has delivered."""
 
     agreed: Propose
-    accepted: set[str] = set()
+    accepted: dict[str, Delivered | None] = {}
 
 
 class Agreement:
@@ -34,9 +35,10 @@ class Agreement:
     `pending` holds what others proposed and we do not agree to yet. `progress` is set when something moved.
     """
 
-    def __init__(self, context: Context, reporter: Reporter) -> None:
+    def __init__(self, context: Context, reporter: Reporter, multicaster: Multicaster) -> None:
         self.context = context
         self.reporter = reporter
+        self.multicaster = multicaster
         self.proposal: Proposal | None = None
         self.pending: dict[str, Propose] = {}
         self.gathering = True
@@ -116,9 +118,18 @@ class Agreement:
             if self.acceptable(peer, proposal):
                 del self.pending[peer]
                 self._become_promised(proposal)
-                self.context.effects.append(Send(Remote(peer, "ccm"), Accept(id=proposal.id)))
+                self.send_acceptance(peer, proposal.id)
                 return True
         return False
+
+    def is_promised(self, view: ViewId) -> bool:
+        """Whether we have accepted it, and wait to hear that it is agreed."""
+        promise = self.context.state.promise
+        return promise is not None and promise.id == view and not self.context.holds(view)
+
+    def send_acceptance(self, peer: str, view: ViewId) -> None:
+        accept = Accept(id=view, delivered=self.multicaster.delivered())
+        self.context.effects.append(Send(Remote(peer, "ccm"), accept))
 
     def acceptable(self, peer: str, proposal: Propose) -> bool:
         """Whether we would propose the same, with this coordinator, and are free to promise it."""
@@ -228,7 +239,14 @@ class Agreement:
 
     def _conclude(self) -> bool:
         proposal = self.proposal
-        if proposal is None or proposal.accepted != set(lives(proposal.agreed.members)):
+        if proposal is None or self.awaited():
+            return False
+        lacks = lacking({**proposal.accepted, self.context.node: self.multicaster.delivered()})
+        self.multicaster.flush(lacks.pop(self.context.node, ()))
+        for node, casts in lacks.items():
+            del proposal.accepted[node]
+            self.context.effects.append(Send(Remote(node, "ccm"), Flush(id=proposal.agreed.id, casts=casts)))
+        if lacks:
             return False
         self._become_member(proposal.agreed)
         return True
@@ -248,7 +266,7 @@ class Agreement:
 
     def _become_promised(self, proposal: Propose, *, own: bool = False) -> None:
         assert proposal.id.instance > self.context.state.promised
-        self.proposal = Proposal(proposal, {self.context.node}) if own else None
+        self.proposal = Proposal(proposal, {self.context.node: None}) if own else None
         self.send_proposal()  # the others' disks work while ours does; that ours is done comes before all that follows
         # Who agrees to join the other no longer claims to be the last man: the coordinator may be it by now.
         last_man = self.context.state.last_man and (own or len(proposal.members) == 1)
@@ -304,11 +322,13 @@ class Agreement:
     # Doubt -----------------------------------------------------------------------------------------------------------
 
     def doubt(self) -> None:
-        """While a member of the quorate view in force is known to be lost, nothing new should begin."""
+        """While a member of the view in force is known to be lost, nothing new should begin."""
         view = self.context.state.view
-        if view is None or not self.context.in_force or not view.quorate or self.context.told is None or self.gathering:
+        if view is None or not self.context.in_force or self.context.told is None or self.gathering:
             return
-        present = self.context.lives_of(self.context.links.group())
+        links = self.context.links
+        # Members without quorum drift apart for a moment whenever they are taken into a better group.
+        present = self.context.lives_of(links.group() if view.quorate else links.heard())
         missing = [member.node for member in view.members if present.get(member.node) != member.life]
         if missing and self.context.told.event != "NOT_PRIMARY":
             self.context.note("notice", f"view {view.id.instance} is in doubt: {', '.join(missing)} lost")
@@ -317,7 +337,7 @@ class Agreement:
             return
         elif self.context.state.promised == view.id.instance:
             self.context.note("notice", f"view {view.id.instance} stands after all")
-            self.context.tell("PRIMARY_RESTORED", view)
+            self.context.tell("PRIMARY_RESTORED" if view.quorate else "INVALID", view)
 
     def check(self) -> None:
         """Invariants, after every step of the machine."""

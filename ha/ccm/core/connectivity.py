@@ -8,6 +8,7 @@ the description on unchanged to those who cannot hear it, and every node compute
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from itertools import islice
 
 import msgspec
 from msgspec.structs import replace
@@ -19,6 +20,8 @@ from ha.heartbeat.msg import NodeState, NodeStatus
 SETTLED: frozenset[NodeState] = frozenset({"active", "dead", "left"})
 """States that say whether a node is there. `init` and `up` say that heartbeat does not know yet."""
 
+RELAYERS = 2
+"""So many nodes pass a report on to one that lacks it. If all did, partitions that meet would send n³ reports."""
 
 GROUNDS_LIMIT = 4
 """Of so many missed nodes a report says on what ground."""
@@ -201,18 +204,27 @@ class Connectivity:
         hearing[self.node] = frozenset(self.heard())
         return hearing
 
-    def relays(self, *, all_reports: bool = False) -> tuple[Report, ...]:
-        """The reports that some node which hears us needs from us, because it does not hear their authors; or all."""
+    def relays(self, nodes: Iterable[str]) -> dict[str, list[Report]]:
+        """For those of the nodes that hear us: the reports that each needs from us, because it does not hear their
+        authors. Who is not heard yet is no matter: a node that boots will hear it for itself."""
         reports = self.reports()
-        others = [node for node in reports if node != self.node]
-        if all_reports:
-            return tuple(_in_few_words(reports[node]) for node in others)
-        listeners = self._listeners()
-        lacked = {author for node in listeners for author in reports[node].missed}
-        if not lacked:
-            return ()
-        heard = self._heard_by_others()
-        return tuple(_in_few_words(reports[author]) for author in others if author in lacked and author in heard)
+        listeners = (node for node in nodes if node != self.node and self.node in self.peers[node].hears)
+        lacking = [node for node in listeners if node in reports and reports[node].missed]
+        authors = self._heard_by_others().intersection(reports) - {self.node} if lacking else frozenset()
+        lacks = {node: lack for node in lacking if (lack := authors.intersection(reports[node].missed))}
+        heard = [self.peers[node] for node in self.heard()] if lacks else []
+        hearers = {
+            author: [peer.node for peer in heard if author in peer.hears] for author in set().union(*lacks.values())
+        }
+        return {
+            node: [reports[author] for author in sorted(lack) if self._is_relayer(node, hearers[author])]
+            for node, lack in lacks.items()
+        }
+
+    def _is_relayer(self, listener: str, hearers: list[str]) -> bool:
+        """Whether we are among the first of an author's `hearers` that the listener hears, or it hears none of them."""
+        first = list(islice(filter(self.peers[listener].hears.__contains__, hearers), RELAYERS))
+        return not first or self.node in first
 
     def _heard_by_others(self) -> frozenset[str]:
         """Whose words can come here, from one to the next. Who is heard by none of these has nothing new to say."""
@@ -221,18 +233,6 @@ class Connectivity:
             known = (self.peers[node] for node in heard - before if node in self.peers)
             heard, before = heard.union(*(peer.hears for peer in known)), heard
         return heard
-
-    def _listeners(self) -> list[str]:
-        return [
-            node
-            for node, peer in self.peers.items()
-            if node != self.node and peer.report is not None and (self.hears(node) or self.node in peer.hears)
-        ]
-
-    def lacking(self) -> list[str]:
-        """The listeners that do not hear everybody. Who is not heard yet is no matter: a node that boots will hear it
-        for itself."""
-        return [node for node in self._listeners() if self.reports()[node].missed]
 
     def missed(self) -> dict[str, str]:
         """Per node that we should hear and do not: on what ground. Of many it is said of the first ones: then it is the
@@ -270,11 +270,6 @@ class Connectivity:
                     report, view=self._held.id, quorate=self._held.quorate, born_on=member.born_on
                 )
         return reports
-
-
-def _in_few_words(report: Report) -> Report:
-    """As it is passed on: whom the node misses, without the grounds, which it tells its own listeners."""
-    return replace(report, missed=dict.fromkeys(report.missed, ""))
 
 
 def by_seniority(reports: Mapping[str, Report]) -> list[str]:

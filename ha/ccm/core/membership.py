@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ha.ccm import model
-from ha.ccm.core import tie_breaker
+from ha.ccm.core import multicast, tie_breaker
 from ha.ccm.core.agreement import Agreement
 from ha.ccm.core.connectivity import SETTLED
 from ha.ccm.core.context import LOSSES, Context
@@ -16,14 +16,18 @@ from ha.ccm.core.forced_quorum import ForcedQuorum
 from ha.ccm.core.reporter import Reporter
 from ha.ccm.msg import (
     Accept,
+    Casts,
+    CastsTaken,
     ChangeNodes,
     ConfirmedDown,
     Ended,
     Enrol,
     Enrolled,
+    Flush,
     GetMembership,
     GoOnWithout,
     MembershipEvent,
+    Multicast,
     NodeList,
     NodesChanged,
     NodesInForce,
@@ -38,7 +42,6 @@ from ha.machine import (
     Connected,
     Effect,
     Event,
-    Everyone,
     Finished,
     Fired,
     Instant,
@@ -55,7 +58,7 @@ from ha.machine import (
 )
 
 REPEAT_LIMIT_MS = 1_000
-"""However long there is no progress, what was not answered is said again this often."""
+"""However long there is no progress, what was not answered is said again this often; less so in large clusters."""
 
 STUCK_REPEATS = 4
 """When the pause has grown by this factor, news is flooded: one-way links may keep from us who lacks what."""
@@ -71,6 +74,17 @@ PUBLISH = "publish"
 MIN_GATHERING_MS = 10
 """So long, or 2 ms per configured node, news that costs nobody anything is gathered before it is told: when partitions
 meet, every node hears every other within a keepalive, and each would tell all of each."""
+
+REVIEW = "review"
+"""Timer: what follows from the news that came since the last review is worked out."""
+
+NODES_PER_REVIEW_MS = 8
+"""A review is work by the square of the nodes, and each of them has news at the same moment: for so many nodes there is
+a millisecond between two reviews. Fewer do not wait."""
+
+NEWS = frozenset({Reach, NodeStatus, ModuleStatus, Accept})
+TRAFFIC = frozenset({Multicast, Casts, CastsTaken, LinkStatus})
+"""Nothing follows from these for the membership."""
 
 NO_SUBSCRIBERS = frozenset({"heartbeat", "rmd", "apphbd", "logd"})
 """Workers that may link to us and are told no membership."""
@@ -92,7 +106,8 @@ class Ccm:
     ) -> None:
         self.context = Context(node=node, node_list=node_list, has_tie_breaker=has_tie_breaker)
         self.reporter = Reporter(self.context)
-        self.agreement = Agreement(self.context, self.reporter)
+        self.multicaster = multicast.Multicaster(self.context)
+        self.agreement = Agreement(self.context, self.reporter, self.multicaster)
         self.enrolment = Enrolment(self.context, self.agreement, autojoin=autojoin)
         self.forced_quorum = ForcedQuorum(self.context, self.enrolment)
         self._silence_ms = silence_ms
@@ -104,19 +119,36 @@ class Ccm:
         self._awake = False
         self._departed = False
         self._lives = 0
+        self._review_from: Instant = 0
         self._returns = Returns()
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
         self.context.now = now
         self.context.effects = []
-        EVENTS[type(event)](self, event)
-        if self._taking_part():
-            self._review()
+        self._take(event)
+        self.multicaster.advance()
         self.agreement.check()
         return self.context.effects
 
+    def _take(self, event: Event) -> None:
+        context = self.context
+        kind = type(event.message) if isinstance(event, Received) else None
+        if REVIEW in context.armed and kind not in NEWS and kind is not LinkStatus:
+            self._review()  # all else is judged by what follows from the news so far
+            if isinstance(event, Fired) and context.armed.get(event.timer, context.now + 1) > context.now:
+                return  # which has taken this timer back
+        EVENTS[type(event)](self, event)
+        if kind in NEWS and context.now < self._review_from:
+            context.arm(REVIEW, self._review_from - context.now)
+        elif kind not in TRAFFIC and event != Fired(multicast.TIMER):
+            self._review()
+
     def _review(self) -> None:
         """Everything that may follow from what is known."""
+        self.context.disarm(REVIEW)
+        if not self._taking_part():
+            return
+        self._review_from = self.context.now + len(self.context.nodes) // NODES_PER_REVIEW_MS
         before = self.agreement.proposal
         self._let_in_whom_we_need()
         self.agreement.advance()
@@ -207,7 +239,9 @@ class Ccm:
         elif event.timer in (tie_breaker.DEADLINE, tie_breaker.RETRY):
             assert self.context.tie_breaker is not None
             self.context.tie_breaker.fired(event.timer)
-        elif self._taking_part():
+        elif event.timer == multicast.TIMER:
+            self.multicaster.fired()
+        elif event.timer != REVIEW and self._taking_part():
             self._repeat()
 
     def on_stopping(self, event: Stopping) -> None:
@@ -258,7 +292,7 @@ class Ccm:
         self._watch_flapping(message.node, old_state, is_same_boot=before.boot == old_boot)
         if message.state == "active" and message.generation > old_generation and self.reporter.said is not None:
             self._tell_nodes(message.node)
-            self.context.effects.append(Send(Remote(message.node, "ccm"), self.reporter.reach(ask=True)))
+            self.reporter.tell(message.node, ask=True)
         self._wake()
 
     def _watch_flapping(self, node: str, old_state: NodeState | None, *, is_same_boot: bool) -> None:
@@ -295,7 +329,7 @@ class Ccm:
         if message.module != "ccm" or message.node == self.context.node or message.node not in self.context.links.peers:
             return
         if message.up and self.reporter.said is not None:
-            self.context.effects.append(Send(Remote(message.node, "ccm"), self.reporter.reach(ask=True)))
+            self.reporter.tell(message.node, ask=True)
         if not message.up:
             self._arm_silence(message.node)
 
@@ -363,7 +397,7 @@ class Ccm:
         for ended in message.ended:
             self._heard_of_end(ended)
         if message.ask and self.reporter.said is not None:
-            self.context.effects.append(Send(Remote(peer, "ccm"), self.reporter.reach(ask=False)))
+            self.reporter.tell(peer)
 
     def on_propose(self, sender: object, message: Propose) -> None:
         peer = self._peer(sender)
@@ -375,14 +409,12 @@ class Ccm:
         if peer not in names or len(set(names)) != len(names) or not are_nodes:
             self.context.note("warning", f"node {peer} proposes {', '.join(names)}: no view of this cluster, ignored")
             return
-        promise = self.context.state.promise
-        again = promise is not None and promise.id == message.id and not self.context.holds(message.id)
-        if again and self._taking_part():
-            self.context.effects.append(Send(Remote(peer, "ccm"), Accept(id=message.id)))
+        if self.agreement.is_promised(message.id) and self._taking_part():
+            self.agreement.send_acceptance(peer, message.id)
             return
         self.agreement.pending[peer] = message
         if self.reporter.said is not None and not (self._taking_part() and self.agreement.acceptable(peer, message)):
-            self.context.effects.append(Send(Remote(peer, "ccm"), self.reporter.reach(ask=False)))
+            self.reporter.tell(peer)
 
     def on_accept(self, sender: object, message: Accept) -> None:
         peer = self._peer(sender)
@@ -390,8 +422,30 @@ class Ccm:
             return
         self._alive(peer)
         if self.agreement.proposal is not None and self.agreement.proposal.agreed.id == message.id:
-            self.agreement.proposal.accepted.add(peer)
+            self.agreement.proposal.accepted[peer] = message.delivered
             self.context.links.promised(peer, message.id)
+
+    # Multicast --------------------------------------------------------------------------------------------------------
+
+    def on_multicast(self, sender: object, message: Multicast) -> None:
+        if isinstance(sender, Local):
+            self.multicaster.submit(sender.module, message)
+        else:
+            self.context.note("warning", f"{sender} is no module of this node, and may not multicast: ignored")
+
+    def on_casts(self, sender: object, message: Casts) -> None:
+        if (peer := self._peer(sender)) is not None:
+            self.multicaster.received(peer, message)
+
+    def on_casts_taken(self, sender: object, message: CastsTaken) -> None:
+        if (peer := self._peer(sender)) is not None:
+            self.multicaster.taken(peer, message)
+
+    def on_flush(self, sender: object, message: Flush) -> None:
+        peer = self._peer(sender)
+        if peer is not None and self.agreement.is_promised(message.id) and self._taking_part():
+            self.multicaster.flush(message.casts)
+            self.agreement.send_acceptance(peer, message.id)
 
     # The nodes themselves ---------------------------------------------------------------------------------------------
 
@@ -418,7 +472,7 @@ class Ccm:
         self._alive(peer)
         taken = self._taking_part() and self.enrolment.offered(peer, message.change)
         if not taken and self.reporter.said is not None:
-            self.context.effects.append(Send(Remote(peer, "ccm"), self.reporter.reach(ask=False)))
+            self.reporter.tell(peer)
 
     def on_enrolled(self, sender: object, message: Enrolled) -> None:
         peer = self._peer(sender)
@@ -512,14 +566,13 @@ class Ccm:
             self._unsaid = False
             if self.reporter.publish(passes_on=True):
                 return
-        # Who can be heard by nobody who knows that it needs news gets them all.
-        reach = self.reporter.reach(ask=True, all_reports=self._pace_ms >= STUCK_REPEATS * self._repeat_ms)
-        self._pace_ms = min(2 * self._pace_ms, REPEAT_LIMIT_MS)
+        is_stuck = self._pace_ms >= STUCK_REPEATS * self._repeat_ms
+        self._pace_ms = min(2 * self._pace_ms, max(REPEAT_LIMIT_MS, STUCK_REPEATS * self._repeat_ms))
         if self.context.settled():
-            self.context.effects.extend(Send(Remote(node, "ccm"), reach) for node in self._silent())
+            for node in self._silent():
+                self.reporter.tell(node, ask=True)
             return
-        self.reporter.said = reach
-        self.context.effects.append(Send(Everyone("ccm"), reach))
+        self.reporter.ask_everyone(floods=is_stuck)
         for node in self.context.links.heard():
             if node != self.context.node:
                 self._arm_silence(node)
@@ -620,6 +673,10 @@ MESSAGES: dict[type[Message], Callable[..., None]] = {
     Reach: Ccm.on_reach,
     Propose: Ccm.on_propose,
     Accept: Ccm.on_accept,
+    Multicast: Ccm.on_multicast,
+    Casts: Ccm.on_casts,
+    CastsTaken: Ccm.on_casts_taken,
+    Flush: Ccm.on_flush,
     ChangeNodes: Ccm.on_change_nodes,
     NodesChanged: Ccm.on_nodes_changed,
     Enrol: Ccm.on_enrol,

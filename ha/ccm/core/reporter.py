@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from msgspec.structs import replace
 
 from ha.ccm.core.context import Context
@@ -14,6 +16,9 @@ RELAY_PAUSE_MS, MAX_RELAY_PAUSE_MS = 20, 4_000
 
 REST_MS = 2_000
 
+FLOOD_LIMIT = 8
+"""Most reports of others in a message to everybody; where there are more, they take turns."""
+
 
 class Reporter:
     """`said` is the last broadcast; None when the others may have lost it, or nothing was said yet."""
@@ -24,6 +29,8 @@ class Reporter:
         self.relay_pause_ms = RELAY_PAUSE_MS
         self.relayed_at: Instant = -RELAY_PAUSE_MS
         """When we had nothing new ourselves, and only passed on what others say."""
+        self._passed_on: dict[str, list[Report]] = {}
+        self._flooded = 0
 
     def refresh(self) -> None:
         """Bring our own report up to date."""
@@ -49,40 +56,74 @@ class Reporter:
             missed=self.context.links.missed(),
             node_list=self.context.node_list.version,
             change=state.change,
+            multicasts=True,
         )
         if report != old:
             self.context.links.take_own(replace(report, serial=report.serial + 1))
 
-    def reach(self, *, ask: bool, all_reports: bool = False) -> Reach:
+    def _own(self) -> Reach:
         own = self.context.links.peers[self.context.node].report
         assert own is not None
-        relays = self.context.links.relays(all_reports=all_reports)
-        return Reach(reports=(own, *relays), ended=tuple(self.context.links.ended.values()), ask=ask)
+        return Reach(reports=(own,), ended=tuple(self.context.links.ended.values()))
+
+    def _send(self, node: str, others: Iterable[Report], *, ask: bool = False) -> None:
+        own = self._own()
+        reach = replace(own, reports=(*own.reports, *map(_in_few_words, others)), ask=ask)
+        self.context.effects.append(Send(Remote(node, "ccm"), reach))
+
+    def tell(self, node: str, *, ask: bool = False) -> None:
+        """Our report, and all that the node needs from us, whatever it was told before."""
+        self._passed_on[node] = self.context.links.relays([node]).get(node, [])
+        self._send(node, self._passed_on[node], ask=ask)
+
+    def ask_everyone(self, *, floods: bool = False) -> None:
+        """`floods`: with all reports that we have. Who can be heard by nobody who knows what it lacks needs that."""
+        self.said = self._own()
+        reports = self.context.links.reports().values() if floods else ()
+        others = [_in_few_words(report) for report in reports if report.node != self.context.node]
+        if len(others) > FLOOD_LIMIT:
+            self._flooded += FLOOD_LIMIT
+            others = [others[(self._flooded + number) % len(others)] for number in range(FLOOD_LIMIT)]
+        reach = replace(self.said, reports=(*self.said.reports, *others), ask=True)
+        self.context.effects.append(Send(Everyone("ccm"), reach))
 
     def publish(self, *, passes_on: bool = False) -> bool:
         """Broadcast what this node has to say, when it has changed; else, if it `passes_on` what others say, give that
         to the nodes that lack it. Whether there was anything."""
-        reach = self.reach(ask=self.said is None)
         if self.said is None:
-            self.context.effects.append(Send(Everyone("ccm"), reach))
-            self.said = reach
-        elif _own_words(reach) != _own_words(self.said):
+            self._passed_on.clear()
+            self.ask_everyone()
+        elif self._has_own_news():
             # Of nodes that die together nobody needs the reports once everybody has seen it: they wait.
-            own = reach.reports[:1]
-            self.context.effects.append(Send(Everyone("ccm"), replace(reach, reports=own)))
-            self.said = replace(reach, reports=own + self.said.reports[1:])
-        elif passes_on and _has_new_relays(reach, self.said):
-            self.context.effects.extend(Send(Remote(node, "ccm"), reach) for node in self.context.links.lacking())
-            self.said = reach
+            self.said = self._own()
+            self.context.effects.append(Send(Everyone("ccm"), self.said))
+        elif passes_on and (news := self._news_of_others()):
+            for node, reports in news.items():
+                self._send(node, reports)
+                self._passed_on[node] += reports
             self._relayed()
         else:
             return False
         return True
 
+    def _has_own_news(self) -> bool:
+        return self.said is None or _own_words(self._own()) != _own_words(self.said)
+
+    def _news_of_others(self) -> dict[str, list[Report]]:
+        """By listener: what it needs from us and has not had. What it needs no longer is forgotten."""
+        links, before = self.context.links, self._passed_on
+        self._passed_on, news = {}, {}
+        for node, reports in links.relays(links.peers).items():
+            had = {report.node: report for report in before.get(node, ())}
+            self._passed_on[node] = [report for report in reports if had.get(report.node) == report]
+            if len(self._passed_on[node]) < len(reports):
+                news[node] = [report for report in reports if had.get(report.node) != report]
+        return news
+
     def pause_ms(self) -> int:
         """How long news that can wait has to, beyond being gathered: while a node comes and goes every other node
         would pass on every word of every other."""
-        if self.said is None or _own_words(self.reach(ask=False)) != _own_words(self.said):
+        if self._has_own_news():
             return 0
         return max(self.relayed_at + self.relay_pause_ms - self.context.now, 0)
 
@@ -96,12 +137,9 @@ class Reporter:
         of that somewhat later."""
         if self.said is None:
             return False
-        reach = self.reach(ask=False)
-        if _own_words(reach) == _own_words(self.said):
-            return _has_new_relays(reach, self.said)
-        own = self.context.links.peers[self.context.node].report
-        assert own is not None
-        before = self.said.reports[0]
+        if not self._has_own_news():
+            return bool(self._news_of_others())
+        own, before = self._own().reports[0], self.said.reports[0]
         grown = set(own.hears) >= set(before.hears)
         same = replace(own, hears=before.hears, missed=before.missed)
         return grown and _own_substance(same) == _own_substance(before)
@@ -110,14 +148,13 @@ class Reporter:
 def _own_substance(report: Report) -> Report:
     """A promise alone is told to the proposer, and to all when there is no rest. Whom the node misses counts, and not
     in which words."""
-    return replace(report, serial=0, promised=0, promise=None, missed=dict.fromkeys(report.missed, ""))
+    return replace(_in_few_words(report), serial=0, promised=0, promise=None)
 
 
 def _own_words(reach: Reach) -> Reach:
-    return replace(reach, reports=(_own_substance(reach.reports[0]),), ask=False)
+    return replace(reach, reports=(_own_substance(reach.reports[0]),))
 
 
-def _has_new_relays(reach: Reach, said: Reach) -> bool:
-    """What is not passed on any more is no news."""
-    passed_on = {report.node: replace(report, serial=0) for report in said.reports[1:]}
-    return any(passed_on.get(report.node) != replace(report, serial=0) for report in reach.reports[1:])
+def _in_few_words(report: Report) -> Report:
+    """As it is passed on: whom the node misses, without the grounds, which it tells its own listeners."""
+    return replace(report, missed=dict.fromkeys(report.missed, ""))

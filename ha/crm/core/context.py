@@ -44,7 +44,8 @@ class Context:
         self.inbox: deque[Message] = deque()
         self.linked: set[str] = set()
         self.view: View | None = None
-        self.in_doubt = False
+        self.misses_member = False
+        """ccm does not hear a member of the view: another view is about to be agreed."""
         self.peer_up: dict[str, bool] = {}
         self.peer_down_since: dict[str, Instant] = {}
         self._serial = 0
@@ -106,6 +107,11 @@ class Context:
     @property
     def view_id(self) -> ViewId | None:
         return self.view.id if self.view is not None else None
+
+    @property
+    def in_doubt(self) -> bool:
+        """Whether the quorum may be lost, so that nothing new begins. Who has none anyway must go on stopping."""
+        return self.misses_member and (self.view is None or self.view.quorate)
 
     def is_absent(self, node: str) -> bool:
         """Whether a member's crmd has been gone for so long that nobody waits for it."""

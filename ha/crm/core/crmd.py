@@ -267,7 +267,7 @@ class Crmd:
     def membership(self, event: MembershipEvent) -> None:
         self.lease.ccm_spoke()
         if event.event == "NOT_PRIMARY":
-            self.context.in_doubt = True
+            self.context.misses_member = True
             self.timeline.doubt()
             return
         self._agreed(event)
@@ -275,7 +275,7 @@ class Crmd:
 
     def _agreed(self, event: MembershipEvent) -> None:
         """A view, the same as before or a new one, or none for this node."""
-        was_in_doubt, self.context.in_doubt = self.context.in_doubt, False
+        was_in_doubt, self.context.misses_member = self.context.in_doubt, False
         if event.view is None:
             self._evicted(event.event)
             return

@@ -4,6 +4,7 @@
 heartbeat     the Machine: dispatches events, ties the parts below together
 nodes         states of nodes and links; who was heard when
 detector      when silence means death, and when it only means that we were late ourselves
+probes        a node that is late is asked for its status before it is given up
 arrivals      how regularly packets come over a link, and which silence is therefore long
 suspicion     the adaptive mode: who is given up before deadtime, once others miss it too
 association   with each peer: a session agreed by both ends, below which nothing counts

@@ -30,8 +30,8 @@ def _rhythm(link: Link) -> str:
 class Accusations:
     def __init__(self) -> None:
         self.kept: deque[Accusation] = deque(maxlen=MAX_ACCUSATIONS)
-        self.standing: set[tuple[str, str]] = set()
-        """(accuser, node) of what other nodes say at present: it is kept once, not with each of their packets."""
+        self.standing: dict[str, frozenset[str]] = {}
+        """By accuser, what other nodes say at present: it is kept once, not with each of their packets."""
 
     def ours(self, own: str, node: Node, evidence: str, late_ms: int, now: Instant) -> None:
         """This node calls `node` dead. `late_ms`: how late our own loop was at worst within deadtime."""
@@ -44,10 +44,10 @@ class Accusations:
 
     def others(self, accuser: str, named: list[str], now: Instant) -> None:
         """A status of `accuser` names all nodes that it has lost."""
-        said = {(accuser, node) for node in named}
-        for pair in sorted(said - self.standing):
-            self.kept.append(Accusation(now, accuser, pair[1], "its status says so", (), 0))
-        self.standing = {pair for pair in self.standing if pair[0] != accuser} | said
+        said = frozenset(named)
+        for node in sorted(said.difference(self.standing.get(accuser, ()))):
+            self.kept.append(Accusation(now, accuser, node, "its status says so", (), 0))
+        self.standing[accuser] = said
 
     def about(self, node: str, wall_offset_ms: int) -> list[AccusationLine]:
         return [

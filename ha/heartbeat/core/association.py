@@ -34,6 +34,8 @@ FIRST_HELLO_MS = 20  # repeated after this, then twice as long, up to MAX_HELLO_
 MAX_HELLO_MS = 250
 MAX_QUESTION_MS = 2_000  # the same for what is asked in an association that stands, for as long as nobody answers
 MIN_HELLO_INTERVAL_MS = 5  # hellos in answer to packets
+DOUBTFUL_REPEATS = 2
+DOUBT_MS = 10_000
 
 
 class Outbound(Struct, frozen=True):
@@ -65,6 +67,8 @@ class Association:
         self.hello_at: Instant | None = None
         self.hello_wait_ms = FIRST_HELLO_MS
         self.last_hello_at: Instant | None = None
+        self.doubt_until: Instant = 0
+        """Either end had to repeat itself more than once: what we send may not reach the peer."""
 
     @property
     def newest_seen(self) -> int:
@@ -85,6 +89,7 @@ class Association:
         self.attached = 0
         self.established = False
         self.breaks += 1
+        self.doubt_until = 0
         self.outgoing = Outgoing(self.fragment_bytes, self.max_repeat_ms)
         self.incoming = Incoming()
         self.hello_at = None
@@ -114,6 +119,8 @@ class Association:
             raise Violation(f"acknowledges chunk {seen} that was never sent")
         if isinstance(packet, Chunk):
             arrivals += self.incoming.receive(packet, now)
+            if self.incoming.repeats >= DOUBTFUL_REPEATS:
+                self.doubt_until = now + DOUBT_MS
         return arrivals
 
     def _attach(self, packet: StreamPacket, now: Instant, up_modules: list[str], arrivals: list[Began | Frame]) -> bool:
@@ -153,7 +160,8 @@ class Association:
             self.hello_wait_ms = min(self.hello_wait_ms * 2, MAX_QUESTION_MS if self.established else MAX_HELLO_MS)
         if not self.established:  # nor is it known at which address the peer is: data would go to all of them
             return packets
-        packets += self._data(now)
+        if self.outgoing.queues or self.outgoing.pieces:
+            packets += self._data(now)
         if self.incoming.ack_at is not None and now >= self.incoming.ack_at:
             seen, missing = self.incoming.gaps()
             packets.append(Outbound(Ack(self.session, self.attached, self.incoming.acknowledged, seen, missing)))
@@ -163,6 +171,8 @@ class Association:
     def _data(self, now: Instant) -> list[Outbound]:
         packets = []
         for piece, push in self.outgoing.due(now):
+            if piece.repeats >= DOUBTFUL_REPEATS:
+                self.doubt_until = now + DOUBT_MS
             frame = piece.frame
             chunk = Chunk(
                 session=self.session,
@@ -184,10 +194,12 @@ class Association:
 
     def deadline(self) -> Instant | None:
         """When `due` must be asked again though nothing has arrived."""
-        moments = [self.hello_at]
+        earliest = self.hello_at
         if self.established:
-            moments += [self.incoming.ack_at, self.outgoing.deadline()]
-        return min((moment for moment in moments if moment is not None), default=None)
+            for moment in (self.incoming.ack_at, self.outgoing.deadline()):
+                if moment is not None and (earliest is None or moment < earliest):
+                    earliest = moment
+        return earliest
 
 
 __all__ = ["Association", "Began", "Outbound", "QueueFull", "Violation"]

@@ -70,10 +70,13 @@ class Context:
     def fired(self, timer: str) -> None:
         self.armed.pop(timer, None)
 
-    def broadcast(self, items: list[tuple[str, Value]], times: int = 1, compact: bool = False) -> None:
-        """A numbered packet to all nodes, kept for those that ask for it again."""
+    def broadcast(
+        self, items: list[tuple[str, Value]], times: int = 1, compact: bool = False
+    ) -> list[tuple[str, Value]]:
+        """A numbered packet to all nodes, kept for those that ask for it again. Returns its fields."""
         self.seq += 1
         numbered: list[tuple[str, Value]] = [*items, ("seq", f"{self.seq:x}")]
         self.history.keep(self.seq, numbered)
-        sends = self.transmitter.to_all([*numbered, ("srcuuid", self.transmitter.uuid)], self.now, compact)
-        self.effects.extend(sends * times)
+        said = [*numbered, ("srcuuid", self.transmitter.uuid)]
+        self.effects.extend(self.transmitter.to_all(said, self.now, compact) * times)
+        return said

@@ -15,6 +15,7 @@ from ha.heartbeat.core.inquiries import Inquiries
 from ha.heartbeat.core.legacy import is_announcement
 from ha.heartbeat.core.peers import CCM, HARESOURCES, MEMBERS_TOLD, Peers
 from ha.heartbeat.core.pings import Pings, PingState
+from ha.heartbeat.core.probes import TIMER as PROBE
 from ha.heartbeat.core.reception import Reception
 from ha.heartbeat.core.reload import merge
 from ha.heartbeat.model import AuthKeys, HaCf
@@ -234,7 +235,7 @@ class Heartbeat:
     def _set_nodes(self, message: SetNodes) -> None:
         """Written only when it says something new: ccm tells it at each of its starts. Nobody hears less of us while a
         slow disk writes it."""
-        self.peers.farewell = message.farewell
+        self.peers.farewell, self.peers.votes = message.farewell, message.nodes
         names = frozenset(message.nodes)
         if (names, frozenset(message.deleted)) == (self.agreed, self.peers.deleted):
             return
@@ -327,7 +328,7 @@ class Heartbeat:
 
     def _send_status(self) -> None:
         self.last_status_at = self.context.now
-        self.context.broadcast(self._status_items(self.context.state), compact=True)
+        self.peers.probes.status = self.context.broadcast(self._status_items(self.context.state), compact=True)
 
     # Timers ----------------------------------------------------------------------------------------------------------
 
@@ -338,6 +339,9 @@ class Heartbeat:
             return
         if kind == NEWS:
             self.context.fired(NEWS)  # `_follow_up` does it
+            return
+        if kind == PROBE:
+            self.peers.probes.fired()
             return
         if kind == INQUIRY:
             self.inquiries.fired(int(name))
@@ -358,9 +362,11 @@ class Heartbeat:
         self._send_status()
         self.peers.changed = False
         self.peers.check_links()
+        self.peers.probes.watch()
         self.pings.ask()
         for node in self.peers.nodes.values():
-            self.reception.legacy.request_missing(node)
+            if not node.ours:
+                self.reception.legacy.request_missing(node)
         next_at = context.now + context.times.keepalive_ms
         context.wake_by(KEEPALIVE, next_at)
         self.punctuality.expect(next_at)
@@ -460,20 +466,22 @@ class Heartbeat:
         if message.to_node in (None, context.node):
             deliver = Deliver(from_node=context.node, from_module=from_module, body=message.body)
             context.effects.extend(context.modules.deliver(message.to_module, deliver))
-        for node in self.peers.nodes.values():
-            if message.to_node not in (None, node.name):
-                continue
-            if node.alive and node.ours:
-                self.peers.submit(node, frame)
-            elif message.to_node is not None:
-                context.complain(
-                    f"to {node.name}", "info", f"a message of {from_module} to {node.name} ({node.state}) is dropped"
-                )
-                return
-        if message.to_node not in (None, context.node) and message.to_node not in self.peers.nodes:
-            context.complain(
-                "to nobody", "warning", f"a message of {from_module} to {message.to_node!a}, which is no node"
-            )
+        if message.to_node is None:
+            for node in self.peers.alive():
+                if node.ours:
+                    self.peers.submit(node, frame)
+        elif message.to_node != context.node:
+            self._transmit_to(message.to_node, frame)
+
+    def _transmit_to(self, name: str, frame: Frame) -> None:
+        context, node = self.context, self.peers.nodes.get(name)
+        if node is None:
+            context.complain("to nobody", "warning", f"a message of {frame.from_module} to {name!a}, which is no node")
+        elif node.alive and node.ours:
+            self.peers.submit(node, frame)
+        else:
+            text = f"a message of {frame.from_module} to {name} ({node.state}) is dropped"
+            context.complain(f"to {name}", "info", text)
 
     def _announce(self, message: Announce) -> None:
         """By a numbered packet to a Heartbeat 3.0.6, by the association to one of ours."""

@@ -47,13 +47,21 @@ class Incoming:
         self.waiting_bytes = 0
         self.unacknowledged = 0
         self.ack_at: Instant | None = None
+        self.repeats = 0
+        """How often, since the last new chunk, the peer has begun to repeat what we have."""
+        self._repeated = 0
+        self._repeated_at: Instant = 0
 
     def receive(self, chunk: Chunk, now: Instant) -> list[Frame]:
         """The frames that are complete with this chunk. Raises Violation."""
         number = chunk.number
         if number <= self.acknowledged or number in self.ahead:
             self._ack_by(now)  # the peer repeats itself: it does not know that we have it
+            if not self.repeats or (number <= self._repeated and now >= self._repeated_at + ACK_DELAY_MS):
+                self.repeats += 1  # not for the copies that other media bring at the same time
+            self._repeated, self._repeated_at = number, now
             return []
+        self.repeats = 0
         if number > self.acknowledged + MAX_CHUNKS_AHEAD:
             return []
         self.ahead[number] = None

@@ -76,7 +76,11 @@ class Node(Struct):
     unheard: frozenset[str] = frozenset()
     """Whom it has not heard since it started."""
     complaints: tuple[str, str, str] | None = None
-    """The same, as the status had it: lost, suspected, unheard. None before its first one."""
+    """The same, as the status had it: lost, suspected, unheard. None: the next one is read anew."""
+    lost_session: int = 0
+    """Its latest status says that it has lost us, and would begin this session next; 0: it does not say so."""
+    answer_from: Instant = 0
+    """No probe of it is answered before then."""
     suspected: bool = False
     """Silent for longer than usual, see `suspicion`."""
     port_closed: bool = False

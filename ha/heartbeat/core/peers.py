@@ -7,7 +7,8 @@ Life and death of a peer that speaks our association
     proved       the association is established: the peer has answered a number of this very run, so it is no replay.
                  Now it is `up` or `active`, as it says of itself
     dead         silent for deadtime; or its machine was booted anew; or it says that it has lost us, for a link that
-                 works in one direction only is no link
+                 works in one direction only is no link. While most of its packets are lost it stays dead, unless it is
+                 needed for a majority: it would come and go every few seconds
     left         it said goodbye
 
 A peer whose heartbeat alone restarts (greater generation, same boot) within deadtime keeps its state; its association
@@ -17,7 +18,7 @@ begins anew. A Heartbeat 3.0.6 is believed without an association.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Protocol
 
 from ha.heartbeat.core.accusations import Accusations
@@ -25,6 +26,7 @@ from ha.heartbeat.core.association import Association, Began, QueueFull, Violati
 from ha.heartbeat.core.context import Context
 from ha.heartbeat.core.detector import Punctuality, Silence
 from ha.heartbeat.core.nodes import ALIVE, Link, Node
+from ha.heartbeat.core.probes import Probes
 from ha.heartbeat.core.sequence import ACK_EVERY, PeerSequence
 from ha.heartbeat.core.suspicion import Suspicion
 from ha.heartbeat.core.transmitter import fragment_bytes
@@ -69,11 +71,14 @@ class Peers:
         self.accusations = Accusations()
         self.punctuality = Punctuality(context.times)
         self.suspicion = Suspicion(context, self.punctuality, self.nodes)
+        self.probes = Probes(context, self.nodes)
         self.audience: Audience
         self.inquired: Callable[[Node, Frame], None]
         """What another heartbeat says to ours. Both are set by the machine, which knows all."""
         self.deleted: frozenset[str] = frozenset()
         """They are not heard, whatever ha.cf and autojoin say, until they are added again."""
+        self.votes: Mapping[str, int] = context.ha_cf.weights
+        """By node; who is not named has one."""
         self.farewell = b""
         """What they are told when they speak: a message for their ccm."""
         self.farewells: dict[str, Instant] = {}
@@ -140,6 +145,8 @@ class Peers:
             ),
         )
         self.nodes[name] = node
+        for other in self.nodes.values():
+            other.complaints = None  # what they say of this one was passed over
         context.wake_by(f"dead:{name}", init_deadline)
         return node
 
@@ -211,12 +218,23 @@ class Peers:
     def announce(self, node: Node, announced: NodeState) -> None:
         """The node says of itself that it is in this state."""
         node.announced = announced
+        if node.state == "dead" and node.ours and node.sequence.is_lossy and self._has_majority():
+            text = f"node {node.name} stays dead: it is heard now and then, but most of its packets are lost"
+            self.context.complain(f"lossy {node.name}", "warning", text)
+            if node.greeting:
+                self._give_up(node)
+            return
         if node.state != "init" and node.state not in ALIVE and not node.greeting:
             self.context.note("info", f"node {node.name} is heard again, {node.state} so far")
         if node.ours and not node.association.established:
             self._greet(node)
         else:
             self._promote(node)
+
+    def _has_majority(self) -> bool:
+        """Whether we can do without the dead: more than half of all votes are here."""
+        votes = {name: self.votes.get(name, 1) for name in (self.context.node, *self.nodes)}
+        return 2 * (votes[self.context.node] + sum(votes[node.name] for node in self.alive())) > sum(votes.values())
 
     def _greet(self, node: Node) -> None:
         if not node.greeting and not node.alive:
@@ -413,7 +431,7 @@ class Peers:
 
     def _give_up(self, node: Node) -> None:
         node.greeting = node.suspected = False
-        node.misses = frozenset()
+        node.misses, node.complaints = frozenset(), None
         node.held.clear()
         node.forget_addresses()
         node.association.break_off(self.context.now)

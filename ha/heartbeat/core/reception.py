@@ -12,6 +12,7 @@ from ha.heartbeat.core.context import Context
 from ha.heartbeat.core.legacy import Legacy
 from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.core.peers import FAREWELL, Peers
+from ha.heartbeat.core.probes import PROBE
 from ha.heartbeat.core.transmitter import UNNUMBERED, VIA
 from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.heartbeat.model.stream import ACK, DATA, HELLO, from_fields
@@ -19,7 +20,6 @@ from ha.heartbeat.model.wire import BadSignature, Fields, WireError, unpack
 from ha.heartbeat.msg import NodeState
 from ha.machine import Instant, Wire
 
-NO_COMPLAINTS = ("", "", "")
 LATELY_MS = 10_000
 MAX_VIA_LENGTH = 64  # of a peer's name on a medium
 _ANNOUNCED: dict[str, NodeState] = {"init": "init", "up": "up", "active": "active", "dead": "dead"}
@@ -135,9 +135,11 @@ class Reception:
         self.peers.heard(node, wire)
         node.uuid = fields.binary("srcuuid")
         complaints = fields.text("lost"), fields.text("suspects"), fields.text("unheard")
-        if complaints != NO_COMPLAINTS or complaints != node.complaints:  # at rest there are none, packet after packet
-            node.complaints = complaints
+        if complaints != node.complaints:  # they are the same, packet after packet
             self._complains(node, *complaints)
+            node.complaints = complaints
+        if node.lost_session:
+            self.peers.lost_us(node, node.lost_session)
         self.peers.announce(node, announced)
 
     def _complains(self, node: Node, lost: str, suspected: str, unheard: str) -> None:
@@ -148,9 +150,11 @@ class Reception:
         suspects = suspected.split(" ")[:MAX_NODES]
         misses = frozenset(name for name in (*known, *suspects) if name in self.peers.nodes)
         self.peers.observed(node, misses, misses.intersection(unheard.split(" ")[:MAX_NODES]))
-        for name, _, session in entries:
-            if name == self.context.node:
-                self.peers.lost_us(node, Fields([("session", session)]).hexadecimal("session") or 0)
+        sessions = Fields((name, session) for name, _, session in entries if name == self.context.node)
+        node.lost_session = sessions.hexadecimal(self.context.node) or 0
+
+    def _probe(self, node: Node, fields: Fields, _wire: Wire) -> None:
+        self.peers.probes.asked(node, fields.text("late"))
 
     def _rexmit(self, node: Node, fields: Fields, _wire: Wire) -> None:
         self.legacy.repeat(node, fields)
@@ -185,6 +189,7 @@ HANDLERS: dict[str, Handler] = {
     HELLO: Reception._hello,
     DATA: Reception._stream,
     ACK: Reception._stream,
+    PROBE: Reception._probe,
     FAREWELL: Reception._farewell,
     "NS_rexmit": Reception._rexmit,
     "NS_nak_rexmit": Reception._nak_rexmit,

@@ -21,6 +21,9 @@ MAX_GAP = 250  # a greater jump starts over, as in Heartbeat 3.0.6
 MAX_REPEATS_PER_REQUEST = 50
 ACK_EVERY = 10
 REQUEST_AFTER_MS = 50
+LOSSY_AFTER, SOUND_AFTER = 3, 5
+"""A peer is lossy when so many packets in a row came after a gap each, until so many in a row came after none. A cable
+that was out makes one gap, however long."""
 
 Arrival: TypeAlias = Literal["new", "late", "duplicate"]
 
@@ -62,24 +65,35 @@ class PeerSequence:
         self.acknowledged = 0
         self.missing: dict[int, Instant] = {}
         """When to ask for it (again)."""
+        self.is_lossy = False
+        self._contrary = 0
+        """Packets in a row that spoke against `is_lossy`."""
 
     def restart(self) -> None:
-        self.last = self.acknowledged = 0
+        self.last = self.acknowledged = self._contrary = 0
+        self.is_lossy = False
         self.missing.clear()
 
     def receive(self, seq: int, now: Instant) -> Arrival:
         if seq > self.last:
-            if self.last and seq <= self.last + MAX_GAP:
+            has_gap = 0 < self.last < seq - 1
+            self._judge(has_gap)
+            if has_gap and seq <= self.last + MAX_GAP:
                 self.missing.update(dict.fromkeys(range(self.last + 1, seq), now + REQUEST_AFTER_MS))
-            elif self.last:
+            elif has_gap:
                 self.missing.clear()
             self.last = seq
-            for old in [number for number in self.missing if number < seq - MAX_GAP]:
-                del self.missing[old]
+            while self.missing and (oldest := next(iter(self.missing))) < seq - MAX_GAP:
+                del self.missing[oldest]
             return "new"
         if self.missing.pop(seq, None) is not None:
             return "late"
         return "duplicate"
+
+    def _judge(self, has_gap: bool) -> None:
+        self._contrary = 0 if has_gap == self.is_lossy else self._contrary + 1
+        if self._contrary == (LOSSY_AFTER if has_gap else SOUND_AFTER):
+            self.is_lossy, self._contrary = has_gap, 0
 
     def acknowledge(self) -> int:
         """The number to acknowledge now, 0 for none: every tenth, once nothing up to it is missing.

@@ -112,10 +112,11 @@ class Transmitter:
 
     def seeks(self, node: Node) -> bool:
         """Whether we hear the node, and do not know which address is its own: what we send goes to all of them."""
-        return any(
-            medium not in node.targets and len(peers) > 1 and medium.startswith(UNICAST) and self._works(node, medium)
-            for medium, peers in self.peers.items()
-        )
+        for medium, peers in self.peers.items():
+            is_unknown = len(peers) > 1 and medium not in node.targets and medium.startswith(UNICAST)
+            if is_unknown and self._works(node, medium):
+                return True
+        return False
 
     def _known(self, node: Node, medium: str) -> list[str]:
         """The address by which the node was reached, for as long as it answers."""
@@ -147,7 +148,7 @@ class Transmitter:
         """The node tells by which of our addresses it was reached. What is none of ours is passed over."""
         for entry in text.split(VIA):
             medium, _, peer = entry.rpartition(" ")
-            if peer in self.peers.get(medium, ()):
+            if peer and peer in self.peers.get(medium, ()):
                 node.targets[medium] = peer
 
     def _works(self, node: Node, medium: str) -> bool:
@@ -155,11 +156,14 @@ class Transmitter:
         return link is not None and link.up
 
     def _addresses(self, node: Node, medium: str, now: Instant) -> list[str]:
-        """Of a broadcast medium the one that all hear, though it costs them: a node whose own address is filtered, or
-        taken by another machine, would else be heard, count as active, and never get an acknowledgement."""
+        """On a broadcast medium the one from which the node is heard: else n nodes that tell each other something
+        would read n³ packets. That address may be filtered, or taken by another machine, while the node is still heard:
+        so when the association has its doubts, the one that all hear."""
         target = node.targets.get(medium)
         if target is not None:
             return [target]
+        if medium.startswith(BROADCAST) and medium in node.sources and node.ours:
+            return [node.sources[medium]] if now >= node.association.doubt_until else self.peers[medium]
         guess = self._guess(node, medium, now) if medium.startswith(UNICAST) else []
         return guess or self.peers[medium]
 

@@ -26,10 +26,10 @@ from ha.machine import (
     Connected,
     Disarm,
     Event,
-    Everyone,
     Fired,
     Local,
     Lost,
+    Members,
     Message,
     Note,
     Persist,
@@ -182,7 +182,7 @@ class World:
                 node.answers.append(message)
             case Send(Remote(other, _), message):
                 self._after(1, partial(self._deliver, node.name, other, codec.encode(message)))
-            case Send(Everyone(_), message):
+            case Send(Members(_), message):
                 for other in self.names:
                     self._after(1, partial(self._deliver, node.name, other, codec.encode(message)))
             case Arm(timer, deadline):

@@ -190,8 +190,12 @@ def test_a_one_way_link_cuts_out_the_younger_end_and_it_learns_that_it_is_out() 
     assert events(world, "c") == ["NOT_PRIMARY", "EVICTED", "INVALID"]
 
 
-def test_doubt_is_told_and_taken_back_when_the_view_stands_after_all() -> None:
-    world = started("abc")
+@pytest.mark.parametrize(("off", "stands"), [("", "PRIMARY_RESTORED"), ("defg", "INVALID")])
+def test_doubt_is_told_and_taken_back_when_the_view_stands_after_all(off: str, stands: str) -> None:
+    world = started("abc" + off)
+    for name in off:
+        world.power_off(name)
+    world.run(2_000)
     core = world.nodes["c"].core
     assert core is not None
 
@@ -203,7 +207,7 @@ def test_doubt_is_told_and_taken_back_when_the_view_stands_after_all() -> None:
 
     # c misses b and cannot know whether b died or only its link: it waits for what a makes of it.
     assert told("dead") == ["NOT_PRIMARY"]
-    assert told("active") == ["PRIMARY_RESTORED"]
+    assert told("active") == [stands]
 
 
 def test_a_hung_ccm_on_a_node_that_is_heard_is_cut_out_in_the_end() -> None:

@@ -337,6 +337,25 @@ def test_on_a_broadcast_medium_a_node_is_spoken_to_whatever_is_wrong_with_its_ad
     assert world.hosts["b"].bodies("cib", "a") == bodies
 
 
+def test_on_a_broadcast_medium_what_is_for_one_node_is_not_read_by_all() -> None:
+    world = settled(media="bcast eth0")
+    before = world.heard["c"]
+    world.transmit("a", "b", bytes(500_000))
+    world.run(100)
+    assert world.hosts["b"].bodies("cib", "a") == [bytes(500_000)]
+    assert world.heard["c"] - before <= len(world.names)  # keepalives
+
+
+def test_who_only_acknowledges_goes_back_to_broadcasts_too() -> None:
+    world = settled(media="bcast eth0")
+    world.filtered.add("10.0.0.2:694")
+    bodies = [bytes(50_000)] * 40
+    for body in bodies:
+        world.transmit("b", "a", body)
+    world.run(300)
+    assert world.hosts["a"].bodies("cib", "b") == bodies
+
+
 def test_an_address_that_changed_is_learnt_anew() -> None:
     """Nodes b and c swap their addresses while they are off."""
     world = settled(media=UCAST)

@@ -1,0 +1,20 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""How a message for other nodes is handed to the ground, by the shell and by the simulator alike (docs/ground.md)."""
+
+from __future__ import annotations
+
+from ha.ccm.msg import Multicast
+from ha.heartbeat.msg import Transmit
+from ha.ipc import codec
+from ha.machine import Everyone, Local, Members, Message, Remote
+
+CARRIERS = frozenset({Local("heartbeat"), Local("ccm")})
+"""Whose Deliver is believed."""
+
+
+def envelope(to: Remote | Everyone | Members, message: Message) -> tuple[str, Message]:
+    """(the worker of this node that carries the message, what it is to be told)."""
+    body = codec.encode(message)
+    if isinstance(to, Members):
+        return "ccm", Multicast(to_module=to.module, body=body)
+    return "heartbeat", Transmit(to_node=to.node if isinstance(to, Remote) else None, to_module=to.module, body=body)

@@ -1,0 +1,167 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""View-synchronous multicast over the production heartbeat and ccm. `ViewSynchrony` watches every run as well."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from random import Random
+
+import pytest
+from msgspec.structs import replace
+
+from ha.attrd.msg import ClearNode
+from ha.ccm.core import membership, multicast
+from ha.ccm.msg import WINDOW, Casts, MembershipEvent, Reach
+from ha.machine import Effect, Event, Received, Remote
+from ha.sim.cluster import Cluster
+from ha.sim.process import Process
+from ha.sim.programs import Program
+from ha.sim.stack import make_world
+from ha.sim.world import Watcher, Wrap
+from tests.sim.planted import Planted
+
+NODES = ["n1", "n2", "n3", "n4"]
+
+
+class Group(Watcher):
+    """A cluster at rest. `heard`: by node, the words and views that its module was told since."""
+
+    def __init__(self, seed: int = 1, wrap: Wrap | None = None) -> None:
+        self.world = make_world(NODES, {"layers": "ground"}, seed, wrap)
+        self.cluster = Cluster(self.world)
+        self.cluster.start(NODES)
+        self.world.run_for(1_000)
+        self.heard: defaultdict[str, list[str]] = defaultdict(list)
+        self.between_ccms: Counter[str] = Counter()
+        self.world.watch(self)
+
+    def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None:
+        match process.name, event:
+            case "attrd", Received(Remote(), ClearNode(node=word)):
+                self.heard[process.node.name].append(word)
+            case "attrd", Received(_, MembershipEvent(event="NEW_MEMBERSHIP", view=view)) if view is not None:
+                self.heard[process.node.name].append(f"view of {len(view.members)}")
+            case "ccm", Received(Remote(), message):
+                self.between_ccms[type(message).__name__] += 1
+
+    def say(self, node: str, *words: str) -> None:
+        program = Program("test", self.cluster.process(node, "attrd"), lambda answer: None)
+        for word in words:
+            program.say(ClearNode(node=word))
+
+
+def test_all_hear_all_in_order_beyond_the_window_and_then_there_is_silence() -> None:
+    group, words = Group(), [str(number) for number in range(2 * WINDOW + 5)]
+    group.world.network.weather.loss = 0.1
+    group.say("n2", *words)
+    group.world.run_for(10_000)
+    assert group.heard == dict.fromkeys(NODES, words)
+    group.between_ccms.clear()
+    group.world.run_for(10_000)
+    assert not group.between_ccms
+
+
+@pytest.mark.parametrize(("sender", "witness"), [("n4", "n1"), ("n4", "n3"), ("n1", "n2"), ("n1", "n4")])
+def test_last_words_that_one_has_heard_reach_all_survivors_before_the_view(sender: str, witness: str) -> None:
+    group = Group()
+    survivors = [node for node in NODES if node != sender]
+    for node in survivors:
+        if node != witness:
+            group.cluster.cut(sender, node)
+    group.say(sender, "last", "words")
+    group.world.run_for(5)
+    assert set(group.heard) == {sender, witness}
+    group.cluster.power_off(sender)
+    group.world.run_for(2_000)
+    assert [group.heard[node] for node in survivors] == [["last", "words", "view of 3"]] * 3
+
+
+def test_what_all_have_costs_a_change_of_view_nothing() -> None:
+    group = Group()
+    group.cluster.power_off("n4")
+    group.say("n2", "never stable")
+    group.world.run_for(2_000)
+    assert group.heard == {node: ["never stable", "view of 3"] for node in NODES[:3]}
+    assert (group.between_ccms["Accept"], group.between_ccms["Flush"]) == (2, 0)
+
+
+def test_what_is_said_while_a_view_is_agreed_is_heard_in_it() -> None:
+    group = Group()
+    group.cluster.power_off("n4")
+    group.world.run_for(700)
+    group.cluster.freeze("n3", "ccm")
+    assert group.world.run_while(lambda: not group.between_ccms["Accept"], 800)
+    group.say("n2", "meanwhile")
+    group.world.run_for(2_000)
+    assert group.heard["n1"] == group.heard["n2"] == ["view of 3", "meanwhile"]
+
+
+@pytest.mark.parametrize("worker", ["heartbeat", "ccm"])
+def test_what_dies_with_a_worker_of_the_receiver_is_cast_again(worker: str) -> None:
+    group = Group()
+    group.say("n2", "before")
+    group.world.run_for(50)
+    group.cluster.freeze("n3", worker)
+    group.say("n2", "lost")
+    group.world.run_for(50)
+    group.cluster.kill("n3", worker)
+    group.world.run_for(100)
+    group.say("n2", "after")
+    group.world.run_for(2_000)
+    assert [word for word in group.heard["n3"] if word != "view of 4"] == ["before", "lost", "after"]
+
+
+def test_a_flood_is_cut_off_and_told_of_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(multicast, "MAX_WAITING", 10)
+    group, words = Group(), [str(number) for number in range(WINDOW + 50)]
+    group.cluster.power_off("n4")
+    group.say("n2", *words)
+    group.world.run_for(2_000)
+    assert group.heard["n1"] == [*words[:WINDOW], "view of 3", *words[WINDOW : WINDOW + 10]]
+    assert sum("messages of attrd are dropped" in line.text for line in group.world.trace) == 1
+
+
+class OlderN3(Planted):
+    """A ccm among whose peers n3 is of a release without multicast."""
+
+    def hears(self, event: Event) -> Event | None:
+        match event:
+            case Received(_, Casts()):
+                assert self.node != "n3"
+            case Received(Remote("n3"), Reach(reports=(own, *others)) as reach):
+                return replace(event, message=replace(reach, reports=(replace(own, multicasts=False), *others)))
+        return event
+
+
+def test_a_member_of_an_older_release_hears_it_too() -> None:
+    group = Group(wrap=lambda node, worker, machine: OlderN3(machine, node) if worker == "ccm" else machine)
+    words = [str(number) for number in range(WINDOW + 5)]
+    group.say("n2", *words)
+    group.world.run_for(2_000)
+    assert group.heard == dict.fromkeys(NODES, words)
+
+
+@pytest.mark.parametrize("seed", range(1, 13))
+def test_all_speak_while_links_and_workers_come_and_go(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    if seed % 2:
+        monkeypatch.setattr(membership, "NODES_PER_REVIEW_MS", 1)  # news is gathered, as in a large cluster
+    group, chance = Group(seed), Random(seed)
+    group.world.network.weather.loss, group.world.network.weather.jitter_us = 0.05, 5_000
+    for number in range(300):
+        one, other = chance.sample(NODES, 2)
+        group.say(chance.choice(NODES), str(number))
+        if number % 25 == 0:
+            group.cluster.cut(one, other, both_ways=chance.random() < 0.5)
+        elif number % 70 == 0:
+            group.cluster.heal()
+        elif number % 40 == 0 and (worker := chance.choice(["heartbeat", "ccm"])) in group.cluster.node(one).processes:
+            group.cluster.crash(one, worker, chance.randrange(200))
+        group.world.run_for(chance.randrange(80))
+    group.cluster.heal()
+    for node in NODES:
+        for process in group.cluster.node(node).processes.values():
+            process.crash_after = None
+    group.world.run_for(20_000)
+    group.say("n1", "the end")
+    group.world.run_for(2_000)
+    assert [group.heard[node][-1] for node in NODES] == ["the end"] * len(NODES)

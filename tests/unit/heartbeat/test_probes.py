@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Lost packets: a late node is asked before it is given up, and one that loses most of them is not taken back."""
+
+from __future__ import annotations
+
+import pytest
+
+from ha.heartbeat.core.probes import PROBE, PROBES
+from ha.heartbeat.model.wire import unpack
+from ha.machine import Packet, Received, Wire
+from tests.unit.heartbeat.wire_world import KEYS, Host, World
+
+
+class Tapped(World):
+    """Keeps the probes. What the `lossy` ones send is lost four times of five."""
+
+    def __init__(self, names: str = "abc", config: str = "") -> None:
+        super().__init__(list(names), config)
+        self.probes: list[Packet] = []
+        self.lossy = ""
+        self.start()
+        self.run(1_000)
+
+    def travel(self, sender: Host, wire: Wire, packet: Packet) -> None:
+        if unpack(packet.data, KEYS).text("t") == PROBE:
+            self.probes.append(packet)
+        if sender.name not in self.lossy or self.random.random() < 0.2:
+            super().travel(sender, wire, packet)
+
+    def deaths(self) -> int:
+        return sum(status.state == "dead" for status in self.hosts["a"].statuses)
+
+
+@pytest.mark.parametrize("config", ["", "profile fast", "warntime 200ms", "detector adaptive"])
+def test_at_rest_nobody_is_asked(config: str) -> None:
+    world = Tapped(config=config)
+    world.run(5_000)
+    assert not world.probes
+
+
+def test_a_fifth_of_the_packets_is_lost_and_no_node() -> None:
+    asking, waiting = Tapped(), Tapped(config="warntime 1")
+    for world in (asking, waiting):
+        world.weather.loss = 0.2
+        world.run(600_000)
+    assert waiting.deaths() >= 3
+    assert asking.deaths() == 0
+
+
+def test_the_dead_are_asked_together_and_given_no_more_than_deadtime() -> None:
+    world = Tapped("abcde")
+    for name in "bcde":
+        world.kill(name)
+    assert world.run_until(lambda: world.deaths() == 4, 2_000) <= 1_001
+    world.run(5_000)
+    assert [unpack(probe.data, KEYS).text("late") for probe in world.probes] == ["b c d e"] * PROBES
+
+
+def test_a_recorded_probe_causes_no_flood_and_keeps_nobody_alive() -> None:
+    world = Tapped()
+    world.cut.add(("a", "b"))
+    world.run_until(lambda: world.probes, 1_000)
+    world.kill("b")
+    replayed = Received(Wire("bcast eth0", "10.0.0.2:694"), world.probes[0])
+    for _ in range(11):
+        world.run(100)
+        assert sum(len(world.step("a", replayed)) for _ in range(20)) == 1
+    assert world.hosts["a"].state_of("b") == "dead"
+
+
+def test_who_loses_most_packets_stays_dead_until_that_ends() -> None:
+    world = Tapped()
+    world.lossy = "c"
+    world.run(180_000)
+    assert (world.deaths(), world.hosts["a"].state_of("c")) == (1, "dead")
+    assert any("node c stays dead" in note.text for _, note in world.hosts["a"].notes)
+    world.lossy = ""
+    assert world.run_until(lambda: world.hosts["a"].state_of("c") == "active", 5_000) < 2_000
+
+
+@pytest.mark.parametrize(("names", "config"), [("ac", ""), ("abc", "node_weight c 2")])
+def test_unless_there_is_no_majority_without_it(names: str, config: str) -> None:
+    world = Tapped(names, config)
+    world.lossy = "c"
+    world.run(180_000)
+    assert world.deaths() > 2
