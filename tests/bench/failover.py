@@ -1,159 +1,269 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A node fails until its resource starts elsewhere, on lab hosts, beside the peers in one run (root, the lab).
 
-    python -m tests.bench.failover [--reps 20] [--stack NAME ...] [--fault NAME ...]
+    python -m tests.bench.failover [--reps 20] [--stack NAME ...] [--fault NAME ...] [--samples FILE]
 
 Faults: `power`, the plug is pulled; `process`, every process of the cluster manager is killed and the kernel lives;
 `link`, the cable is out; `freeze`, the whole host stands still. The clock runs from just before the fault to the line
 that the agent's start writes on another host. Without fencing, and with takeover-grace 0, the stacks start a second
 copy after all but the first. Prints milliseconds: min / median / p99 (from 100 on) / max.
+
+Most of a repetition is waiting, so most stacks have several clusters, which go in waves: all are mended together, and
+when all rest they are struck one shortly after the other. No host boots while a clock runs.
 """
 
 from __future__ import annotations
 
 import argparse
 import contextlib
+import json
+import random
 import signal
 import statistics
+import subprocess
 import sys
+import time
+from collections import Counter
 from collections.abc import Callable
-from dataclasses import dataclass
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
 from typing import Any
 
 from tests.bench.lab_stack import Power, prepare
+from tests.bench.restart_latency import pause
 
 WHO = {"other": "not the DC", "dc": "the DC", "any": ""}
+WITHOUT_AGENT, TO_ORDER = PARTS = "less the fence agent's time", "of that, loss known to start ordered"
 P99_FROM = 100
+TIMEOUT_S = 40
+MEND_ATTEMPTS = 3
+APART_S = 0.2
+"""Between the blows of a wave, on average: more than the work of one recovery."""
 
 
 @dataclass(frozen=True)
 class Contender:
+    """`labs`: clusters side by side; the more of its time is timers, and the less it costs at rest, the more."""
+
     stack: str
-    settings: tuple[str, ...] = ()
+    settings: tuple[str, ...]
+    labs: int
     hosts: int = 3
-    labs: int = 1
-    """Clusters side by side: only where the time is timers, not work (the lab's own advice)."""
     victims: tuple[str, ...] = ("other", "dc")
+    rest_s: float = 1
+    """Between the moment when it says that it is idle and the first blow; it is asked twice in that time."""
 
 
+HEARTBEAT_TIMES = ("keepalive=100ms", "warntime=300ms", "deadtime=500ms", "initdead=2")
 CONTENDERS = {
-    "ours": Contender("ours", ("fencing=yes",)),
-    "ours-fast": Contender("ours", ("fencing=yes", "profile=fast")),
-    "ours-grace-0": Contender("ours", ("fencing=no",)),
-    "ours-fast-grace-0": Contender("ours", ("fencing=no", "profile=fast")),
-    "pacemaker": Contender("pacemaker", labs=3),
-    "pacemaker-knet-500": Contender("pacemaker", ("token=500", "token_coefficient=0")),
-    "pacemaker-udpu-150": Contender("pacemaker", ("transport=udpu", "token=150", "token_coefficient=0")),
-    "heartbeat-500": Contender(
-        "heartbeat", ("keepalive=100ms", "warntime=300ms", "deadtime=500ms", "initdead=2"), hosts=2, victims=("any",)
-    ),
-    "keepalived-100": Contender("keepalived", ("advert_int=0.1",), victims=("any",)),
+    "ours": Contender("ours", ("fencing=yes",), labs=8, rest_s=0.4),
+    "ours-fast": Contender("ours", ("fencing=yes", "profile=fast"), labs=1, rest_s=0.15),
+    "ours-grace-0": Contender("ours", ("fencing=no",), labs=8, rest_s=0.4),
+    "ours-fast-grace-0": Contender("ours", ("fencing=no", "profile=fast"), labs=1, rest_s=0.15),
+    "pacemaker": Contender("pacemaker", (), labs=8),
+    "pacemaker-knet-500": Contender("pacemaker", ("token=500", "token_coefficient=0"), labs=4),
+    "pacemaker-udpu-150": Contender("pacemaker", ("transport=udpu", "token=150", "token_coefficient=0"), labs=2),
+    "heartbeat-500": Contender("heartbeat", HEARTBEAT_TIMES, labs=10, hosts=2, victims=("any",)),
+    "keepalived-100": Contender("keepalived", ("advert_int=0.1",), labs=5, victims=("any",)),
 }
+FAULTS = ("power", "process", "link", "freeze")
 
 
-def pull_the_plug(rig: Any, power: Power, host: Any) -> None:
-    host.power_off()
+@dataclass(frozen=True)
+class Cell:
+    contender: str
+    fault: str
+    victim: str
 
 
-def kill_processes(rig: Any, power: Power, host: Any) -> None:
+@dataclass(frozen=True)
+class Sample:
+    """`total_ms` is None when nothing started elsewhere within TIMEOUT_S. `parts_ms`: what the stack tells of it."""
+
+    cell: Cell
+    total_ms: float | None
+    parts_ms: dict[str, float] = field(default_factory=dict)
+
+
+class Cluster:
+    """One lab with one contender in it, which is struck and mended again and again."""
+
+    def __init__(self, contender: Contender) -> None:
+        import measure
+
+        self.bench = measure
+        self.contender = contender
+        self.rig: Any = None
+        self.struck: Any = None
+
+    def end(self) -> None:
+        if self.rig is not None:
+            self.rig.lab.destroy()
+        self.rig = self.struck = None
+
+    def mend(self, victim: str) -> None:
+        """Until it rests with the resource on such a host. One that does not get there is replaced, with a word."""
+        for attempts_left in reversed(range(MEND_ATTEMPTS)):
+            try:
+                self._bring_hosts_back()
+                self._place(victim)
+                return
+            except (TimeoutError, RuntimeError, subprocess.TimeoutExpired) as error:
+                print(f"a cluster of {self.contender.stack} is replaced: {error}", file=sys.stderr, flush=True)
+                self.end()
+                if not attempts_left:
+                    raise
+
+    def _bring_hosts_back(self) -> None:
+        if self.rig is None:
+            self.rig = self.bench.Rig(argparse.Namespace(**asdict(self.contender), daemon=None, resource=True), 0)
+            self.power = Power(self.rig.lab)
+        if self.struck is not None:
+            self.struck.power_off()
+        for host in self.rig.lab:
+            if not host.is_on:
+                self.rig.stack.power_cycle(host)
+                self._await(lambda host=host: len(self.rig.stack.members(host)) == self.contender.hosts, "all hosts")
+
+    def _place(self, victim: str) -> None:
+        stack = self.rig.stack
+        if victim == "any":
+            stack.wait_ready(timeout=TIMEOUT_S)
+            stack.wait_idle()
+        else:
+            dc = self._await(self._idle_dc, "an idle DC")
+            if (self.rig.home().name == dc) != (victim == "dc"):
+                stack.place(self.bench.RESOURCE, victim)
+                self._await(self._idle_dc, "an idle DC")
+        self.struck = self.rig.home()
+
+    def _idle_dc(self) -> str:
+        dc = self.rig.stack.dc()
+        return dc if dc and "S_IDLE" in self.rig.lab[dc].run(["crmadmin", "-S", dc], check=False).stdout else ""
+
+    def _await(self, condition: Callable[[], Any], what: str) -> Any:
+        return self.bench.wait_until(condition, TIMEOUT_S, every=self.contender.rest_s / 2, what=what)
+
+    def strike(self, cell: Cell, after_s: float) -> Sample:
+        blow = self._blow(cell.fault)
+        self.rig.lab.events_file.write_text("")
+        pause(after_s)
+        began = self.bench.now()
+        blow()
+        try:
+            start = self.bench.wait_until(lambda: self._start_elsewhere(began), TIMEOUT_S, every=0.05)
+        except TimeoutError:
+            return Sample(cell, None)
+        total_ms = (start.at - began) * 1000
+        return Sample(cell, total_ms, self._parts_ms(began, total_ms) if self.contender.stack == "ours" else {})
+
+    def _parts_ms(self, began: float, total_ms: float) -> dict[str, float]:
+        stack, others = self.rig.stack, [host for host in self.rig.lab.on() if host is not self.struck]
+        self._await(lambda: "start-ordered" in stack.marks(began, others), "the order in a log")
+        at, agent_s = stack.marks(began, others), stack.fence_agent_s()
+        return {
+            WITHOUT_AGENT: total_ms - agent_s * 1000,
+            TO_ORDER: (at["start-ordered"] - at["loss-seen"] - agent_s) * 1000,
+        }
+
+    def _blow(self, fault: str) -> Callable[[], object]:
+        host = self.struck
+        if fault == "process":
+            processes = host.processes(*self.rig.stack.daemons)  # found before the clock runs
+            return lambda: kill(processes)
+        return {
+            "power": host.power_off,
+            "link": lambda: self.rig.lab.link(host.name, False),
+            "freeze": lambda: self.power.freeze(host),
+        }[fault]
+
+    def _start_elsewhere(self, began: float) -> Any:
+        events = self.rig.lab.events(began)
+        return next((event for event in events if event.action == "start" and event.host != self.struck.name), None)
+
+
+def kill(processes: list[Any]) -> None:
     """Stopped first, so that none is left to start another one again."""
     for number in (signal.SIGSTOP, signal.SIGKILL):
-        for process in host.processes(*rig.stack.daemons):
+        for process in processes:
             with contextlib.suppress(ProcessLookupError):  # the policy engine's goes with the crmd
                 process.signal(number)
 
 
-def cut_the_cable(rig: Any, power: Power, host: Any) -> None:
-    rig.lab.link(host.name, False)
+class Samples:
+    """All that was measured. With a file, a run that was interrupted goes on where it was."""
+
+    def __init__(self, path: Path | None) -> None:
+        self.path = path
+        lines = path.read_text().splitlines() if path is not None and path.exists() else []
+        self.all = [Sample(**{**record, "cell": Cell(**record["cell"])}) for record in map(json.loads, lines)]
+
+    def add(self, sample: Sample) -> None:
+        self.all.append(sample)
+        if self.path is not None:
+            with self.path.open("a") as file:
+                print(json.dumps(asdict(sample)), file=file)
+
+    def lacking(self, cells: list[Cell], reps: int) -> list[Cell]:
+        """One entry for each repetition to come, the cells by turns: a bad minute of the machine is no cell's own."""
+        counts = Counter(sample.cell for sample in self.all)
+        return [cell for number in range(reps) for cell in cells if number >= counts[cell]]
 
 
-def freeze(rig: Any, power: Power, host: Any) -> None:
-    power.freeze(host)
+def measure_cells(contender: Contender, lacking: list[Cell], samples: Samples) -> None:
+    import lab
 
-
-FAULTS: dict[str, Callable[[Any, Power, Any], None]] = {
-    "power": pull_the_plug,
-    "process": kill_processes,
-    "link": cut_the_cable,
-    "freeze": freeze,
-}
-
-
-class Trial:
-    """One contender's clusters, struck again and again."""
-
-    def __init__(self, contender: Contender, timeout_s: float = 60) -> None:
-        import measure
-
-        self.bench = measure
-        self.timeout_s = timeout_s
-        self.order = argparse.Namespace(
-            stack=contender.stack, settings=list(contender.settings), hosts=contender.hosts, victim="any", settle=1,
-            daemon=None, resource=True, timeout=timeout_s,
-        )  # fmt: skip
-        self.rigs = []
-        self.power = {}
-        try:
-            for number in range(contender.labs):
-                self.rigs.append(measure.Rig(self.order, number))
-                self.power[self.rigs[-1]] = Power(self.rigs[-1].lab)
-        except BaseException:
-            self.end()
-            raise
-
-    def end(self) -> None:
-        for rig in self.rigs:
-            rig.lab.destroy()
-
-    def times_ms(self, fault: str, victim: str, reps: int) -> list[float]:
-        self.order.victim = victim
-        prepare, _power_off = self.bench.failover(self.order)
-        found: list[float] = []
-        self.bench.repeat(self.rigs, prepare, lambda rig: self.strike(rig, fault), reps, found.append)
-        return found
-
-    def strike(self, rig: Any, fault: str) -> float:
-        victim = rig.home()
-        began = self.bench.now()
-        FAULTS[fault](rig, self.power[rig], victim)
-        start = self.bench.wait_until(lambda: self.start_elsewhere(rig, began, victim), self.timeout_s, what="a start")
-        victim.power_off()
-        return float((start.at - began) * 1000)
-
-    def start_elsewhere(self, rig: Any, began: float, victim: Any) -> Any:
-        starts = (event for event in rig.lab.events(began) if event.action == "start" and event.host != victim.name)
-        return next(starts, None)
+    clusters = [Cluster(contender) for _ in range(contender.labs)]
+    began = time.monotonic()
+    try:
+        with ThreadPoolExecutor(contender.labs) as pool:
+            for done in range(0, len(lacking), contender.labs):
+                wave = lacking[done : done + contender.labs]
+                # By chance, or the blows would keep in step with the keepalives.
+                delays_s = [contender.rest_s + (number + random.random() / 2) * APART_S for number in range(len(wave))]
+                with lab.quiet():
+                    list(pool.map(Cluster.mend, clusters, [cell.victim for cell in wave]))
+                    for sample in pool.map(Cluster.strike, clusters, wave, delays_s):
+                        samples.add(sample)
+                progress = f"{done + len(wave)} of {len(lacking)}, {time.monotonic() - began:.0f} s"
+                print(f"{wave[0].contender}: {progress}", file=sys.stderr, flush=True)
+    finally:
+        for cluster in clusters:
+            cluster.end()
 
 
 def spread(times_ms: list[float]) -> str:
     if not times_ms:
-        return "no figure: see above"
-    p99 = f"{statistics.quantiles(times_ms, n=100)[98]:.0f}" if len(times_ms) >= P99_FROM else "-"
-    median = statistics.median(times_ms)
-    return f"{min(times_ms):6.0f} /{median:6.0f} /{p99:>6} /{max(times_ms):6.0f}   n={len(times_ms)}"
+        return "-"
+    p99 = f"{statistics.quantiles(times_ms, n=100, method='inclusive')[98]:.0f}" if len(times_ms) >= P99_FROM else "-"
+    return f"{min(times_ms):.0f} / {statistics.median(times_ms):.0f} / {p99} / {max(times_ms):.0f}"
 
 
-def compare(names: list[str], faults: list[str], reps: int) -> None:
-    for name in names:
-        trial = Trial(CONTENDERS[name])
-        try:
-            for fault in faults:
-                for victim in CONTENDERS[name].victims:
-                    row = f"{name:<20}{fault:<9}{WHO[victim]:<12}"
-                    print(row + spread(trial.times_ms(fault, victim, reps)), flush=True)
-        finally:
-            trial.end()
+def row(cell: Cell, samples: list[Sample]) -> str:
+    totals_ms = [sample.total_ms for sample in samples if sample.total_ms is not None]
+    never = f", {len(samples) - len(totals_ms)} without a start" if len(totals_ms) < len(samples) else ""
+    parts = [spread([sample.parts_ms[part] for sample in samples if part in sample.parts_ms]) for part in PARTS]
+    columns = [cell.contender, cell.fault, WHO[cell.victim], f"{len(samples)}{never}", spread(totals_ms), *parts]
+    return f"| {' | '.join(columns)} |"
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--reps", type=int, default=20)
     parser.add_argument("--stack", action="append", choices=list(CONTENDERS), help="may be repeated; without it, all")
-    parser.add_argument("--fault", action="append", choices=list(FAULTS), help="may be repeated; without it, all")
+    parser.add_argument("--fault", action="append", choices=FAULTS, help="may be repeated; without it, all")
+    parser.add_argument("--samples", type=Path, metavar="FILE", help="keep each sample there; those it has count")
     options = parser.parse_args()
     if not prepare():
         return 0
-    compare(options.stack or list(CONTENDERS), options.fault or list(FAULTS), options.reps)
+    samples = Samples(options.samples)
+    print(f"| stack | fault | the node is | n | fault to start | {' | '.join(PARTS)} |\n{'|---' * 7}|")
+    for name in options.stack or CONTENDERS:
+        cells = [Cell(name, fault, victim) for fault in options.fault or FAULTS for victim in CONTENDERS[name].victims]
+        measure_cells(CONTENDERS[name], samples.lacking(cells, options.reps), samples)
+        for cell in cells:
+            print(row(cell, [sample for sample in samples.all if sample.cell == cell]), flush=True)
     return 0
 
 

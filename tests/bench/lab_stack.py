@@ -8,6 +8,8 @@ Pacemaker's and print what they print, so most of the lab's Pacemaker stack serv
 from __future__ import annotations
 
 import os
+import re
+import select
 import signal
 import sys
 import threading
@@ -28,7 +30,7 @@ TOOLS = (
 
 FENCE_AGENT = """#!/bin/bash
 # A fence agent of the lab: asks the harness outside to switch a host off, and confirms when that was done.
-action=reboot
+began=$EPOCHREALTIME action=reboot
 while IFS='=' read -r name value; do
     case $name in action) action=$value ;; port|plug|nodename) port=$value ;; esac
 done
@@ -40,14 +42,20 @@ metadata)
     echo '<actions><action name="on"/><action name="off"/><action name="reboot"/><action name="status"/>'
     echo '<action name="monitor"/><action name="metadata"/></actions></resource-agent>' ;;
 off|reboot)
-    : > "/lab/fence-request-$port"
-    until [ -e "/lab/fence-done-$port" ]; do read -rt 0.002 <> <(:); done ;;
+    echo "$port" > /lab/fence-requests
+    exec {nothing}<> <(:)
+    until [ -e "/lab/fence-done-$port" ]; do read -rt 0.002 -u $nothing; done
+    echo "$began $EPOCHREALTIME" > /lab/fence-times ;;
 on|monitor|status) ;;
 *) exit 1 ;;
 esac
 exit 0
 """
 
+
+KEYS = f"auth 1\n1 chacha20-poly1305 {os.urandom(32).hex()}\n"
+"""As `ha cluster init` makes them."""
+LOG_TAIL_BYTES = 50_000
 
 BOOT_ANEW = """[ -e /run/boot_id ] || {
 cat /proc/sys/kernel/random/uuid > /run/boot_id && mount --bind /run/boot_id /proc/sys/kernel/random/boot_id; }"""
@@ -112,7 +120,7 @@ class Ours:
         ]
         lines.append("node " + " ".join(h.name for h in self.lab))
         host.write("/etc/ha.d/ha.cf", "\n".join(lines) + "\n")
-        host.write("/etc/ha.d/authkeys", "auth 1\n1 hmac-sha256 lab-secret\n", 0o600)
+        host.write("/etc/ha.d/authkeys", KEYS, 0o600)
         host.write("/usr/sbin/fence_lab", FENCE_AGENT, 0o755)
         for tool in TOOLS:
             link = host.path(f"/usr/local/sbin/{tool}")
@@ -141,7 +149,22 @@ class Ours:
             self.lab.on()[0].run(["cibadmin", *options])
 
     def marks(self, since: float, hosts: Any = None) -> dict[str, float]:
-        return {}
+        """When each phase of a recovery was first reached since then, on any host; monotonic seconds. The start of
+        the fence device is none."""
+        first: dict[str, float] = {}
+        for host in hosts or self.lab.on():
+            with host.open(self.log, "rb") as log:
+                log.seek(max(log.seek(0, os.SEEK_END) - LOG_TAIL_BYTES, 0))
+                phases = re.findall(r"timeline (\S+) (\d+): (?!power )", log.read().decode(errors="replace"))
+            for what, at_ms in phases:
+                if (at := int(at_ms) / 1000 - self.lab.wall_offset) >= since:
+                    first[what] = min(at, first.get(what, at))
+        return first
+
+    def fence_agent_s(self) -> float:
+        """How long the latest fence took, from the first line of its agent to the last."""
+        began, ended = (self.lab.shared / "fence-times").read_text().split() if self.fencing else (0, 0)
+        return float(ended) - float(began)
 
     def alarms(self, since: float) -> list[str]:
         found = []
@@ -157,11 +180,13 @@ class Ours:
 class FenceServer(threading.Thread):
     """Switches off the hosts that the fence agent asks for, and confirms it. Ends with the lab."""
 
-    EVERY_S = 0.002
+    LOOK_S = 1
+    """So often it looks whether the lab is still there."""
 
     def __init__(self, lab: Any) -> None:
         super().__init__(daemon=True)
         self._lab = lab
+        os.mkfifo(lab.shared / "fence-requests")
 
     def run(self) -> None:
         try:
@@ -171,15 +196,14 @@ class FenceServer(threading.Thread):
                 raise  # else the lab was taken down in the middle of a round
 
     def _serve(self) -> None:
-        ticks = threading.Event()
-        while self._lab.shared.is_dir():
-            for request in sorted(self._lab.shared.glob("fence-request-*")):
-                name = request.name.removeprefix("fence-request-")
+        with (self._lab.shared / "fence-requests").open("r+b", buffering=0) as requests:
+            while self._lab.shared.is_dir():
+                if not select.select([requests], [], [], self.LOOK_S)[0]:
+                    continue
+                name = requests.readline().decode().strip()
                 if name in self._lab.hosts:
                     self._lab[name].power_off()
                     (self._lab.shared / f"fence-done-{name}").touch()
-                request.unlink(missing_ok=True)
-            ticks.wait(self.EVERY_S)
 
 
 class Power:
