@@ -121,6 +121,17 @@ def test_a_flood_is_cut_off_and_told_of_once(monkeypatch: pytest.MonkeyPatch) ->
     assert sum("messages of attrd are dropped" in line.text for line in group.world.trace) == 1
 
 
+def test_streams_of_ccms_that_are_long_gone_are_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(multicast, "MAX_STREAMS", 2)
+    group = Group()
+    for word in "abcd":
+        group.cluster.kill("n2", "ccm")
+        group.say("n2", word)
+        group.world.run_for(1_000)
+    assert group.heard["n1"] == list("abcd")
+    assert len(group.cluster.process("n1", "ccm").machine.multicaster._streams) == 2
+
+
 class OlderN3(Planted):
     """A ccm among whose peers n3 is of a release without multicast."""
 

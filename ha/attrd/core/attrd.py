@@ -130,7 +130,7 @@ class Attrd:
         self._restarted = False
         self._ready = False
         self._missing: dict[str, AskTable] = {}
-        """The members whose tables are asked for until they come."""
+        """The members whose tables are awaited. They are asked again when a worker on the way was replaced."""
         self._cib_unread = False
         self._asks: dict[str, Ask] = {}
         self._waiting: dict[str, Waiting] = {}
@@ -455,8 +455,7 @@ class Attrd:
     def on_module_status(self, sender: Local, message: ModuleStatus) -> None:
         if message.module == "attrd" and message.up and message.node != self.node:
             self._repeat_changes()
-            if message.node in self._missing:
-                self._effects.append(Send(Remote(message.node, "attrd"), self._missing[message.node]))
+            self._ask_tables(message.node)
 
     def on_membership(self, sender: Local, message: MembershipEvent) -> None:
         before = self._view
@@ -515,15 +514,19 @@ class Attrd:
         self._read_cib()
         self._consider_ready()
 
-    def _ask_tables(self) -> None:
-        self._effects.extend(Send(Remote(node, "attrd"), ask) for node, ask in sorted(self._missing.items()))
+    def _ask_tables(self, only: str = "") -> None:
+        missing = {node: ask for node, ask in sorted(self._missing.items()) if only in ("", node)}
+        if missing and self._restarted and not self._ready:
+            self._effects.append(Send(MEMBERS, AskTable()))  # behind all that our predecessor has multicast
+        else:
+            self._effects.extend(Send(Remote(node, "attrd"), ask) for node, ask in missing.items())
 
     def _compare_tables(self, nodes: Iterable[str], *, mutual: bool = True) -> None:
         """State transfer, with members that may not have heard the same multicasts as we."""
         for node in nodes:
             if mutual or node not in self._missing:
                 self._missing[node] = AskTable(mutual=mutual)
-                self._effects.append(Send(Remote(node, "attrd"), self._missing[node]))
+                self._ask_tables(node)
 
     def _read_cib(self) -> None:
         if self._cib_unread:
@@ -560,7 +563,9 @@ class Attrd:
         self._ready = True
         self._cib_unread = False
         self._effects.append(Disarm("gather"))
-        if not self._restarted:
+        if self._restarted:
+            self._compare_tables(self._others())  # if ccm ended with our predecessor, only some have its last words
+        else:
             # Transient attributes end with the life in which they were set, whatever others still know of them.
             self._clear(self.node)
             self._take_up_kept()
@@ -614,7 +619,7 @@ class Attrd:
             if due != self._cib_timer:
                 self._cib_timer = due
                 self._effects.append(Disarm("cib") if due is None else Arm("cib", max(due, self._now)))
-        waits = bool(self._asks or self._missing or self._cib_unread)
+        waits = bool(self._asks or (self._missing and not self._ready) or self._cib_unread)
         if waits and not self._repeating:
             self._effects.append(Arm("repeat", self._now + REPEAT_MS))
         elif self._repeating and not waits:

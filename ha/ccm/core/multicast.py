@@ -41,6 +41,9 @@ WINDOW_BYTES = 256 * 1024
 MAX_WAITING, MAX_WAITING_BYTES = 10_000, 32 * 1024 * 1024
 """Messages that wait for a view or for the window; beyond that the newest is dropped, and the log says so."""
 
+MAX_STREAMS = 4_096
+"""In one view, where each start of a ccm begins one; beyond that the oldest is forgotten."""
+
 
 class Stream(Struct):
     """What one ccm has cast in this view: delivered up to `last`, and `kept` of that until it is stable."""
@@ -84,6 +87,8 @@ class Multicaster:
         return view if view is not None and context.in_force and context.state.promised == view.id.instance else None
 
     def _stream(self, incarnation: str) -> Stream:
+        if incarnation not in self._streams and len(self._streams) >= MAX_STREAMS:
+            del self._streams[next(name for name in self._streams if name != self.context.incarnation)]
         return self._streams.setdefault(incarnation, Stream())
 
     # Sending ---------------------------------------------------------------------------------------------------------
