@@ -6,6 +6,7 @@ Both sides are asked with Debian's own cl_status.
 
 from __future__ import annotations
 
+import os
 import signal
 import sys
 from collections.abc import Iterator
@@ -28,6 +29,10 @@ LOSS_PERCENT = 30
 PACKETS_TO_DROP = 500
 MESSAGES_AT_LEAST = 50
 API_AUTH = "crm ccm-only\napiauth chat uid=root\napiauth ping uid=root\n"
+
+PYTHON_2 = os.environ.get("HA_PYTHON2")
+HB_API = "from __future__ import print_function; exec(open('/usr/share/heartbeat/hb_api.py').read())"
+"""Debian has converted its print statements, and left the rest for Python 2."""
 
 
 @pytest.fixture(scope="module")
@@ -222,3 +227,22 @@ def test_api_test_of_debian_runs_against_us(pair: MixedPair) -> None:
         ]
     for says in (f"Cluster node: {OLD}: status: active", f"node {OURS}: intf: eth0 ifstatus: up"):
         assert all(any(says in line for line in lines) for lines in told.values()), says
+
+
+@pytest.mark.skipif(PYTHON_2 is None, reason="hb_api.py needs Python 2: set HA_PYTHON2 to the path of one")
+def test_hb_api_of_debian_runs_against_us(pair: MixedPair) -> None:
+    """Beside 3.0.6 and beside us it tells of both nodes, and then of the other one's loss."""
+    pair.start_old()
+    pair.start_ours()
+    pair.both_active()
+    sides = ((pair.old, OURS), (pair.ours, OLD))
+
+    def expect(host: Any, *lines: str) -> None:
+        wait_for(lambda: all(line in host.read("/var/log/hb_api") for line in lines), f"{host} tells {lines}", 20)
+
+    for host, other in sides:
+        host.spawn([PYTHON_2, "-u", "-c", HB_API, "--monitor"], log="/var/log/hb_api")
+        expect(host, f"node {OLD}: active", f"node {OURS}: active", f"Interface eth0 to {other}: up", "Listening")
+    pair.lab.partition([OLD], [OURS])
+    for host, other in sides:
+        expect(host, f"CHANGE: {other} now dead, was active", f"CHANGE: eth0 to {other} now dead, was up")

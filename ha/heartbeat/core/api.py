@@ -379,9 +379,9 @@ class Api:
 
     # Events ----------------------------------------------------------------------------------------------------------
 
-    def _event(self, items: Pairs) -> None:
+    def _event(self, items: Pairs, *, for_casual: bool = True) -> None:
         for session in self.sessions.values():
-            if session.name and not session.casual and session.filter & _KEEP:
+            if session.name and (for_casual or not session.casual) and session.filter & _KEEP:
                 self._send(session, items)
 
     def node_changed(self, node: str) -> None:
@@ -401,7 +401,7 @@ class Api:
             self.program_changed(status.node, status.module, status.up)
 
     def program_changed(self, node: str, module: str, up: bool) -> None:
-        self._event([*_client_status(module, up), ("src", node)])
+        self._event([*_client_status(module, up), ("src", node)], for_casual=False)
 
 
 def _client_status(module: str, up: bool) -> Pairs:

@@ -189,7 +189,8 @@ def test_clients_of_one_name_speak_to_each_other(world: World) -> None:
     assert answers(list(world.hosts["b"].executed), there.serial) == []
 
 
-def test_named_clients_are_told_of_nodes_and_links(world: World) -> None:
+def test_clients_are_told_of_nodes_and_links(world: World) -> None:
+    """Casual ones too, as by 3.0.6: `hb_api.py --monitor` is one."""
     who, casual = signed_on(world, -1, "watcher"), signed_on(world, -2)
     world.hosts["a"].executed.clear()
     world.kill("b")
@@ -197,7 +198,7 @@ def test_named_clients_are_told_of_nodes_and_links(world: World) -> None:
     events = [dict(e) for e in answers(list(world.hosts["a"].executed), who.serial)]
     assert {"t": "status", "src": "b", "st": "dead"} in events
     assert {"t": "ifstat", "node": "b", "ifname": "eth0", "st": "dead"} in events
-    assert answers(list(world.hosts["a"].executed), casual.serial) == []
+    assert [dict(e) for e in answers(list(world.hosts["a"].executed), casual.serial)] == events
 
 
 def test_a_filter_stops_events(world: World) -> None:
