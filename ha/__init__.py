@@ -6,7 +6,7 @@
            ├─ apphbd ──── takes a beat from every worker's loop, pets /dev/watchdog; rmd and it watch each other
            ├─ logd ────── takes every worker's log lines, never waited for; shows them to other nodes' programs
            ├─ heartbeat ─ the only one with a network: signed, ordered messages between the nodes
-           ├─ ccm ─────── agrees with its peers which nodes form the cluster (views, quorum)
+           ├─ ccm ─────── agrees with its peers which nodes form the cluster (views, quorum); multicasts to them
            ├─ cib ─────── the configuration and status as XML, replicated; in shared memory for readers
            ├─ stonithd ── shoots nodes with fence agents           (package ha.stonith)
            ├─ lrmd ────── runs resource agents                     (package ha.lrm)
