@@ -94,9 +94,10 @@ Address: TypeAlias = Local | Remote | Everyone | Members | Client | Wire
 
 
 class Packet(Message, frozen=True, kw_only=True, tag="wire.Packet"):
-    """Bytes as they travel on a Wire."""
+    """Bytes as they travel on a Wire. `confirmed`: earlier ones to that peer are known to have arrived."""
 
     data: bytes
+    confirmed: bool = False
 
 
 # Events --------------------------------------------------------------------------------------------------------------

@@ -324,10 +324,12 @@ class Heartbeat:
             *([("lost", lost)] if lost else []),
             *([("suspects", suspects)] if suspects else []),
             *([("unheard", unheard)] if unheard else []),
+            *([("allup", "1")] if context.transmitter.hears_everywhere(self.peers.nodes.values()) else []),
         ]
 
     def _send_status(self) -> None:
         self.last_status_at = self.context.now
+        self.context.transmitter.confirm(self.peers.nodes.values())
         self.peers.probes.status = self.context.broadcast(self._status_items(self.context.state), compact=True)
 
     # Timers ----------------------------------------------------------------------------------------------------------

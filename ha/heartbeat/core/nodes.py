@@ -79,6 +79,8 @@ class Node(Struct):
     """The same, as the status had it: lost, suspected, unheard. None: the next one is read anew."""
     lost_session: int = 0
     """Its latest status says that it has lost us, and would begin this session next; 0: it does not say so."""
+    hears_everywhere: bool = False
+    """Its latest status says that all its ucast links to all living nodes are up."""
     answer_from: Instant = 0
     """No probe of it is answered before then."""
     suspected: bool = False

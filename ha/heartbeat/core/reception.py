@@ -133,7 +133,7 @@ class Reception:
         if node.ends:
             return
         self.peers.heard(node, wire)
-        node.uuid = fields.binary("srcuuid")
+        node.uuid, node.hears_everywhere = fields.binary("srcuuid"), "allup" in fields
         complaints = fields.text("lost"), fields.text("suspects"), fields.text("unheard")
         if complaints != node.complaints:  # they are the same, packet after packet
             self._complains(node, *complaints)

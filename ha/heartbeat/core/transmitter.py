@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.model import AuthKeys, HaCf
@@ -49,6 +49,8 @@ class Transmitter:
         """The addresses of each medium: one per ucast line, else one that all listen on."""
         self.met: dict[tuple[str, str], str] = {}
         """By node and medium: the address of a node that no ucast line of ours names."""
+        self.confirmed: set[tuple[str, str]] = set()
+        """(medium, address), see `confirm`."""
         for medium in ha_cf.media:
             self.links[medium.name] = medium.link
             peers = self.peers.setdefault(medium.name, [])
@@ -81,7 +83,27 @@ class Transmitter:
         """`compact`: strings and bytes alone, in the shorter form where all know it. A node that does not, and starts
         now, is heard before it has missed anything."""
         packet = self._packet(items, now, compact and self.is_compact)
-        return [Send(Wire(medium, peer), packet) for medium, peers in self.peers.items() for peer in peers]
+        confirmed = Packet(data=packet.data, confirmed=True)
+        return [
+            Send(Wire(medium, peer), confirmed if (medium, peer) in self.confirmed else packet)
+            for medium, peers in self.peers.items()
+            for peer in peers
+        ]
+
+    def confirm(self, nodes: Iterable[Node]) -> None:
+        """Note the addresses at which we are known to be heard, for the kernel to be told.
+
+        Else it asks twice a minute whether each neighbour is still there, and where some of those packets are lost it
+        sends nothing at all for a second: a deadtime. That we hear a node is not enough: the way there may have
+        changed, and then the kernel has to ask. Source: arp(7), send(2) on MSG_CONFIRM.
+        """
+        hearing = (node for node in nodes if node.hears_everywhere and node.alive)
+        self.confirmed = {target for node in hearing for target in node.targets.items()}
+
+    def hears_everywhere(self, nodes: Iterable[Node]) -> bool:
+        """Whether we hear each of the living on every ucast medium."""
+        media = [medium for medium in self.peers if medium.startswith(UNICAST)]
+        return bool(media) and all(self._works(node, medium) for node in nodes if node.alive for medium in media)
 
     def to_node(self, items: Sequence[tuple[str, Value]], node: Node, now: Instant, bulk: bool = False) -> list[Send]:
         """By every medium, or by one that works when `bulk`. Where we know no address of the node, others that listen

@@ -7,6 +7,7 @@ A medium that cannot be opened, or breaks, is noted and tried again; the others 
 from __future__ import annotations
 
 import errno
+import socket
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
@@ -87,7 +88,10 @@ class Media:
         if medium is None:
             return
         try:
-            medium.send(to.peer, packet.data)
+            if packet.confirmed and isinstance(medium, Ucast):
+                medium.send(to.peer, packet.data, socket.MSG_CONFIRM)
+            else:
+                medium.send(to.peer, packet.data)
         except OSError as error:
             self._trouble(to.medium, f"to {to.peer or 'all'}", error)
 

@@ -84,8 +84,8 @@ class Datagrams(ABC):
     def close(self) -> None:
         self.socket.close()
 
-    def send(self, peer: str, data: bytes) -> None:
-        self.socket.sendto(data, self.target(peer))
+    def send(self, peer: str, data: bytes, flags: int = 0) -> None:
+        self.socket.sendto(data, flags, self.target(peer))
 
     def receive(self) -> tuple[str, bytes] | None:
         data, address = self.socket.recvfrom(MAX_DATAGRAM_BYTES)
@@ -131,13 +131,13 @@ class Ucast(Datagrams):
             self._names[known[:2]] = peer
         return known
 
-    def send(self, peer: str, data: bytes) -> None:
+    def send(self, peer: str, data: bytes, flags: int = 0) -> None:
         try:
-            super().send(peer, data)
+            super().send(peer, data, flags)
         except OSError as error:
             if error.errno not in FROM_AFAR:
                 raise
-            super().send(peer, data)  # it may have been about another datagram, and this one was not sent
+            super().send(peer, data, flags)  # it may have been about another datagram, and this one was not sent
 
     def receive(self) -> tuple[str, bytes] | None:
         try:

@@ -7,7 +7,7 @@ import pytest
 
 from ha.heartbeat.core.probes import PROBE, PROBES
 from ha.heartbeat.model.wire import unpack
-from ha.machine import Packet, Received, Wire
+from ha.machine import Fired, Packet, Received, Send, Wire
 from tests.unit.heartbeat.wire_world import KEYS, Host, World
 
 
@@ -66,6 +66,25 @@ def test_a_recorded_probe_causes_no_flood_and_keeps_nobody_alive() -> None:
         world.run(100)
         assert sum(len(world.step("a", replayed)) for _ in range(20)) == 1
     assert world.hosts["a"].state_of("b") == "dead"
+
+
+def test_the_kernel_is_spared_asking_for_a_neighbour_only_while_we_are_heard_there() -> None:
+    world = World(["a", "b"], media="\n".join(f"ucast eth{ring} 10.0.0.{host}" for ring in "01" for host in "12"))
+    world.start()
+
+    def confirmed() -> set[Wire]:
+        world.run(2_000)
+        sends = [effect for effect in world.step("a", Fired("keepalive")) if isinstance(effect, Send)]
+        return {send.to for send in sends if send.message.confirmed}
+
+    both = {Wire("ucast eth0", "10.0.0.2:694"), Wire("ucast eth1", "10.0.0.2:694")}
+    assert confirmed() == both
+    world.cut_media.add("ucast eth1")
+    assert not confirmed()
+    world.cut_media.clear()
+    assert confirmed() == both
+    world.cut.add(("a", "b"))
+    assert not confirmed()
 
 
 def test_who_loses_most_packets_stays_dead_until_that_ends() -> None:
