@@ -317,6 +317,10 @@ class Swarm:
         assert written.outcome == "committed", f"standby cannot be taken back: {written.reason}"
         if self.plan.administrators:
             self._take_changes_back(first)
+        elif self.plan.watchdog_ms and not self.plan.watchdogs_fence:
+            # A node whose stop hung may be back before its watchdog acts. Without fencing that blocks, as it must.
+            self._settle(resources=False)
+            self.cluster.clean_up("", first, only_failed=True)
 
     def _take_changes_back(self, node: str) -> None:
         def write(operation: Operation, xpath: str, xml: str) -> None:
