@@ -56,8 +56,9 @@ def keys() -> AuthKeys:
 
 
 def settings(setup: Setup) -> HaCf:
-    """Options: `profile` default or fast, `media` 1 or 2, `tie_breaker` register or ping; `detector`, `deadtime` and
-    `autojoin` as in ha.cf. `listed`: so many nodes are in ha.cf; the others have the same one with `autojoin any`."""
+    """Options: `profile` default or fast, `media` 1 or 2, `tie_breaker` register or ping; `detector`, `deadtime`,
+    `warntime` and `autojoin` as in ha.cf. `listed`: so many nodes are in ha.cf; the others have the same one with
+    `autojoin any`."""
     listed = setup.nodes[: int(setup.options.get("listed", len(setup.nodes)))]
     options = setup.options if setup.node in listed else {**setup.options, "autojoin": "any"}
     return _ha_cf_of(listed, options)
@@ -66,7 +67,7 @@ def settings(setup: Setup) -> HaCf:
 def _ha_cf_of(nodes: tuple[str, ...], options: dict[str, str]) -> HaCf:
     return ha_cf(
         nodes, options.get("profile", "default"), int(options.get("media", "1")), options.get("tie_breaker", ""),
-        *(f"{name} {options[name]}" for name in ("deadtime", "detector", "autojoin") if name in options),
+        *(f"{name} {options[name]}" for name in ("deadtime", "warntime", "detector", "autojoin") if name in options),
     )  # fmt: skip
 
 

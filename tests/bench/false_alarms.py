@@ -1,16 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Hosts that live and are removed all the same, on lab hosts in trouble, beside corosync (root, the lab).
 
-    python -m tests.bench.false_alarms [--minutes 2] [--crashes 5] [--stack NAME ...] [--trouble NAME ...]
+    python -m tests.bench.false_alarms [--minutes 2] [--stack NAME ...] [--trouble NAME ...]
 
-hogs      40 busy processes for each core, on all hosts together
+hogs      40 busy processes for each core
 memory    somebody takes nearly all memory of the machine, again and again
 loss-N    N % of all packets are lost
 pauses    now and then one host stands still for 0.1 to 2 s
 
-Five hosts with membership at work and nothing to run. Counted are hosts that a view with quorum left out: those that
-stood still for longer than 1 s apart. Then, still in trouble, hosts lose their power: until most hosts have a view
-without them. Corosync's token is one with which that takes as long as ours.
+Five hosts for each stack, all stacks at the same time, with membership at work and nothing to run. Counted are hosts
+that a view with quorum left out; apart from them those that stood still for 0.8 s or more, and so, with the keepalive
+before, may have been silent for 1 s. Then, still in trouble, two hosts lose their power: until most have a view
+without them. Corosync's token is one with which that takes as long as ours. "Deadtime alone" is the classic detector:
+with a warntime as long as deadtime nobody is asked before it is given up.
 """
 
 from __future__ import annotations
@@ -21,12 +23,12 @@ import datetime
 import os
 import random
 import re
-import statistics
 import subprocess
 import sys
 import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -35,7 +37,7 @@ from tests.bench.restart_latency import pause
 
 HOSTS = 5
 HOGS_PER_CORE = 40
-LONG_PAUSE_S = 1.0
+LONG_PAUSE_S = 0.8
 AFTER_PAUSE_S = 3.0
 """For removals that a pause may still lead to."""
 REMOVAL_TIMEOUT_S = 30
@@ -101,6 +103,7 @@ class Corosync:
 
 
 STACKS: dict[str, Callable[[Any], Ours | Corosync]] = {
+    "deadtime alone, 1 s": lambda lab: Ours(lab, "warntime 1"),
     "ours, 1 s": Ours,
     "ours, adaptive 1 to 3 s": lambda lab: Ours(lab, "deadtime 3", "detector adaptive 1"),
     "corosync, token 450 ms": lambda lab: Corosync(lab, 450),
@@ -159,27 +162,24 @@ class Cluster:
 class Figures:
     wrong: int = 0
     long_pauses: int = 0
-    detection_ms: list[float] = field(default_factory=list)
+    detection_ms: list[float | None] = field(default_factory=list)
 
 
 # Troubles -------------------------------------------------------------------------------------------------------------
 
 
 @contextlib.contextmanager
-def hogs(lab: Any) -> Iterator[None]:
-    count = HOGS_PER_CORE * (os.cpu_count() or 1)
-    hosts = list(lab)
-    for number in range(count):
-        hosts[number % len(hosts)].spawn(["sh", "-c", "while :; do :; done # a hog"])
-    try:
+def hogs(_labs: list[Any]) -> Iterator[None]:
+    """Each in a session of its own, as a host's daemons are: the kernel may share the processors out by sessions."""
+    with contextlib.ExitStack() as running:
+        for _ in range(HOGS_PER_CORE * (os.cpu_count() or 1)):
+            hog = running.enter_context(subprocess.Popen(["sh", "-c", "while :; do :; done"], start_new_session=True))
+            running.callback(hog.kill)
         yield
-    finally:
-        for host in lab.on():
-            host.run("pkill -KILL -f 'a [h]og'", check=False)
 
 
 @contextlib.contextmanager
-def memory(_lab: Any) -> Iterator[None]:
+def memory(_labs: list[Any]) -> Iterator[None]:
     with subprocess.Popen([sys.executable, "-c", TAKE_MEMORY]) as taker:
         try:
             yield
@@ -189,24 +189,22 @@ def memory(_lab: Any) -> Iterator[None]:
 
 def loss(percent: int) -> Callable[[Any], contextlib.AbstractContextManager[None]]:
     @contextlib.contextmanager
-    def lose(lab: Any) -> Iterator[None]:
-        lab.lose(percent)
-        try:
-            yield
-        finally:
-            lab.heal()
+    def lose(labs: list[Any]) -> Iterator[None]:
+        for lab in labs:
+            lab.lose(percent)
+        yield  # it ends with the labs
 
     return lose
 
 
 TROUBLES = {
-    "none": lambda _lab: contextlib.nullcontext(),
+    "none": lambda _labs: contextlib.nullcontext(),
     "hogs": hogs,
     "memory": memory,
     "loss-1": loss(1),
     "loss-5": loss(5),
     "loss-20": loss(20),
-    "pauses": lambda _lab: contextlib.nullcontext(),
+    "pauses": lambda _labs: contextlib.nullcontext(),
 }
 
 
@@ -224,60 +222,65 @@ def pause_hosts(cluster: Cluster, until: float, figures: Figures, chance: random
             figures.long_pauses += count
 
 
-def crash(cluster: Cluster, host: Any) -> float:
-    """Milliseconds until most hosts have a view without it."""
+def crash(cluster: Cluster, host: Any) -> float | None:
+    """Milliseconds until most hosts have a view without it; None when they agree on none."""
     began = host.power_off()
     deadline = time.monotonic() + REMOVAL_TIMEOUT_S
     while len(told := cluster.without(host.name)) <= HOSTS // 2:
-        assert time.monotonic() < deadline, f"{host} is dead, and most hosts do not know it"
+        if time.monotonic() >= deadline:
+            return None
         pause(0.05)
     return max(told[HOSTS // 2] - began, 0) * 1000
 
 
-def measure_one(stack: str, trouble: str, minutes: float, crashes: int) -> Figures:
+def measure_one(cluster: Cluster, trouble: str, minutes: float) -> Figures:
+    figures = Figures()
+    cluster.removed()
+    if trouble == "pauses":
+        pause_hosts(cluster, time.monotonic() + minutes * 60, figures, random.Random(trouble))
+    else:
+        pause(minutes * 60)
+        figures.wrong = cluster.removed()
+    return figures
+
+
+def crash_some(cluster: Cluster, figures: Figures) -> None:
+    """As many members as leave a quorum, one after the other: the start of a host would disturb the other labs."""
+    for _ in range(HOSTS // 2):
+        pause(AFTER_PAUSE_S + random.random())
+        members = [host for host in cluster.lab.on() if not cluster.without(host.name)]
+        figures.detection_ms.append(crash(cluster, random.choice(members)) if members else None)
+
+
+def measure_all(stacks: list[str], trouble: str, minutes: float) -> list[Figures]:
     import lab as lab_module
 
-    figures, chance = Figures(), random.Random(trouble)
-    with lab_module.Lab(HOSTS) as lab:
-        for host in lab:
-            host.power_on()
-        cluster = Cluster(lab, STACKS[stack](lab))
-        cluster.begin()
+    with contextlib.ExitStack() as made, ThreadPoolExecutor(len(stacks)) as pool:
+        labs = [made.enter_context(lab_module.Lab(HOSTS)) for _ in stacks]
+        clusters = [Cluster(lab, STACKS[stack](lab)) for stack, lab in zip(stacks, labs, strict=True)]
+        for cluster in clusters:
+            cluster.begin()
         pause(5)
-        cluster.removed()
-        with TROUBLES[trouble](lab):
-            until = time.monotonic() + minutes * 60
-            if trouble == "pauses":
-                pause_hosts(cluster, until, figures, chance)
-            else:
-                pause(minutes * 60)
-                figures.wrong = cluster.removed()
-            for _ in range(crashes):
-                host = chance.choice(lab.on())
-                figures.detection_ms.append(crash(cluster, host))
-                host.power_on()
-                cluster.stack.start(host)
-                cluster.wait_whole()
-    return figures
+        with TROUBLES[trouble](labs):
+            rows = list(pool.map(lambda cluster: measure_one(cluster, trouble, minutes), clusters))
+            list(pool.map(crash_some, clusters, rows))
+    return rows
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--minutes", type=float, default=2, help="for each cell")
-    parser.add_argument("--crashes", type=int, default=5)
+    parser.add_argument("--minutes", type=float, default=2, help="for each trouble")
     parser.add_argument("--stack", action="append", choices=list(STACKS), help="may be repeated; without it, all")
     parser.add_argument("--trouble", action="append", choices=list(TROUBLES), help="may be repeated; without it, all")
     options = parser.parse_args()
     if not prepare():
         return 0
-    print("| trouble | | wrongly removed | after pauses over 1 s | a death noticed after, ms: median / worst |")
+    print("| trouble | | wrongly removed | after longer pauses | two deaths noticed after, ms |")
     print("|---|---|---|---|---|")
     for trouble in options.trouble or TROUBLES:
-        for stack in options.stack or STACKS:
-            row = measure_one(stack, trouble, options.minutes, options.crashes)
-            times = (
-                f"{statistics.median(row.detection_ms):.0f} / {max(row.detection_ms):.0f}" if row.detection_ms else "-"
-            )
+        stacks = options.stack or list(STACKS)
+        for stack, row in zip(stacks, measure_all(stacks, trouble, options.minutes), strict=True):
+            times = ", ".join("no view" if ms is None else f"{ms:.0f}" for ms in row.detection_ms)
             print(f"| {trouble} | {stack} | {row.wrong} | {row.long_pauses} | {times} |", flush=True)
     return 0
 

@@ -147,9 +147,12 @@ class Move:
         path = self.client.path("/var/log/client")
         return list(path.read_text().split()) if path.exists() else []
 
+    def await_page(self) -> None:
+        wait_for(lambda: self.answers()[-1:] == self.holders("web"), "the client sees the page's node", PATIENCE_S)
+
     def page_moves(self) -> list[str]:
         """The nodes that served the page. It was away only between two of them."""
-        wait_for(lambda: self.answers()[-1:] == self.holders("web"), "the client sees the page's node", PATIENCE_S)
+        self.await_page()
         answers = self.answers()
         for before, after in zip(answers, answers[2:], strict=False):
             assert before != after or before == "nobody", f"the page was away without moving: {answers}"

@@ -19,8 +19,11 @@ HOSTS = {"alpha": ALPHA, "beta": BETA}
 
 def follow(move: Move, section: str) -> None:
     """Type what stands below that heading, on the nodes that it names."""
-    typed = [move.type(HOSTS[node], command) for node, command in steps(REPOSITORY / "docs" / "migration.md", section)]
+    typed = list(steps(REPOSITORY / "docs" / "migration.md", section))
     assert typed
+    for node, command in typed:
+        move.type(HOSTS[node], command)
+        move.await_page()  # or the next step may move it on before its server has started
 
 
 @pytest.mark.parametrize("auto_failback", ["off", "on"])

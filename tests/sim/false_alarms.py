@@ -24,11 +24,11 @@ from ha.sim.stack import make_world
 from ha.sim.world import Watcher, World
 
 DETECTORS = {
+    "deadtime alone, 1 s": {"deadtime": "1", "warntime": "1"},
     "fixed, 1 s": {"deadtime": "1", "detector": "fixed"},
     "adaptive, 1 to 3 s": {"deadtime": "3", "detector": "adaptive 1"},
-    "fixed, 3 s": {"deadtime": "3", "detector": "fixed"},
 }
-SHORTEST_MS = 1_000
+SHORTEST_MS, KEEPALIVE_MS = 1_000, 200
 LEARNING_MS = 60_000
 BETWEEN_CRASHES_MS = 20_000
 
@@ -61,7 +61,7 @@ class Standstills:
     chance: Random
     waits: Callable[[Random, list[str]], tuple[int, str, int]]
     long_ones: dict[str, list[tuple[int, int]]] = field(default_factory=dict)
-    """By node: from when to when it stood for SHORTEST_MS or longer."""
+    """By node: from when to when it stood for so long that it may have been silent for SHORTEST_MS."""
 
     def next(self) -> None:
         wait_ms, name, lasts_ms = self.waits(self.chance, list(self.cluster.world.nodes))
@@ -72,7 +72,7 @@ class Standstills:
         node = world.nodes[name]
         if node.powered and not node.paused:
             now_ms = world.agenda.now_us // 1000
-            if lasts_ms >= SHORTEST_MS:
+            if KEEPALIVE_MS + lasts_ms >= SHORTEST_MS:
                 self.long_ones.setdefault(name, []).append((now_ms, now_ms + lasts_ms))
             node.pause()
             world.agenda.after(lasts_ms * 1000, node.resume)
@@ -154,7 +154,7 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--trouble", default="", help="only troubles whose name has this in it")
     parser.add_argument("--detector", default="", help="only detectors whose name has this in it")
     options = parser.parse_args(arguments)
-    print("| trouble | detector | wrongly removed | removed in pauses over 1 s | death noticed after, ms | at worst |")
+    print("| trouble | detector | wrongly removed | removed in longer pauses | death noticed after, ms | at worst |")
     print("|---|---|---|---|---|---|")
     for trouble in TROUBLES:
         for detector in DETECTORS:

@@ -7,7 +7,9 @@ import os
 import subprocess
 import sys
 from collections import Counter
+from itertools import combinations
 from pathlib import Path
+from random import Random
 
 import pytest
 
@@ -120,6 +122,31 @@ def test_of_nodes_that_crash_together_the_others_speak_once() -> None:
     assert {node for node, _ in views.views[views.newest["n1"]].members} == set(names[:4])
     others = len(names) - 1
     assert all(words.said[name] <= 2 * others + 3 for name in names[:4]), words.said
+
+
+@pytest.mark.parametrize("seed", range(1, 7))
+def test_any_cuts_among_many_nodes_end_in_agreed_views_and_silence(seed: int) -> None:
+    """With so many, only some pass a report on, a flood has not all of them, and news is reviewed together."""
+    names, chance, words = [f"n{number}" for number in range(1, 12)], Random(seed), Words()
+    world = make_ground(names, {}, seed)
+    world.network.weather.jitter_us = 2_000
+    world.watch(words)
+    cluster = Cluster(world)
+    cluster.start(names)
+    world.run_for(1_000)
+    cuts = chance.sample(list(combinations(names, 2)), chance.choice((2, 5, 12, 25, 40)))
+    for one, other in cuts:
+        cluster.cut(one, other, both_ways=chance.random() < 0.5)
+        world.run_for(chance.randrange(30))
+    world.run_for(15_000)
+    views = next(watcher for watcher in world.watchers if isinstance(watcher, AgreedViews))
+    for view in set(views.newest.values()):
+        members = {node for node, _ in views.views[view].members}
+        assert {views.newest[node] for node in members} == {view}
+        assert not any(members.issuperset(cut) for cut in cuts)
+    words.said.clear()
+    world.run_for(2_000)
+    assert not words.said
 
 
 def test_a_slow_disk_costs_nobody_its_place_when_a_node_is_added(monkeypatch: pytest.MonkeyPatch) -> None:

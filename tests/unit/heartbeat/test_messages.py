@@ -324,17 +324,19 @@ def test_so_it_does_when_many_first_packets_were_lost(seed: int) -> None:
                 assert peers_of(sent) == {f"10.0.0.{number}:694"}, f"{name} to {other}"
 
 
-def test_on_a_broadcast_medium_a_node_is_spoken_to_whatever_is_wrong_with_its_address() -> None:
+@pytest.mark.parametrize("answers", [True, False], ids=["both speak", "it is only acknowledged"])
+def test_on_a_broadcast_medium_a_node_is_spoken_to_whatever_is_wrong_with_its_address(answers: bool) -> None:
     """It may come to be filtered, or be taken by another machine, while what the node says is still heard."""
     world = settled(media="bcast eth0")
     world.filtered.add("10.0.0.2:694")
     bodies = [bytes(50_000)] * 40
     for body in bodies:
         world.transmit("b", "a", body)
-        world.transmit("a", "b", body)
+        if answers:
+            world.transmit("a", "b", body)
     world.run(200)
     assert world.hosts["a"].bodies("cib", "b") == bodies
-    assert world.hosts["b"].bodies("cib", "a") == bodies
+    assert world.hosts["b"].bodies("cib", "a") == (bodies if answers else [])
 
 
 def test_on_a_broadcast_medium_what_is_for_one_node_is_not_read_by_all() -> None:
@@ -344,16 +346,6 @@ def test_on_a_broadcast_medium_what_is_for_one_node_is_not_read_by_all() -> None
     world.run(100)
     assert world.hosts["b"].bodies("cib", "a") == [bytes(500_000)]
     assert world.heard["c"] - before <= len(world.names)  # keepalives
-
-
-def test_who_only_acknowledges_goes_back_to_broadcasts_too() -> None:
-    world = settled(media="bcast eth0")
-    world.filtered.add("10.0.0.2:694")
-    bodies = [bytes(50_000)] * 40
-    for body in bodies:
-        world.transmit("b", "a", body)
-    world.run(300)
-    assert world.hosts["a"].bodies("cib", "b") == bodies
 
 
 def test_an_address_that_changed_is_learnt_anew() -> None:
