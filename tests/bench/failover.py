@@ -264,6 +264,9 @@ def main() -> int:
         measure_cells(CONTENDERS[name], samples.lacking(cells, options.reps), samples)
         for cell in cells:
             print(row(cell, [sample for sample in samples.all if sample.cell == cell]), flush=True)
+        for victim in CONTENDERS[name].victims:
+            pooled = [sample for sample in samples.all if sample.cell in cells and sample.cell.victim == victim]
+            print(row(Cell(name, "all", victim), pooled), flush=True)
     return 0
 
 
