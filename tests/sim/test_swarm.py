@@ -25,6 +25,7 @@ FOUND = (
     70,  # the grace of an old loss let a node start what the lost one had started in the other partition since (P1)
     315,  # a view without quorum was split, the next one waited for the tie-breaker, and both sides had a DC (P2)
     770,  # a new attrd's question for the tables overtook what its predecessor had multicast
+    3850,  # a cut-off node took a stop that had failed for the end of its service, and kept its watchdog quiet (P1)
 )
 
 

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 REPEAT_MS = 1_000
 HARMLESS = ("monitor", "notify", "meta-data", "validate-all")
 """Operations under way that do not change what is active."""
-ACTIVE_AFTER = ("start", "promote", "demote", "monitor", "migrate_from", "reload", "reload-agent")
+ACTIVE_AFTER = ("start", "promote", "demote", "monitor", "migrate_to", "migrate_from", "reload", "reload-agent")
 
 
 class Shutdown:
@@ -174,8 +174,9 @@ def active_resources(results: list[OperationResult]) -> set[str]:
     for result in sorted(results, key=lambda r: r.call_id):
         if result.resource.agent_class == "stonith":
             continue
-        if result.operation == "stop" and result.rc == 0:
-            state[result.resource.id] = False
+        if result.operation == "stop":
+            # One that failed has taken the place of the start in the history: nothing else says that it runs (P1).
+            state[result.resource.id] = result.rc != 0
         elif result.operation in ACTIVE_AFTER:
             state[result.resource.id] = result.rc != 7 and not (result.operation == "monitor" and result.rc == 5)
     return {name for name, active in state.items() if active}

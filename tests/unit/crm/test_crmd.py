@@ -209,8 +209,10 @@ def test_which_resources_are_active_by_their_last_operation() -> None:
             of("F", "stop", 1, 9),
             of("F", "start", 0, 8),
             of("G", "monitor", 5, 10),
+            of("H", "stop", 1, 11),  # the LRM keeps the last operation only
+            of("I", "migrate_to", 1, 12),
         ]
-    ) == {"A", "D", "F"}
+    ) == {"A", "D", "F", "H", "I"}
 
 
 def test_the_view_does_not_go_back() -> None:
