@@ -16,9 +16,9 @@ from ha.cib.model.store import PublishCib
 from ha.cib.msg import Changed, Follow, Lead, Version
 from ha.crm.msg import JoinRelease
 from ha.heartbeat.msg import Deliver, Transmit
-from ha.ipc import codec
+from ha.ipc import codec, ground
 from ha.lrm.msg import RunOperation
-from ha.machine import Connected, Effect, Event, Everyone, Execute, Local, Message, Received, Remote, Send, Started
+from ha.machine import Connected, Effect, Event, Everyone, Execute, Local, Received, Remote, Send, Started
 from ha.rmd.msg import LeftCluster
 from ha.sim.agents import AgentCall
 from ha.sim.node import Node
@@ -226,19 +226,13 @@ class OrderedMessages(Watcher):
         if not isinstance(effect, Send):
             return
         node = process.node.name
-        if isinstance(effect.to, Remote):
-            self._remember(process, effect.to.node, effect.to.module, effect.message)
-        elif isinstance(effect.to, Everyone):
-            self._remember(process, None, effect.to.module, effect.message)
-        elif isinstance(effect.message, Transmit):
-            sent = self._sent.setdefault((node, process.name), [])
-            sent.append((effect.message.to_node, effect.message.to_module, effect.message.body))
-        elif isinstance(effect.message, Deliver) and isinstance(effect.to, Local) and process.name == "heartbeat":
-            self._arrives(node, effect.to.module, effect.message)
-
-    def _remember(self, process: Process, to_node: str | None, to_module: str, message: Message) -> None:
-        sent = self._sent.setdefault((process.node.name, process.name), [])
-        sent.append((to_node, to_module, codec.encode(message)))
+        message = effect.message
+        if isinstance(effect.to, (Remote, Everyone)):
+            _, message = ground.envelope(effect.to, message)
+        if isinstance(message, Transmit):
+            self._sent.setdefault((node, process.name), []).append((message.to_node, message.to_module, message.body))
+        elif isinstance(message, Deliver) and isinstance(effect.to, Local) and process.name == "heartbeat":
+            self._arrives(node, effect.to.module, message)
 
     def _arrives(self, node: str, module: str, message: Deliver) -> None:
         source = (message.from_node, message.from_module)

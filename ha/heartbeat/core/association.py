@@ -34,8 +34,8 @@ FIRST_HELLO_MS = 20  # repeated after this, then twice as long, up to MAX_HELLO_
 MAX_HELLO_MS = 250
 MAX_QUESTION_MS = 2_000  # the same for what is asked in an association that stands, for as long as nobody answers
 MIN_HELLO_INTERVAL_MS = 5  # hellos in answer to packets
-DOUBTFUL_REPEATS = 2
-DOUBT_MS = 10_000
+DOUBTFUL_REPEATS = 2  # of one chunk: a single one is what any lost packet leads to
+DOUBT_MS = 10_000  # so long after them a broadcast medium carries our packets to all
 
 
 class Outbound(Struct, frozen=True):
@@ -160,8 +160,7 @@ class Association:
             self.hello_wait_ms = min(self.hello_wait_ms * 2, MAX_QUESTION_MS if self.established else MAX_HELLO_MS)
         if not self.established:  # nor is it known at which address the peer is: data would go to all of them
             return packets
-        if self.outgoing.queues or self.outgoing.pieces:
-            packets += self._data(now)
+        packets += self._data(now)
         if self.incoming.ack_at is not None and now >= self.incoming.ack_at:
             seen, missing = self.incoming.gaps()
             packets.append(Outbound(Ack(self.session, self.attached, self.incoming.acknowledged, seen, missing)))
@@ -194,12 +193,10 @@ class Association:
 
     def deadline(self) -> Instant | None:
         """When `due` must be asked again though nothing has arrived."""
-        earliest = self.hello_at
+        moments = [self.hello_at]
         if self.established:
-            for moment in (self.incoming.ack_at, self.outgoing.deadline()):
-                if moment is not None and (earliest is None or moment < earliest):
-                    earliest = moment
-        return earliest
+            moments += [self.incoming.ack_at, self.outgoing.deadline()]
+        return min((moment for moment in moments if moment is not None), default=None)
 
 
 __all__ = ["Association", "Began", "Outbound", "QueueFull", "Violation"]

@@ -15,7 +15,7 @@ from ha.heartbeat.core.inquiries import Inquiries
 from ha.heartbeat.core.legacy import is_announcement
 from ha.heartbeat.core.peers import CCM, HARESOURCES, MEMBERS_TOLD, Peers
 from ha.heartbeat.core.pings import Pings, PingState
-from ha.heartbeat.core.probes import TIMER as PROBE
+from ha.heartbeat.core.probes import TIMER as PROBE_TIMER
 from ha.heartbeat.core.reception import Reception
 from ha.heartbeat.core.reload import merge
 from ha.heartbeat.model import AuthKeys, HaCf
@@ -342,7 +342,7 @@ class Heartbeat:
         if kind == NEWS:
             self.context.fired(NEWS)  # `_follow_up` does it
             return
-        if kind == PROBE:
+        if kind == PROBE_TIMER:
             self.peers.probes.fired()
             return
         if kind == INQUIRY:
@@ -367,8 +367,7 @@ class Heartbeat:
         self.peers.probes.watch()
         self.pings.ask()
         for node in self.peers.nodes.values():
-            if not node.ours:
-                self.reception.legacy.request_missing(node)
+            self.reception.legacy.request_missing(node)
         next_at = context.now + context.times.keepalive_ms
         context.wake_by(KEEPALIVE, next_at)
         self.punctuality.expect(next_at)

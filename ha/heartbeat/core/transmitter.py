@@ -134,11 +134,10 @@ class Transmitter:
 
     def seeks(self, node: Node) -> bool:
         """Whether we hear the node, and do not know which address is its own: what we send goes to all of them."""
-        for medium, peers in self.peers.items():
-            is_unknown = len(peers) > 1 and medium not in node.targets and medium.startswith(UNICAST)
-            if is_unknown and self._works(node, medium):
-                return True
-        return False
+        return any(
+            medium not in node.targets and len(peers) > 1 and medium.startswith(UNICAST) and self._works(node, medium)
+            for medium, peers in self.peers.items()
+        )
 
     def _known(self, node: Node, medium: str) -> list[str]:
         """The address by which the node was reached, for as long as it answers."""
