@@ -371,15 +371,19 @@ class Writer:
         except Refusal as refusal:
             self._refuse(node, write.request_id, refusal)
             return
-        if transaction.is_empty or write.dry_run:
-            self._answer_unchanged(node, forward, transaction)
+        if write.dry_run:
+            self._answer_dry_run(node, forward, transaction)
             return
         before, after = transaction.before, document.version
         raised = (before.admin_epoch, before.epoch) != (after.admin_epoch, after.epoch)
-        configuration = transaction.touches_configuration or raised
+        configuration = not transaction.is_empty and (transaction.touches_configuration or raised)
         if not self._may_write(forward, configuration):
             transaction.rollback()
             self._refuse(node, write.request_id, Refusal(Rc.QUORUM, self._why_not()))
+            return
+        if transaction.is_empty:
+            transaction.rollback()
+            self._answer_unchanged(node, write.request_id)
             return
         if configuration:
             stamp(transaction, write, forward.program, self._context.now + self._context.wall_offset_ms)
@@ -401,9 +405,16 @@ class Writer:
         failing = sorted(set(self._members) - self._storing())
         return f"a majority of the nodes must store it, and the disk of {', '.join(failing)} cannot be written"
 
-    def _answer_unchanged(self, node: str, forward: Forward, transaction: Transaction) -> None:
+    def _answer_unchanged(self, node: str, request_id: str) -> None:
+        """The head is as it is asked to be, perhaps by an entry that may still be lost: it shares its fate (P3)."""
+        if self._followers.committed < self._followers.seq:
+            self._askers.setdefault(self._followers.seq, []).append(_Asker(node, request_id))
+        else:
+            self._answer(node, Written(request_id=request_id, outcome="committed", version=self._replica.head.version))
+
+    def _answer_dry_run(self, node: str, forward: Forward, transaction: Transaction) -> None:
         write, document = forward.write, self._replica.document
-        xml = _shown_to(document.root, _user_of(forward)) if write.dry_run else ""
+        xml = _shown_to(document.root, _user_of(forward))
         transaction.rollback()
         version = document.version
         written = Written(request_id=write.request_id, outcome="committed", version=version, xml=xml)

@@ -114,6 +114,31 @@ def test_a_repeated_request_is_answered_not_done_again() -> None:
     assert {version for version, _ in world.digests("n2", "n3")} == {Version(0, 3, 0)}
 
 
+def test_a_write_that_changes_nothing_is_acknowledged_when_what_it_found_is_safe() -> None:
+    world = three()
+    world.nodes["n2"].kill()
+    world.option("n1", "a", "b")
+    again = world.option("n1", "a", "b")
+    world.settle(1)
+    assert world.nodes["n1"].written(again) is None
+    world.restart("n2")
+    world.settle()
+    assert world.nodes["n1"].written(again) == Written(request_id=again, outcome="committed", version=Version(0, 2, 0))
+
+
+def test_what_only_a_minority_has_is_not_acknowledged_to_who_writes_it_again() -> None:
+    world = three()
+    world.view("n2", "n3")
+    world.option("n1", "a", "b")
+    world.view("n1")
+    world.settle()
+    again = world.option("n1", "a", "b")
+    world.settle()
+    written = world.nodes["n1"].written(again)
+    assert written is not None
+    assert (written.outcome, written.rc) == ("refused", Rc.QUORUM)
+
+
 def test_without_quorum_only_the_cluster_itself_writes_and_only_status() -> None:
     world = three()
     world.view("n3")
