@@ -5,7 +5,7 @@ loop      one turn: wait, gather events, step the machine, carry out effects, be
 links     unix-socket links to other workers and to programs
 durable   Persist: data safe on disk before any later effect; Keep: written aside
 pair_file its files: two versions in one, written in place
-journal   Note: lines to logd, never waited for
+threads   what may block, beside the loop
 beats     the beat to apphbd, from the loop itself
 adapters  what an io adapter must offer
 """

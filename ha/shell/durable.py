@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -91,20 +92,15 @@ class Keeper:
             return
         name = next(iter(self._waiting))
         data = self._waiting.pop(name)
+        save = partial(self._store.save, Persist(name, data, plain=True))
+        self._loop.threads.run(save, partial(self._written, name, data))
 
-        def write() -> None:
-            try:
-                self._store.save(Persist(name, data, plain=True))
-            except OSError as error:
-                self._loop.call_threadsafe(lambda error=error: self._failed(name, data, error))  # type: ignore[misc]
-            else:
-                self._loop.call_threadsafe(self._next)
-
-        self._loop.write_aside(write)
-
-    def _failed(self, name: str, data: bytes, error: OSError) -> None:
+    def _written(self, name: str, data: bytes, outcome: object) -> None:
+        if not isinstance(outcome, OSError):
+            self._next()
+            return
         self._waiting.setdefault(name, data)
         now = self._loop.now()
         if self._trouble.goes_on(now):
-            self._loop.note("error", f"cannot write {name}: {error.strerror}; it is tried again until it works")
+            self._loop.note("error", f"cannot write {name}: {outcome.strerror}; it is tried again until it works")
         self._loop.call_at(now + KEEP_RETRY_MS, self._next)

@@ -18,10 +18,9 @@ import os
 import select
 import signal
 import time
-import traceback
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Any
 
 from ha.apphbd.io.beats import inherited_line
@@ -69,6 +68,7 @@ from ha.shell.adapters import Adapter, MediumAdapter
 from ha.shell.beats import Beater, BeatTimes
 from ha.shell.links import Switchboard
 from ha.shell.recorder import Recorder
+from ha.shell.threads import Threads
 
 SLOW_STEP_MS = 50
 """A step of the machine that took longer is logged with its event (design section 3)."""
@@ -140,7 +140,7 @@ class Loop:
         self._keeper = durable.Keeper(self, self._store)
         self._persist_trouble = Trouble()
         self._from_threads: deque[Callable[[], None]] = deque()
-        self._threads: ThreadPoolExecutor | None = None
+        self.threads = Threads(f"{worker}-io", IO_THREADS, self.call_threadsafe)
         self._wall_ms: int | None = None
         self._wall_at: Instant = 0
         self._last_now: Instant = 0
@@ -188,18 +188,7 @@ class Loop:
 
         Any other exception is a broken invariant and ends the worker.
         """
-
-        def run() -> None:
-            try:
-                outcome: object = call(*args)
-            except OSError as error:
-                outcome = error
-            except BaseException as error:
-                self.call_threadsafe(lambda error=error: self._raise(error))  # type: ignore[misc]
-                return
-            self.post_threadsafe(Finished(operation, outcome))
-
-        self._pool().submit(run)
+        self.threads.run(partial(call, *args), partial(self.finish, operation))
 
     def watch(self, fd: int, on_readable: Callable[[], None]) -> None:
         self._readers[fd] = on_readable
@@ -218,10 +207,6 @@ class Loop:
         self._readers.pop(fd, None)
         self._writers.pop(fd, None)
         self._reselect(fd)
-
-    def write_aside(self, call: Callable[[], object]) -> None:
-        """In an I/O thread; the call says itself what came of it."""
-        self._pool().submit(call)
 
     def call_at(self, deadline: Instant, call: Callable[[], None]) -> None:
         self._call_serial += 1
@@ -388,8 +373,7 @@ class Loop:
         self._board.close()
         self._beater.goodbye()
         self._journal.flush()
-        if self._threads is not None:
-            self._threads.shutdown(wait=False, cancel_futures=True)
+        self.threads.close()
 
     # Effects ---------------------------------------------------------------------------------------------------------
 
@@ -442,21 +426,13 @@ class Loop:
 
     def _persist(self, effect: Persist) -> None:
         self._persisting = effect
+        self.threads.run(partial(self._store.save, effect), self._persisted)
 
-        def run() -> None:
-            try:
-                self._store.save(effect)
-            except OSError as error:
-                self.call_threadsafe(lambda error=error: self._persist_failed(error))  # type: ignore[misc]
-            except BaseException as error:
-                self.call_threadsafe(lambda error=error: self._raise(error))  # type: ignore[misc]
-            else:
-                self.call_threadsafe(self._persisted)
-
-        self._pool().submit(run)
-
-    def _persisted(self) -> None:
+    def _persisted(self, outcome: object) -> None:
         assert self._persisting is not None
+        if isinstance(outcome, OSError):
+            self._persist_failed(outcome)
+            return
         if self._persist_trouble.is_over():
             self.note("notice", f"{self.root.state(self.worker) / self._persisting.name} is written")
         self._persisting = None
@@ -475,11 +451,6 @@ class Loop:
 
     # Inner things ----------------------------------------------------------------------------------------------------
 
-    def _pool(self) -> ThreadPoolExecutor:
-        if self._threads is None:
-            self._threads = ThreadPoolExecutor(IO_THREADS, thread_name_prefix=f"{self.worker}-io")
-        return self._threads
-
     def _on_signal(self, number: int, frame: Any) -> None:
         self._stopping = True
 
@@ -490,11 +461,6 @@ class Loop:
             return
         while self._from_threads:
             self._from_threads.popleft()()
-
-    @staticmethod
-    def _raise(error: BaseException) -> None:
-        traceback.print_exception(error)
-        raise error
 
     def _reselect(self, fd: int) -> None:
         events = (select.EPOLLIN if fd in self._readers else 0) | (select.EPOLLOUT if fd in self._writers else 0)

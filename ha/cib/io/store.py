@@ -3,18 +3,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import partial
-from queue import SimpleQueue
-from threading import Thread
 from typing import TYPE_CHECKING
 
 from ha.cib.io.files import CibFiles
 from ha.cib.io.publisher import Publisher
 from ha.cib.io.users import find_user
 from ha.cib.model.store import AppendRecords, CheckpointCib, FindUser, KeepDropped, LoadCib, LoadedCib, PublishCib
-from ha.machine import Finished
 from ha.root import Root
+from ha.shell.threads import Threads
 
 if TYPE_CHECKING:
     from ha.shell import Loop
@@ -23,14 +20,9 @@ if TYPE_CHECKING:
 LAST_WRITE_S = 0.3
 """How long a stopping worker waits for the write under way; the journal is whole without it."""
 
-Call = Callable[[], object]
-
 
 class StoreAdapter:
-    """What must be synced goes to a thread of its own: it waits in fdatasync, never the loop that beats.
-
-    One thread and a plain queue, not the loop's pool: a pool's futures cost more than the write (20 futex calls).
-    """
+    """What must be synced goes to a thread of its own: it waits in fdatasync, never the loop that beats."""
 
     requests: tuple[type, ...] = (LoadCib, AppendRecords, CheckpointCib, PublishCib, KeepDropped, FindUser)
 
@@ -38,47 +30,28 @@ class StoreAdapter:
         self._root = root
         self._files = CibFiles(root.cib_dir)
         self._publisher: Publisher | None = None
-        self._loop: Loop | None = None
-        self._calls: SimpleQueue[tuple[str, Call] | None] = SimpleQueue()
-        self._thread = Thread(target=self._serve, name="cib-store", daemon=True)
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
-        self._thread.start()
-
-    def _serve(self) -> None:
-        """The thread: one call after the other. What an OSError is not is a broken invariant, and ends the worker."""
-        loop = self._loop
-        assert loop is not None, "open starts the thread"
-        while (work := self._calls.get()) is not None:
-            operation, call = work
-            try:
-                outcome = call()
-            except OSError as error:
-                outcome = error
-            except BaseException as error:
-                loop.call_threadsafe(partial(_raise, error))
-                return
-            loop.post_threadsafe(Finished(operation, outcome))
+        self._disk = Threads("cib-store", 1, loop.call_threadsafe)
 
     def execute(self, operation: str, request: object) -> None:
-        loop = self._loop
-        assert loop is not None, "open comes first"
+        finish = partial(self._loop.finish, operation)
         match request:
             case LoadCib():
-                self._calls.put((operation, self._load))
+                self._disk.run(self._load, finish)
             case AppendRecords(records, True):
-                self._calls.put((operation, partial(self._files.append, records, True)))
+                self._disk.run(partial(self._files.append, records, True), finish)
             case AppendRecords(records, False):
-                loop.finish(operation, self._try_append(records))
+                finish(self._try_append(records))
             case CheckpointCib():
-                self._calls.put((operation, partial(self._files.checkpoint, request)))
+                self._disk.run(partial(self._files.checkpoint, request), finish)
             case PublishCib():
-                loop.finish(operation, self._try_publish(request))
+                finish(self._try_publish(request))
             case FindUser():
-                loop.in_thread(operation, find_user, request)  # a directory service may be slow
+                self._loop.in_thread(operation, find_user, request)  # a directory service may be slow
             case KeepDropped(version, xml):
-                self._calls.put((operation, partial(self._files.keep_dropped, version, xml)))
+                self._disk.run(partial(self._files.keep_dropped, version, xml), finish)
             case _:
                 raise AssertionError(f"{type(request).__name__} is not the store's")
 
@@ -109,12 +82,7 @@ class StoreAdapter:
         return None
 
     def close(self) -> None:
-        self._calls.put(None)
-        self._thread.join(LAST_WRITE_S)
+        self._disk.close(LAST_WRITE_S)
         self._files.close()
         if self._publisher is not None:
             self._publisher.close()
-
-
-def _raise(error: BaseException) -> None:
-    raise error

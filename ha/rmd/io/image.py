@@ -16,7 +16,6 @@ from ha.rmd.io import packing
 
 ENCODINGS = ("ascii", "latin-1", "utf-8", "idna", "unicode_escape")
 LATE_MODULES = (
-    "concurrent.futures.thread",
     "fcntl",
     "importlib.readers",
     "importlib.resources",
