@@ -61,6 +61,9 @@ MAX_BATCH_LINES = 2_000
 MAX_MODULES = 200
 """Modules with a level or a count of their own; a name beyond that shares the level of all."""
 
+GATHER_MS = 50
+"""After a write, lines below "error" wait so long for others: a recovery says much, and needs the processors."""
+
 RETRY_MS = 1_000
 """After a failed write the target is tried again by the next line, or by this."""
 
@@ -73,6 +76,7 @@ class Outlet(Struct):
     characters: int = 0
     under_way: int = 0
     """Lines of the write that has not finished; 0: none."""
+    gathers_until: Instant = 0
     dropped: int = 0
     lost: int = 0
     trouble: str = ""
@@ -155,6 +159,8 @@ class Logd:
             outlet = self._outlets.get(target)
             if outlet is not None:
                 self._queue(outlet, self._line(record, target))
+                if record.level in ("error", "critical"):
+                    outlet.gathers_until = 0
                 self._push(outlet, now, effects)
 
     def _line(self, record: Record, target: Target) -> str:
@@ -172,22 +178,26 @@ class Logd:
     def _push(self, outlet: Outlet, now: Instant, effects: list[Effect]) -> None:
         if outlet.under_way:
             return
+        if now < outlet.gathers_until and 0 < len(outlet.queue) < MAX_BATCH_LINES:
+            effects.append(Arm(outlet.target, outlet.gathers_until))
+        else:
+            self._write(outlet, now, effects)
+
+    def _write(self, outlet: Outlet, now: Instant, effects: list[Effect]) -> None:
         lines = [*self._confession(outlet, now), *outlet.queue[:MAX_BATCH_LINES]]
         if not lines:
             return
         del outlet.queue[:MAX_BATCH_LINES]
         outlet.characters = sum(map(len, outlet.queue))
-        outlet.under_way = len(lines)
+        outlet.under_way, outlet.gathers_until = len(lines), now + GATHER_MS
         effects.append(Disarm(outlet.target))
         effects.append(Execute(outlet.target, Write(outlet.target, tuple(lines))))
 
     def _push_all(self, now: Instant, effects: list[Effect]) -> None:
         """Last words: behind the write that is under way, whatever its outcome will be."""
         for outlet in self._outlets.values():
-            outlet.under_way = 0
             while outlet.queue:
-                self._push(outlet, now, effects)
-                outlet.under_way = 0
+                self._write(outlet, now, effects)
 
     def _confession(self, outlet: Outlet, now: Instant) -> list[str]:
         """What is missing in the target, said at the place where it is missing."""

@@ -9,7 +9,7 @@ import json
 import pytest
 
 from ha.logd.core import build
-from ha.logd.core.logd import MAX_QUEUED_LINES
+from ha.logd.core.logd import GATHER_MS, MAX_QUEUED_LINES
 from ha.logd.model import Settings, Write, Written
 from ha.logd.msg import GetLevels, Levels, Record, Reopen, SetLevel
 from ha.machine import (
@@ -43,8 +43,8 @@ def machine(settings: Settings | None = None) -> Machine:
     return built
 
 
-def take(logd: Machine, *records: Record) -> list[Effect]:
-    return [effect for one in records for effect in logd.step(Received(Local(one.module), one), 10)]
+def take(logd: Machine, *records: Record, now: int = 10) -> list[Effect]:
+    return [effect for one in records for effect in logd.step(Received(Local(one.module), one), now)]
 
 
 def written(effects: list[Effect]) -> list[tuple[str, str]]:
@@ -129,9 +129,18 @@ def test_lines_that_come_during_a_write_are_the_next_batch() -> None:
     logd = machine()
     first = take(logd, record("1"), record("2"), record("3"))
     assert [line[-1] for _, line in written(first)] == ["1"]
-    second = logd.step(Finished("log", Written()), 11)
+    assert logd.step(Finished("log", Written()), 11) == [Arm("log", 10 + GATHER_MS)]
+    second = logd.step(Fired("log"), 10 + GATHER_MS)
     assert [line[-1] for _, line in written(second)] == ["2", "3"]
-    assert written(logd.step(Finished("log", Written()), 12)) == []
+    assert logd.step(Finished("log", Written()), 11 + GATHER_MS) == []
+
+
+def test_an_error_is_written_at_once_with_what_led_to_it() -> None:
+    logd = machine()
+    take(logd, record("1"))
+    logd.step(Finished("log", Written()), 10)
+    assert written(take(logd, record("2"))) == []
+    assert [line[-1] for _, line in written(take(logd, record("3", level="error")))] == ["2", "3"]
 
 
 def test_lines_a_worker_dropped_are_counted_and_told() -> None:
@@ -158,14 +167,14 @@ def test_a_full_disk_is_told_when_it_recovers_and_retried_meanwhile() -> None:
     assert len(written(retry)) == 1  # only the confession
     assert "1 lines were lost: No space left on device" in written(retry)[0][1]
     logd.step(Finished("log", full), 1012)
-    again = take(logd, record("lost 2"))
+    again = take(logd, record("lost 2"), now=1100)
     confession = "1 lines were lost: No space left on device"
     assert [line.split(": ", 2)[-1] for _, line in written(again)] == [confession, "lost 2"]
-    logd.step(Finished("log", full), 1013)
-    last = logd.step(Fired("log"), 2013)
+    logd.step(Finished("log", full), 1101)
+    last = logd.step(Fired("log"), 2101)
     assert "2 lines were lost" in written(last)[0][1]
-    logd.step(Finished("log", Written()), 2014)
-    assert [line[-4:] for _, line in written(take(logd, record("fine")))] == ["fine"]
+    logd.step(Finished("log", Written()), 2102)
+    assert [line[-4:] for _, line in written(take(logd, record("fine"), now=3000))] == ["fine"]
 
 
 def test_one_target_in_trouble_does_not_hold_up_another() -> None:
@@ -173,7 +182,7 @@ def test_one_target_in_trouble_does_not_hold_up_another() -> None:
     take(logd, record("1"))
     logd.step(Finished("log", OSError(errno.EIO, "I/O error")), 11)
     logd.step(Finished("syslog", Written()), 11)
-    assert "syslog" in [target for target, _ in written(take(logd, record("2")))]
+    assert "syslog" in [target for target, _ in written(take(logd, record("2"), now=100))]
 
 
 def test_reopen_is_carried_out_and_its_end_expected() -> None:
