@@ -125,8 +125,8 @@ def share_the_risk() -> None:
             os.close(descriptor)
 
 
-def run(spool: Spool, job_id: str) -> NoReturn:
-    """Be the runner of `job_id`, in a process forked for it. Exit codes tell tests only; the spool tells the worker."""
+def detach() -> Holder:
+    """In a process that was forked to be a runner: all that needs no job. Returns who it is."""
     os.setsid()
     share_the_risk()
     for name in IGNORED_SIGNALS:
@@ -134,7 +134,12 @@ def run(spool: Spool, job_id: str) -> NoReturn:
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     own_ticks = start_ticks(os.getpid())
     assert own_ticks is not None
-    if not spool.claim(job_id, Holder(os.getpid(), own_ticks)):
+    return Holder(os.getpid(), own_ticks)
+
+
+def run(spool: Spool, job_id: str, holder: Holder) -> NoReturn:
+    """Be the runner of `job_id`, after `detach`. Exit codes tell tests only; the spool tells the worker."""
+    if not spool.claim(job_id, holder):
         os._exit(1)
     job = spool.read_job(job_id)
     os.umask(0o022)

@@ -11,6 +11,8 @@ are adopted by init.
 
 from __future__ import annotations
 
+import contextlib
+import errno
 import gc
 import os
 import select
@@ -20,13 +22,19 @@ import traceback
 from typing import NoReturn
 
 import setproctitle
+from msgspec import Struct
 
-from ha.runner.process import run
+from ha.runner.process import detach, run
 from ha.runner.spool import Spool
 
 MAX_PACKET_BYTES = 512
 FIRST_INHERITED_DESCRIPTOR = 3
 EX_SOFTWARE = 70
+
+SPARE_AFTER_MS = 20
+"""When it has been quiet for so long after a job, the next one's runner is forked ahead: that is most of the time
+between an order and its agent."""
+SPARE_TITLE = "ha-spare-runner"
 
 
 class ForkServer:
@@ -81,8 +89,7 @@ class ForkServer:
 def _become_server(end: socket.socket, spool: Spool, title: str) -> NoReturn:
     """In the forked child: keep the socket and the three standard descriptors, nothing else of the worker's."""
     try:
-        descriptor = os.dup2(end.detach(), FIRST_INHERITED_DESCRIPTOR)
-        os.closerange(FIRST_INHERITED_DESCRIPTOR + 1, os.sysconf("SC_OPEN_MAX"))
+        descriptor = _keep_only(end.detach())
         gc.disable()
         gc.freeze()
         signal.set_wakeup_fd(-1)
@@ -91,49 +98,104 @@ def _become_server(end: socket.socket, spool: Spool, title: str) -> NoReturn:
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         signal.pthread_sigmask(signal.SIG_SETMASK, set())
         setproctitle.setproctitle(title)
-        _serve(socket.socket(fileno=descriptor), spool)
+        _Server(socket.socket(fileno=descriptor), spool).serve()
     except BaseException:
         traceback.print_exc()
         raise
     finally:
-        os._exit(EX_SOFTWARE)  # _serve leaves by itself
+        os._exit(EX_SOFTWARE)  # `serve` leaves by itself
 
 
-def _serve(end: socket.socket, spool: Spool) -> NoReturn:
-    poll = select.poll()
-    poll.register(end, select.POLLIN)
-    runners: dict[int, int] = {}  # pidfd -> pid
-    while True:
-        for descriptor, _events in poll.poll():
-            if descriptor == end.fileno():
-                data = end.recv(MAX_PACKET_BYTES)
-                if not data:
+class _Runner(Struct, frozen=True):
+    """Forked, and waiting for the id of its job on the pipe `order`. It ends when that is closed without one."""
+
+    pidfd: int
+    order: int
+
+
+class _Server:
+    def __init__(self, end: socket.socket, spool: Spool) -> None:
+        self._end = end
+        self._spool = spool
+        self._poll = select.poll()
+        self._poll.register(end, select.POLLIN)
+        self._pids: dict[int, int] = {}
+        """By pidfd."""
+        self._spare: _Runner | None = None
+        self._wants_spare = False
+
+    def serve(self) -> NoReturn:
+        while True:
+            ready = dict(self._poll.poll(SPARE_AFTER_MS if self._wants_spare else None))
+            for pidfd in sorted(ready.keys() - {self._end.fileno()}):
+                self._reap(pidfd)
+            if self._end.fileno() in ready:
+                job_id = self._end.recv(MAX_PACKET_BYTES)
+                if not job_id:
                     os._exit(0)
-                pidfd = _fork_runner(end, spool, data.decode("ascii"), runners)
-                if pidfd >= 0:
-                    poll.register(pidfd, select.POLLIN)
-            else:
-                os.waitpid(runners.pop(descriptor), 0)
-                poll.unregister(descriptor)
-                os.close(descriptor)
+                self._start(job_id)
+            elif not ready:
+                self._wants_spare = False
+                with contextlib.suppress(OSError):  # the next job tries again, and is told why not
+                    self._spare = self._fork()
 
-
-def _fork_runner(end: socket.socket, spool: Spool, job_id: str, runners: dict[int, int]) -> int:
-    try:
-        pid = os.fork()
-    except OSError as error:
-        end.send(f"{job_id} {error.errno}".encode("ascii"))
-        return -1
-    if pid == 0:
+    def _start(self, job_id: bytes) -> None:
+        spare, self._spare, self._wants_spare = self._spare, None, True
         try:
-            os.closerange(FIRST_INHERITED_DESCRIPTOR, os.sysconf("SC_OPEN_MAX"))
-            run(spool, job_id)
-        except BaseException:
-            traceback.print_exc()  # to the worker's standard error; the missing result tells the worker
+            runner = spare or self._fork()
+        except OSError as error:
+            self._end.send(b"%s %d" % (job_id, error.errno or errno.EAGAIN))
+            return
+        with contextlib.suppress(BrokenPipeError):  # killed this instant: the missing result tells the worker
+            os.write(runner.order, job_id)
+        os.close(runner.order)
+        socket.send_fds(self._end, [job_id], [runner.pidfd])
+
+    def _fork(self) -> _Runner:
+        """Raises OSError."""
+        theirs, ours = os.pipe()
+        try:
+            pid = os.fork()
+            if pid == 0:
+                _become_runner(theirs, self._spool)
+            pidfd = os.pidfd_open(pid)  # sure to be this runner: it stays a zombie until we reap it
+        except OSError:
+            os.close(ours)
             raise
         finally:
-            os._exit(EX_SOFTWARE)
-    pidfd = os.pidfd_open(pid)  # sure to be this runner: it stays a zombie until we reap it
-    runners[pidfd] = pid
-    socket.send_fds(end, [job_id.encode("ascii")], [pidfd])
-    return pidfd
+            os.close(theirs)
+        self._pids[pidfd] = pid
+        self._poll.register(pidfd, select.POLLIN)
+        return _Runner(pidfd, ours)
+
+    def _reap(self, pidfd: int) -> None:
+        os.waitpid(self._pids.pop(pidfd), 0)
+        self._poll.unregister(pidfd)
+        os.close(pidfd)
+        if self._spare is not None and self._spare.pidfd == pidfd:
+            os.close(self._spare.order)
+            self._spare = None
+
+
+def _become_runner(order: int, spool: Spool) -> NoReturn:
+    try:
+        order = _keep_only(order)
+        setproctitle.setproctitle(SPARE_TITLE)
+        holder = detach()
+        job_id = os.read(order, MAX_PACKET_BYTES).decode("ascii")
+        os.close(order)
+        if not job_id:
+            os._exit(0)
+        run(spool, job_id, holder)
+    except BaseException:
+        traceback.print_exc()  # to the worker's standard error; the missing result tells the worker
+        raise
+    finally:
+        os._exit(EX_SOFTWARE)
+
+
+def _keep_only(descriptor: int) -> int:
+    """Close all others but the three standard ones. Returns its new number."""
+    kept = os.dup2(descriptor, FIRST_INHERITED_DESCRIPTOR)
+    os.closerange(FIRST_INHERITED_DESCRIPTOR + 1, os.sysconf("SC_OPEN_MAX"))
+    return kept

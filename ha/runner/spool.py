@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The directory of jobs, claims, results and records: every file appears whole, or not at all.
 
-ID.job      the order, written by the worker before a runner is forked
+ID.job      the order, written by the worker before it asks for a runner
 ID.claim    who took it: a runner, or the worker that revoked it (pid 0)
 ID.result   its end
 records/N   what the worker keeps of its own over its restarts
@@ -22,6 +22,7 @@ from typing import TypeVar
 from urllib.parse import quote, unquote
 
 import msgspec
+from msgspec.msgpack import Decoder
 
 from ha.runner.model import MAX_JOB_BYTES, MAX_RESULT_BYTES, End, Holder, Job
 
@@ -34,6 +35,9 @@ REVOKED = Holder(0, 0)
 JOB_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}")
 
 T = TypeVar("T")
+
+# Made here, once: else each runner would work out the fields of a Job anew, a quarter of its time.
+_JOB, _HOLDER, _END, _RECORD = Decoder(Job), Decoder(Holder), Decoder(End), Decoder(tuple[str, bytes])
 
 
 class SpoolError(Exception):
@@ -71,7 +75,7 @@ class Spool:
         self._write(self._path(job.id, "job"), data)
 
     def read_job(self, job_id: str) -> Job:
-        job = self._decode(self._path(job_id, "job"), MAX_JOB_BYTES, Job)
+        job = self._decode(self._path(job_id, "job"), MAX_JOB_BYTES, _JOB)
         if job is None:
             raise SpoolError(f"job {job_id} is not in the spool")
         return job
@@ -93,13 +97,13 @@ class Spool:
         return True
 
     def claimant(self, job_id: str) -> Holder | None:
-        return self._decode(self._path(job_id, "claim"), MAX_HOLDER_BYTES, Holder)
+        return self._decode(self._path(job_id, "claim"), MAX_HOLDER_BYTES, _HOLDER)
 
     def write_result(self, job_id: str, end: End) -> None:
         self._write(self._path(job_id, "result"), msgspec.msgpack.encode(end))
 
     def result(self, job_id: str) -> End | None:
-        return self._decode(self._path(job_id, "result"), MAX_RESULT_BYTES, End)
+        return self._decode(self._path(job_id, "result"), MAX_RESULT_BYTES, _END)
 
     def drop(self, job_id: str) -> None:
         """Forget a job whose end is known and recorded. The order goes first: without it the rest is litter."""
@@ -140,7 +144,7 @@ class Spool:
             if path.name.startswith("."):
                 continue
             try:
-                entry = self._decode(path, MAX_RECORD_BYTES + MAX_HOLDER_BYTES, tuple[str, bytes])
+                entry = self._decode(path, MAX_RECORD_BYTES + MAX_HOLDER_BYTES, _RECORD)
             except SpoolError as error:
                 complaints.append(str(error))
                 continue
@@ -189,12 +193,12 @@ class Spool:
         finally:
             os.close(descriptor)
 
-    def _decode(self, path: Path, limit: int, kind: type[T]) -> T | None:
+    def _decode(self, path: Path, limit: int, decoder: Decoder[T]) -> T | None:
         data = _read(path, limit)
         if data is None:
             return None
         try:
-            return msgspec.msgpack.decode(data, type=kind)
+            return decoder.decode(data)
         except (msgspec.MsgspecError, RecursionError, UnicodeDecodeError) as error:
             raise SpoolError(f"{path}: {error}") from error
 

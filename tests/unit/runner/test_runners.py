@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
 import signal
@@ -13,10 +14,13 @@ from pathlib import Path
 
 import pytest
 
+from ha.cli.playground.power import family
 from ha.runner.model import AdoptedJob, End, Holder, Job
+from ha.runner.process import has_ended, start_ticks
 from ha.runner.runners import FORK_PATIENCE_MS, FORK_STRIKES, OnEnd, Runners
-from ha.runner.server import ForkServer
+from ha.runner.server import SPARE_TITLE, ForkServer
 from ha.runner.spool import Spool
+from tests.real.waiting import wait_for
 from tests.unit.runner.watching import Waiter
 
 
@@ -120,6 +124,39 @@ def test_a_child_that_holds_the_pipe_does_not_hold_the_end(bench: Bench) -> None
 def test_a_hundred_at_once(bench: Bench) -> None:
     jobs = [bench.start(f"echo {n}") for n in range(100)]
     assert [int(bench.end_of(job).stdout) for job in jobs] == list(range(100))
+
+
+def spare_of(bench: Bench) -> int:
+    """The pid of the runner that waits after a job."""
+
+    def waiting() -> int:
+        for pid in family(bench.server.pid):
+            with contextlib.suppress(OSError):
+                if Path(f"/proc/{pid}/cmdline").read_text().startswith(SPARE_TITLE):
+                    return pid
+        return 0
+
+    bench.run("true")
+    return wait_for(waiting, "a runner is forked ahead")
+
+
+def test_the_next_job_is_run_by_a_runner_that_was_forked_ahead(bench: Bench) -> None:
+    spare = spare_of(bench)
+    assert int(bench.run("echo $PPID").stdout) == spare
+
+
+def test_a_spare_runner_that_was_killed_costs_no_job(bench: Bench) -> None:
+    spare = spare_of(bench)
+    os.kill(spare, signal.SIGKILL)
+    wait_for(lambda: start_ticks(spare) is None, "it is gone")
+    assert bench.run("exit 3").code == 3
+
+
+def test_a_spare_runner_ends_with_its_server(bench: Bench) -> None:
+    with open(os.pidfd_open(spare_of(bench)), "rb") as life:
+        assert not has_ended(life.fileno())
+        bench.server.kill()
+        wait_for(lambda: has_ended(life.fileno()), "it ends")
 
 
 def test_kill(bench: Bench, tmp_path: Path) -> None:
