@@ -6,6 +6,7 @@ from __future__ import annotations
 import sys
 from typing import Any
 
+from ha.apphbd.io.realtime import become_ordinary
 from ha.ccm.core import build
 from ha.ccm.io import for_tie_breaker
 from ha.heartbeat.io import load_as_member
@@ -24,6 +25,8 @@ def main(root: Root) -> int:
     except HaCfError as error:
         print(f"ccm: {error}", file=sys.stderr)
         return EXIT_CONFIG
+    if not ha_cf.realtime:
+        become_ordinary()  # its stanza has asked rmd for real-time priority
     settings: dict[str, Any] = {
         "node": root.node_name(),
         "nodes": ha_cf.nodes,

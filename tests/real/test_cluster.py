@@ -151,6 +151,13 @@ def test_supervisorctl_lists_the_workers(c: TestCluster) -> None:
     assert {line.split()[0] for line in listed.splitlines() if " RUNNING " in line} >= {"crmd", "cib", "lrmd"}
 
 
+def test_ccm_has_real_time_priority_below_who_watches_it(c: TestCluster) -> None:
+    ccm, apphbd = (os.sched_getparam(c.pid_of("n1", worker)).sched_priority for worker in ("ccm", "apphbd"))
+    if not apphbd:
+        pytest.skip("no right to real-time priority")
+    assert 0 < ccm < apphbd
+
+
 def test_no_worker_that_dies_or_hangs_is_noticed_by_the_service(c: TestCluster) -> None:
     figures = kill_matrix.run(c, rounds=1, nodes=[home(c)], service=SERVICE)
     assert figures

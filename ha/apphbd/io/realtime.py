@@ -10,8 +10,8 @@ import ctypes
 import gc
 import os
 
-PRIORITY = 1
-"""The lowest of SCHED_RR is above everything that is not real-time."""
+PRIORITY = 2
+"""Of SCHED_RR: above ccm, which has the lowest, and so above everything that is not real-time."""
 
 MCL_CURRENT = 1
 MCL_FUTURE = 2
@@ -35,7 +35,7 @@ def become_realtime() -> list[str]:
 
 
 def become_ordinary() -> None:
-    """In an rmd that apphbd has become, once its workers run: rmd itself is to have none of it."""
+    """Give both up: in an rmd that apphbd has become, say, once its workers run."""
     if os.sched_getscheduler(0) & ~os.SCHED_RESET_ON_FORK != os.SCHED_OTHER:
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
     ctypes.CDLL(None).munlockall()

@@ -11,6 +11,7 @@ Source: prctl(2) PR_SET_PDEATHSIG, fork(2), close_range(2).
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import fcntl
 import gc
@@ -78,6 +79,12 @@ def prepare_descriptors(pipes: dict[str, int], *, redirect_stderr: bool, handed:
     for number, descriptor in enumerate(aside, FIRST_HANDED):
         os.dup2(descriptor, number, inheritable=False)
     os.closerange(after, os.sysconf("SC_OPEN_MAX"))
+
+
+def take_priority(rtprio: int) -> None:
+    """Before privileges are dropped. Where rmd has no right to it heartbeat has none either, and warns of that."""
+    with contextlib.suppress(PermissionError):
+        os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(rtprio))
 
 
 def bind_to_parent(parent: int) -> None:

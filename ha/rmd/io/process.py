@@ -208,6 +208,8 @@ class Worker(Subprocess):
         assert self._main is not None
         parent = supervisor.pid
         try:
+            if self.recovery.rtprio:
+                child.take_priority(self.recovery.rtprio)
             os.setpgid(0, 0)
             handed = [supervisor.beat_line.end_of(self.name)]
             if self.name == APPHBD:

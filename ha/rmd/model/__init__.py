@@ -9,6 +9,7 @@ worker that is forked from rmd's own image. What supervisor has no key for stand
     HA_ESCALATION         what happens then: keep, leave, stop or reset                                    (leave)
     HA_RESTART_WITH       other stanzas, separated by commas: when one of them dies, this one is started anew too,
                           after it                                                                         (none)
+    HA_RTPRIO             real-time priority of a worker and its threads, where permitted; 0: none         (0)
 
 What a program's stanza may say beyond that is in ha.rmd.model.notify.
 """
@@ -63,13 +64,14 @@ class Escalation(Enum):
 
 
 class Recovery(Struct, frozen=True):
-    """How a worker is brought back."""
+    """How a worker is started, and brought back."""
 
     start_deadline_ms: int = 10_000
     max_restarts: int = 30
     period_ms: int = 60_000
     escalation: Escalation = Escalation.LEAVE
     restart_with: frozenset[str] = frozenset()
+    rtprio: int = 0
 
     @property
     def beats(self) -> bool:
@@ -102,7 +104,10 @@ def recovery(environment: Mapping[str, str], worker: str) -> Recovery:
         if not names or worker in names:
             raise ConfigError(f"{worker}: HA_RESTART_WITH is a list of other stanzas' names, separated by commas")
         result = replace(result, restart_with=names)
-    return result
+    rtprio = environment.get("HA_RTPRIO", "0")
+    if not is_number(rtprio, 0, 99):
+        raise ConfigError(f"{worker}: HA_RTPRIO is 0 to 99, not {rtprio!r}")
+    return replace(result, rtprio=int(rtprio))
 
 
 def is_number(text: str, low: int, high: int) -> bool:
