@@ -16,6 +16,7 @@ from __future__ import annotations
 import argparse
 import os
 import random
+import re
 import select
 import signal
 import statistics
@@ -23,9 +24,12 @@ import sys
 import time
 from collections import defaultdict
 from collections.abc import Callable, Sequence
+from datetime import datetime
 from typing import Literal, TypeAlias
 
+from ha.crm.core.crmd import ENGINES
 from ha.ipc.links import WORKERS
+from ha.rmd.core.restarts import WELL_MS
 from tests.real import cluster
 from tests.real.waiting import wait_for
 
@@ -33,7 +37,7 @@ Mode: TypeAlias = Literal["idle", "transition", "dc-change"]
 MODES: tuple[Mode, ...] = ("idle", "transition", "dc-change")
 SIGNALS = (signal.SIGKILL, signal.SIGSTOP, signal.SIGSEGV)
 Figures: TypeAlias = dict[tuple[str, str], list[float]]
-"""(signal, worker) -> seconds until a new process had its place."""
+"""(signal, worker) -> seconds until a new process was ready."""
 
 SERVICE = "service"
 MOVED = "moved"
@@ -58,6 +62,8 @@ class Matrix:
         self.mode = mode
         self.chance = chance
         self.next_kill_at_s = 0.0
+        self.well_at_s: dict[tuple[str, str], float] = {}
+        """By node and worker: one that dies again before then is made to wait, as it may have died of its start."""
         c.settle()
         self.home = c.where(service)
         assert len(self.home) == 1, self.home
@@ -68,11 +74,13 @@ class Matrix:
 
     def one(self, node: str, worker: str, number: signal.Signals) -> float | None:
         """Seconds until the worker was back; None when it did not live there (pengine, tengine: on the DC alone)."""
+        pause(max(0.0, self.well_at_s.get((node, worker), 0) - time.monotonic()))
         judge = self.order_a_move() if self.mode == "transition" else lambda: None
         if self.mode == "dc-change":
             self.kill_the_dcs_crmd()
         pid = self.ready_pid(node, worker)
         took = strike(self.c, node, worker, pid, number) if pid else None
+        self.well_at_s[node, worker] = time.monotonic() + WELL_MS / 1000
         self.c.settle(timeout_s=DONE_TIMEOUT_S)
         judge()
         events = self.events(self.service)
@@ -128,21 +136,29 @@ def pause(seconds: float) -> None:
     select.select([], [], [], seconds)
 
 
-def strike(c: cluster.TestCluster, node: str, worker: str, pid: int, hit: signal.Signals) -> float:
-    """Seconds until another process is the worker, or until pengine or tengine is needed there no more."""
-    began = time.monotonic()
-    try:
-        os.kill(pid, hit)
-    except ProcessLookupError:
-        return 0.0  # it was being stopped: the DC is another
-    dc_only = worker in ("pengine", "tengine")
+def strike(c: cluster.TestCluster, node: str, worker: str, pid: int, hit: signal.Signals) -> float | None:
+    """Seconds until rmd has the first beat of the worker's next process; of rmd itself, that of the next heartbeat.
 
-    def replaced() -> bool:
-        new = c.pid_of(node, worker)
-        return (new != pid and new != 0) or (dc_only and new == 0)
+    By the time in rmd's log: who asks for processes meanwhile takes longer than the restart, and holds it up. None
+    when pengine or tengine is needed there no more."""
+    ready = re.compile(rf"^(\S+ \S+) INFO {'heartbeat' if worker == 'rmd' else worker} \(pid \d+\) ready after", re.M)
+    said = ""
 
-    wait_for(replaced, f"{worker} on {node} is back after {hit.name}", BACK_TIMEOUT_S)
-    return time.monotonic() - began
+    def is_over() -> bool:
+        nonlocal said
+        said += log.read()
+        return bool(ready.search(said)) or (worker in ENGINES and f"stopped: {worker} " in said)
+
+    with (c.layout.root(node).log_dir / "rmd.log").open() as log:
+        log.seek(0, os.SEEK_END)
+        began = time.time()
+        try:
+            os.kill(pid, hit)
+        except ProcessLookupError:
+            return None  # it was being stopped: the DC is another
+        wait_for(is_over, f"{worker} on {node} is back after {hit.name}", BACK_TIMEOUT_S)
+    found = ready.search(said)
+    return datetime.fromisoformat(found[1]).timestamp() + 0.0005 - began if found else None  # the log rounds down
 
 
 def run(
@@ -165,8 +181,8 @@ def run(
     figures: Figures = defaultdict(list)
     for number in range(rounds):
         for node in nodes or c.layout.nodes:
-            for worker in workers:
-                for hit in signals:
+            for hit in signals:
+                for worker in workers:
                     try:
                         took = matrix.one(node, worker, hit)
                     except AssertionError as error:
