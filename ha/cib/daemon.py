@@ -13,7 +13,7 @@ BEAT = BeatTimes()
 
 # Compiled when rmd imports this module, before it forks: the worker reads nothing of the program from disk, which it
 # may have no right to, or which may be of another version by then.
-schema.load()
+schema.load().prepare()
 
 
 def main(root: Root) -> int:

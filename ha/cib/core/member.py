@@ -212,7 +212,7 @@ class Member:
         context = self._context
         if promised is None or self._seq >= 0 or context.writer in ("", context.node):
             return
-        if promised.view == context.view and promised.writer == context.writer:
+        if promised.view == context.view and promised.writer == context.writer and not self._debts:
             self._owe(promised, None)
 
 

@@ -101,6 +101,11 @@ class Schema:
         self._compiled: dict[str, etree.RelaxNG] = {}
         self._rules: dict[etree._Element, _Rule] = {}
 
+    def prepare(self) -> None:
+        """Compile now what a recovery's writes are judged by; all else is compiled at its first use."""
+        for start in ("cib", "node_state", "lrm_resource", "transient_attributes"):
+            self._relaxng(start)
+
     def _relaxng(self, start: str) -> etree.RelaxNG:
         """The grammar that begins with the definition `start`."""
         if start not in self._compiled:

@@ -446,7 +446,8 @@ class Crmd:
             self.report(node, report)
         self.alerts.tell()
         # After a restart of our cib in the same term, what was committed meanwhile came with no news of its own.
-        self.scheduling.news("the CIB was read anew")
+        if not self.ground.reads_for_change:
+            self.scheduling.news("the CIB was read anew")
 
     def configuration_read(self) -> None:
         if self.ground.loaded:

@@ -52,6 +52,8 @@ class Ground:
         self.context: Context = crmd.context
         self.leading = False
         self.loaded = False
+        self.reads_for_change = False
+        """The whole is read again because somebody has changed the status: a decision is due for that already."""
         self.configuration = Configuration()
         self.is_current = False
         """`configuration` has been kept up to date since we are DC."""
@@ -112,7 +114,7 @@ class Ground:
     def _read_anew(self) -> None:
         """What is not written yet becomes a write now: with the copy of the status it would be lost."""
         self.crmd.status.flush(in_turn=False)
-        self.loaded = False
+        self.loaded = self.reads_for_change = False
 
     def linked(self) -> None:
         """The cib's worker is there (again): its generations and its office begin anew."""
@@ -223,10 +225,12 @@ class Ground:
         if self.read_version is not None and message.version <= self.read_version:
             return  # an answer may overtake the news of what it shows
         meaning = meaning_of(message, message.origin == ORIGIN, self.crmd.status.ids_of_gone(), self._is_heeded)
-        if meaning.configuration:
+        # An answer that is still to come was made after this news, and shows it.
+        if meaning.configuration and "configuration" not in self.questions.values():
             self.reload("configuration")
         if meaning.history:
             self.reload("")
+            self.reads_for_change = True
         for node_id in meaning.shutdowns:
             self.crmd.shutdown_seen(self.crmd.status.uname(node_id))
         for attribute in meaning.written:

@@ -34,6 +34,8 @@ class Candidate(Struct):
     incarnation: str
     phase: Literal["acked", "confirmed"]
     reported: int = 0
+    ack: JoinAck | None = None
+    """The last that it was sent."""
 
 
 class Join:
@@ -76,7 +78,7 @@ class Join:
             self.context.note("notice", f"{node} speaks feature set {request.feature_set}, we {ours}")
         self.crmd.alerts.member_holds(node, request.alerts)
         known = self.candidates.get(node)
-        if known is not None and known.reported < request.taken:
+        if known is not None and known.phase == "confirmed" and known.reported < request.taken:
             # In a view that we were not part of, another DC took what we have not heard: its history must come anew.
             known = None
         if known is not None and known.incarnation == request.incarnation and known.phase == "confirmed":
@@ -84,12 +86,18 @@ class Join:
             return
         if known is None or known.incarnation != request.incarnation:
             self.candidates[node] = Candidate(request.incarnation, "acked")
-        self._ack(node)
-        self.context.arm("join/ack", ACK_REPEAT_MS)
+        # It answers the candidate's offer and then the DC's: its history is needed once.
+        if self.candidates[node].ack != self._ack_of_term():
+            self._ack(node)
+            self.context.arm("join/ack", ACK_REPEAT_MS)
+
+    def _ack_of_term(self) -> JoinAck:
+        assert self.context.view is not None, "a DC has a view"
+        return JoinAck(view=self.context.view.id, term=self.crmd.election.term)
 
     def _ack(self, node: str) -> None:
-        assert self.context.view is not None, "a DC has a view"
-        self.context.tell(node, JoinAck(view=self.context.view.id, term=self.crmd.election.term))
+        ack = self.candidates[node].ack = self._ack_of_term()
+        self.context.tell(node, ack)
 
     def confirmed(self, node: str, message: JoinConfirm) -> None:
         election = self.crmd.election

@@ -129,7 +129,7 @@ class Heartbeat:
         if absence_ms:
             self.peers.absence(absence_ms)
             self.pings.absence(absence_ms)
-        self._EVENTS[type(event)](self, event)
+        _EVENTS[type(event)](self, event)
         if self.began and not self.stopping:
             self._follow_up()
         return context.effects
@@ -558,13 +558,14 @@ class Heartbeat:
             context.note("warning", warning)
         context.effects.append(Execute(HA_CF_OPERATION, WatchHaCf()))
 
-    _EVENTS: dict[type, Callable[[Heartbeat, Any], None]] = {
-        Started: _on_started,
-        Wall: _on_wall,
-        Connected: _on_connected,
-        Lost: _on_lost,
-        Received: _on_received,
-        Fired: _on_fired,
-        Finished: _on_finished,
-        Stopping: _on_stopping,
-    }
+
+_EVENTS: dict[type, Callable[[Heartbeat, Any], None]] = {
+    Started: Heartbeat._on_started,
+    Wall: Heartbeat._on_wall,
+    Connected: Heartbeat._on_connected,
+    Lost: Heartbeat._on_lost,
+    Received: Heartbeat._on_received,
+    Fired: Heartbeat._on_fired,
+    Finished: Heartbeat._on_finished,
+    Stopping: Heartbeat._on_stopping,
+}

@@ -98,7 +98,7 @@ class Peers:
     def set_nodes(self, nodes: Iterable[str], deleted: Iterable[str]) -> None:
         """The cluster has agreed on its nodes: take in who is new, forget who is deleted."""
         self.deleted = frozenset(deleted)
-        for name in sorted(self.deleted & self.nodes.keys()):
+        for name in sorted(self.nodes.keys() & self.deleted):
             self._forget(self.nodes[name])
         for name in nodes:
             if name != self.context.node:

@@ -82,6 +82,15 @@ def test_a_fresh_crmd_asks_before_it_promises() -> None:
     assert len(sent(effects, msg.JoinRequest)) == 1
 
 
+def test_who_answers_both_offers_of_a_new_dc_is_asked_for_its_history_once() -> None:
+    machine, n2 = crmd(), Remote("n2", "crmd")
+    view(machine, "n1", "n2")
+    machine.step(Received(n2, msg.LeaderIs(view=VIEW, term=0, dc="", established=False)), 3)
+    request = msg.JoinRequest(view=VIEW, term=1, incarnation="n2-1", feature_set=FEATURE_SET, taken=5)
+    assert [len(sent(machine.step(Received(n2, request), 4), msg.JoinAck)) for _ in range(2)] == [1, 0]
+    assert len(sent(machine.step(Fired("join/ack"), 204), msg.JoinAck)) == 1, "it may have been lost"
+
+
 def test_a_promise_binds_until_the_other_is_gone() -> None:
     machine = crmd()
     view(machine, "n1", "n2", "n3")

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from ha.cib.msg import Answer, Changed, Leading, Query, Version, Write, Written
 from ha.crm.core import Crmd
 from ha.crm.core.scheduling import JOIN_MS, PROMPT_CHANGES, STREAM_PAUSE_MS
@@ -10,8 +12,12 @@ from ha.machine import Arm, Connected, Effect, Fired, Local, Received, Send
 from ha.pe.msg import Schedule, Scheduled
 from tests.unit.crm.test_crmd import VIEW, crmd, sent, view
 
-CIB = '<cib><configuration><crm_config/><nodes><node id="1" uname="n1"/></nodes></configuration><status/></cib>'
+CIB = (
+    '<cib have-quorum="0" dc-uuid="1">'
+    '<configuration><crm_config/><nodes><node id="1" uname="n1"/></nodes></configuration><status/></cib>'
+)
 OPTION = '<diff format="2"><change operation="modify" path="/cib/configuration/crm_config"/></diff>'
+STATE = '<diff format="2"><change operation="modify" path="/cib/status/node_state"/></diff>'
 
 
 class Leader:
@@ -60,11 +66,19 @@ def test_a_change_is_decided_at_once_also_when_a_few_follow() -> None:
     assert len(leader.asked) == PROMPT_CHANGES
 
 
-def test_of_a_stream_of_changes_many_are_decided_together() -> None:
+def test_the_configuration_is_asked_for_once_while_its_answer_is_on_the_way() -> None:
+    leader = Leader()
+    changes = [Changed(generation=n, version=Version(0, n, 0), digest="", diff=OPTION) for n in (7, 8)]
+    steps = [leader.machine.step(Received(Local("cib"), change), leader.now) for change in changes]
+    assert [len(sent(effects, Query)) for effects in steps] == [1, 0]
+
+
+@pytest.mark.parametrize("diff", [OPTION, STATE], ids=["configuration", "status"])
+def test_of_a_stream_of_changes_many_are_decided_together(diff: str) -> None:
     leader = Leader()
     for _ in range(100):
         leader.now += 1
-        leader.change()
+        leader.change(diff)
     assert len(leader.asked) == PROMPT_CHANGES
     leader.now = leader.timers["schedule/join"]
     leader.carry_out(leader.machine.step(Fired("schedule/join"), leader.now))
