@@ -174,6 +174,14 @@ class StatusKeeper:
             )
         )
 
+    def awaits_probe(self, node: str) -> bool:
+        record = self.copy.nodes.get(node)
+        return record is not None and any(
+            (entry.get("operation"), entry.get("interval"), entry.get("op-status")) == ("monitor", "0", "-1")
+            for each in record.resources.values()
+            for entry in each.operations.values()
+        )
+
     def moving_to(self, node: str) -> str:
         """A resource whose live migration to the node is under way; "" if there is none. Nothing on the node tells of
         it yet, and with the node gone it would run there unseen (P1)."""

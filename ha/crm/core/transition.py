@@ -18,6 +18,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 import msgspec
+from lxml import etree
 from msgspec.structs import replace
 
 from ha.crm.core.context import Context
@@ -63,6 +64,7 @@ class Transition:
         self.crmd = crmd
         self.context: Context = crmd.context
         self.number = 0
+        self.graph = ""
         self.running: int | None = None
         self.aborting = False
         self.outstanding: dict[str, Outstanding] = {}
@@ -92,6 +94,7 @@ class Transition:
         assert not self.busy, f"transition {self.running} still runs"
         assert "tengine" in self.context.linked, "nobody to carry it out"
         self.number += 1
+        self.graph = graph
         self.running, self.aborting = self.number, False
         self.context.disarm("transition/patience")
         self.context.send(
@@ -226,6 +229,9 @@ class Transition:
                 self.context.note("notice", text)
                 self._answer(request, False, f"{coming} is on its way there")
                 return  # the end of the migration is news
+            if self._is_probed(request.node):
+                self._answer(request, False, "it is not known yet what runs there")
+                return
             in_maintenance = self.crmd.ground.configuration.is_in_maintenance(request.node)
             self._give(request, Leave(self.crmd.status.active_on(request.node), in_maintenance))
         elif request.task == "clear_failcount":
@@ -240,6 +246,14 @@ class Transition:
             self._answer(request, True)
         else:
             self._answer(request, False, f"unknown event {request.task!r}")
+
+    def _is_probed(self, node: str) -> bool:
+        """Whether the graph was made without knowing all that runs on the node. The policy engine lets a shutdown wait
+        for stops, not for probes; and after a refresh the node's LRM knows no better (P1)."""
+        return self.crmd.status.awaits_probe(node) or any(
+            action.get("on_node") == node and action.get("operation_key", "").endswith("_monitor_0")
+            for action in etree.fromstring(self.graph.encode()).iterfind("synapse/action_set/rsc_op")
+        )
 
     def _run(self, request: RequestAction) -> RunOperation:
         # The LRM has to tell a failure from what was expected: a new DC learns of old failures from its history.
