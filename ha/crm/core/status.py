@@ -219,6 +219,7 @@ class StatusKeeper:
     def set_fenced(self, node: str) -> bool:
         """Confirmed down: nothing runs there any more."""
         self.copy.node(node, self.node_id(node))
+        self.doubt_targets(node)
         changed = self._set_state(node, GONE)
         changed = self.copy.drop_history(node) or changed
         return self._drop_transient(node) or changed
