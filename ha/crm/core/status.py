@@ -275,7 +275,10 @@ class StatusKeeper:
             return False
         name = result.resource.id
         if result.deleted:
-            return self.copy.drop_resource(node, name)
+            if self.copy.find(node, name) is None and result.operation in ("stop", "notify"):
+                return False
+            self.copy.leave_open(node, result.resource)  # forgotten is not stopped (P1): a probe will tell
+            return True
         changed = False
         found = entries(result, node, traits)
         if found and not is_failure(result) and result.operation == "stop":
