@@ -121,6 +121,8 @@ class GetHistory(Message, frozen=True, kw_only=True):
 class History(Message, frozen=True, kw_only=True):
     results: list[OperationResult]
     running: list[RunOperation]
+    doubtful: list[str] = []
+    """Resources that may have been active when they were forgotten, and of which nothing was learnt since."""
 
 
 class RunAlert(Message, frozen=True, kw_only=True):

@@ -100,7 +100,7 @@ class Shutdown:
             self._judge(*self.leave_order, message)
         elif self.looking and not self.crmd.election.leader and not message.running:
             self.looking = False
-            if not active_resources(message.results):
+            if not message.doubtful and not active_resources(message.results):
                 self.leave("there is no DC, and no resource is active here")
 
     def ordered(self, key: str, what: Leave) -> None:

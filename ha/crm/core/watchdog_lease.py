@@ -162,7 +162,7 @@ class WatchdogLease:
             return
         given = [each.what for each in self.crmd.orders.given.values() if isinstance(each.what, RunOperation)]
         changing = any(order.operation not in HARMLESS for order in (*message.running, *given))
-        if not changing and not active_resources(message.results):
+        if not changing and not message.doubtful and not active_resources(message.results):
             self._renew_from(asked_at)
 
     def _renew_from(self, since: Instant) -> None:

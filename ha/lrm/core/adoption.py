@@ -17,7 +17,8 @@ from ha.ccm.msg import ViewId
 from ha.lrm.core.queue import Recurring, ResourceQueue
 from ha.lrm.core.slots import Slots, recurring_timer
 from ha.lrm.model.execution import DropJob
-from ha.lrm.model.records import CALLS, RESOURCE_PREFIX, VIEW, RecordError, ResourceRecord, Ticket, decode
+from ha.lrm.model.records import CALLS, DOUBT_PREFIX, RESOURCE_PREFIX, VIEW, RecordError, ResourceRecord, Ticket, decode
+from ha.lrm.msg import RunOperation
 from ha.machine import Arm, Effect, Execute, Instant, Note
 from ha.runner.model import Adopted, AdoptedJob
 
@@ -45,6 +46,9 @@ class Adoption:
                     self._raise_call_id(decode(data, int))
                 elif name == VIEW:
                     self._slots.newest_view = decode(data, ViewId)
+                elif name.startswith(DOUBT_PREFIX):
+                    stop = decode(data, RunOperation)
+                    self._slots.doubts[stop.resource.id] = stop
                 elif name.startswith(RESOURCE_PREFIX):
                     queue = ResourceQueue.restore(decode(data, ResourceRecord))
                     self._slots.queues[queue.resource.id] = queue

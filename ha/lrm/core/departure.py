@@ -14,8 +14,10 @@ from __future__ import annotations
 from ha.lrm.core.queue import ResourceQueue
 from ha.lrm.core.slots import DEFAULT_TIMEOUT_MS, Slots
 from ha.lrm.model import codes
-from ha.lrm.msg import OperationResult, RunOperation
-from ha.machine import Effect, Instant, Local, Note, Send
+from ha.lrm.model.execution import KeepRecord
+from ha.lrm.model.records import DOUBT_PREFIX, encode
+from ha.lrm.msg import ForgetResource, OperationResult, RunOperation
+from ha.machine import Effect, Execute, Instant, Local, Note, Send
 from ha.rmd.msg import ResourcesStopped
 
 RMD = Local("rmd")
@@ -47,11 +49,30 @@ class Departure:
         self._retried: set[str] = set()
         self._failed: list[str] = []
 
+    def forget(self, message: ForgetResource, now: Instant) -> list[Effect]:
+        """Forgotten is not stopped (P1): how to stop it is kept, and counts until an operation tells more."""
+        name, doubts = message.resource_id, self._slots.doubts
+        queue = self._slots.queues.get(name)
+        effects: list[Effect] = []
+        if queue is not None and not (name in doubts and queue.last is None):
+            if may_be_active(queue):
+                doubts[name] = _order(queue, "stop")
+                effects.append(_keep_doubt(name, encode(doubts[name])))
+            elif doubts.pop(name, None) is not None:
+                effects.append(_keep_doubt(name, None))
+        return effects + self._slots.forget(message, now)
+
+    def doubtful(self) -> list[str]:
+        queues = self._slots.queues
+        return sorted(name for name in self._slots.doubts if name not in queues or queues[name].last is None)
+
     def begin(self, now: Instant) -> list[Effect]:
         """StopResources has come; repeated, it is answered when all is done."""
         if self._begun:
             return [] if self._left or self._current else [self._answer()]
         self._begun = True
+        for name in self.doubtful():
+            self._slots.queues.setdefault(name, ResourceQueue(self._slots.doubts[name].resource))
         active = sorted(
             (queue for queue in self._slots.queues.values() if may_be_active(queue)),
             key=lambda queue: (_started_by_call(queue), queue.resource.id),
@@ -87,8 +108,9 @@ class Departure:
         return queue is None or (queue.running is None and not queue.waiting)
 
     def _stop(self, queue: ResourceQueue, now: Instant) -> list[Effect]:
+        kept = self._slots.doubts.get(queue.resource.id) if queue.last is None else None
         for operation in ("demote", "stop") if _is_promoted(queue) else ("stop",):
-            self._slots.order(queue, _order(queue, operation), now)
+            self._slots.order(queue, kept or _order(queue, operation), now)
         return self._slots.pump(now)
 
     def _judge(self, resource_id: str) -> None:
@@ -102,6 +124,10 @@ class Departure:
 
     def _answer(self) -> Effect:
         return Send(RMD, ResourcesStopped(failed=list(self._failed)))
+
+
+def _keep_doubt(resource_id: str, data: bytes | None) -> Effect:
+    return Execute(f"keep {DOUBT_PREFIX}{resource_id}", KeepRecord(name=DOUBT_PREFIX + resource_id, data=data))
 
 
 def may_be_active(queue: ResourceQueue) -> bool:

@@ -153,7 +153,7 @@ class ResourceManager:
         from_crmd: dict[type[Message], Callable[[], list[Effect]]] = {
             RunOperation: lambda: slots.run(message, now),  # type: ignore[arg-type]
             CancelOperation: lambda: slots.cancel(message),  # type: ignore[arg-type]
-            ForgetResource: lambda: slots.forget(message, now),  # type: ignore[arg-type]
+            ForgetResource: lambda: self._running_departure().forget(message, now),  # type: ignore[arg-type]
             GetHistory: lambda: [Send(CRMD, self._history())],
             RunAlert: lambda: self._running_alerts().run(message, now),  # type: ignore[arg-type]
         }
@@ -175,7 +175,7 @@ class ResourceManager:
 
     def _history(self) -> History:
         results, running = self._running_slots().history()
-        return History(results=results, running=running)
+        return History(results=results, running=running, doubtful=self._running_departure().doubtful())
 
     # What has ended --------------------------------------------------------------------------------------------------
 

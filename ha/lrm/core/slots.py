@@ -75,6 +75,7 @@ class Slots:
         assert max_parallel > 0
         self.wall_offset_ms = 0  # told before anything is run
         self.queues: dict[str, ResourceQueue] = {}
+        self.doubts: dict[str, RunOperation] = {}  # how to stop what was forgotten while it may have been active
         self.chance = chance
         self.next_call_id = 1
         self._incarnation = incarnation

@@ -21,6 +21,8 @@ CALLS = "calls"
 """The record that holds the highest call id of forgotten resources."""
 
 RESOURCE_PREFIX = "resource:"
+DOUBT_PREFIX = "doubt:"
+"""Of records that hold the stop of a resource that was forgotten while it may have been active."""
 
 T = TypeVar("T")
 
@@ -57,7 +59,7 @@ class ResourceRecord(msgspec.Struct, frozen=True, kw_only=True):
     runs_by: Resource | None = None
 
 
-def encode(value: Ticket | ResourceRecord | ViewId | int) -> bytes:
+def encode(value: Ticket | ResourceRecord | RunOperation | ViewId | int) -> bytes:
     return msgspec.msgpack.encode(value)
 
 

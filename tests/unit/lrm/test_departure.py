@@ -164,3 +164,14 @@ def test_only_rmd_may_order_it() -> None:
     world.give(Received(Client("ha", 1, 0), StopResources()))
     world.advance(1_000)
     assert (world.ran(), world.to_rmd) == ([], [])
+
+
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_what_was_forgotten_and_not_probed_since_is_stopped(is_restarted: bool) -> None:
+    world = started(order("web", "start", parameters={"port": "80"}), order("db", "start"), order("db", "stop"))
+    world.crmd_says(ForgetResource(resource_id="web"), ForgetResource(resource_id="db"))
+    if is_restarted:
+        world.restart()
+    assert leave(world) == ["web stop"]
+    assert world.results()[-1].parameters == {"port": "80"}
+    assert world.to_rmd == DONE

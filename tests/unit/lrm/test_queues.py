@@ -408,7 +408,7 @@ def test_forget_drops_history_and_monitors() -> None:
     assert len(world.runs) == before
     assert not any(name.startswith("resource:") for name in world.records)
     world.crmd_says(GetHistory())
-    assert world.sent[-1] == History(results=[], running=[])
+    assert world.sent[-1] == History(results=[], running=[], doubtful=["web"])
 
 
 def test_forget_waits_for_what_runs_and_cancels_what_waits() -> None:
