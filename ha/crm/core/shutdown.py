@@ -174,9 +174,11 @@ def active_resources(results: list[OperationResult]) -> set[str]:
     for result in sorted(results, key=lambda r: r.call_id):
         if result.resource.agent_class == "stonith":
             continue
+        if result.interval_ms and result.rc in (5, 7):
+            continue  # a failure of what was started: only a stop ends it, as for the DC and the LRM (P1)
         if result.operation == "stop":
             # One that failed has taken the place of the start in the history: nothing else says that it runs (P1).
             state[result.resource.id] = result.rc != 0
         elif result.operation in ACTIVE_AFTER:
-            state[result.resource.id] = result.rc != 7 and not (result.operation == "monitor" and result.rc == 5)
+            state[result.resource.id] = not (result.operation == "monitor" and result.rc in (5, 7))
     return {name for name, active in state.items() if active}
