@@ -81,7 +81,8 @@ class NodeStatus(Message, frozen=True, kw_only=True):
     `left` is a signed clean leave, `dead` is silence for deadtime. `generation` grows with each start of the node's
     heartbeat; `boot_id` changes with each boot of its machine only. `evidence` says in words what was seen: which
     link, the last packet, how late we were ourselves. `more_within_ms`: other nodes are silent as well, and within that
-    time each of them will be dead too or heard again; 0 when there are none.
+    time each of them will be dead too or heard again; 0 when there are none. `returned_in`, of this node only: the
+    latest generation that began after a goodbye with no boot between.
     """
 
     node: str
@@ -90,6 +91,7 @@ class NodeStatus(Message, frozen=True, kw_only=True):
     boot_id: str = ""
     evidence: str = ""
     more_within_ms: int = 0
+    returned_in: int = 0
 
 
 class NodeFenced(Message, frozen=True, kw_only=True):

@@ -76,6 +76,16 @@ class Cluster:
             self.world.release(name)
             self.node(name).power_on()
 
+    def start_workers(self, name: str) -> None:
+        """`systemctl start` on a machine that has stayed on since its workers ended."""
+        node = self.node(name)
+        if not node.powered or node.processes:
+            raise OperatorError(f"{name} is off, or its workers run")
+        self.world.log(name, "operator", "start workers")
+        node.supervisor.leaving = False
+        node.spawn_rmd()
+        node.supervisor.start()
+
     def power_off(self, name: str) -> None:
         """Pull the plug, and keep it pulled until `start`."""
         self.world.hold_off(name)

@@ -288,6 +288,11 @@ def _end_workers(scenario: Scenario, match: re.Match[str], more: list[str]) -> N
     scenario.cluster.end_workers(match["node"])
 
 
+@verb(r"bring back workers of (?P<node>\w+)")
+def _start_workers(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    scenario.cluster.start_workers(match["node"])
+
+
 @verb(r"(?P<change>add|delete) node (?P<node>\w+) on (?P<at>\w+)")
 def _change_nodes(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     answer = scenario.cluster.change_nodes(match["change"], match["node"], match["at"])

@@ -493,6 +493,9 @@ class Ccm:
             return
         if self._departed and message.state == "active":
             self._departed = False
+        if message.returned_in not in (0, self.context.state.returned_in):
+            self.context.save(returned_in=message.returned_in, life="", view=None, evicted=False)
+            self._become_reborn(message.boot_id, "it had left")
         booted = not self._lives and message.boot_id != self.context.state.boot
         if booted or not self.context.state.life:
             self._become_reborn(message.boot_id, "the node has booted" if self.context.state.life else "first start")

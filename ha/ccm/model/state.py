@@ -24,7 +24,7 @@ class State(msgspec.Struct, frozen=True, kw_only=True):
     be agreed to again; `promise` is the proposal that was agreed to last, until it is void. `view` is the view that is
     held, as it was told; `evicted`: there is none because it was lost. `base` is the latest view with quorum that was
     held in this life. `ended` are other nodes' lives known to be over. `synchronized` (with a tie-breaker only): the
-    latest view with quorum whose CIB this node has had.
+    latest view with quorum whose CIB this node has had. `returned_in`: `NodeStatus.returned_in` in this life.
 
     `nodes` is the node list that was agreed last, None as long as ha.cf's is in force; `change` one that this node has
     accepted and that may be decided.
@@ -39,6 +39,7 @@ class State(msgspec.Struct, frozen=True, kw_only=True):
     starts: int = 0
     life: str = ""
     boot: str = ""
+    returned_in: int = 0
     promised: int = 0
     promise: Propose | None = None
     view: View | None = None

@@ -76,6 +76,7 @@ from ha.machine import (
 GENERATION_FILE = "hb_generation"  # decimal, right-aligned in 15 characters, and a newline, as in Heartbeat 3.0.6
 UUID_FILE = "hb_uuid"  # 16 bytes, as in Heartbeat 3.0.6
 RUN_FILE = "hb_run"  # the boot in which we ran, under which pair of supervisors, and whether we stopped cleanly
+RETURN_FILE = "hb_return"  # the latest generation that began after a goodbye in the same boot
 PROTOCOL = f"{PACKING_PROTOCOL:x}"  # of our associations: the field `ha` of a status
 CRMD = "crmd"
 MANAGERS = (CRMD, HARESOURCES)
@@ -110,6 +111,7 @@ class Heartbeat:
         self.watch_keys = watch_keys
         self.started: Started | None = None
         self.began = False
+        self.returned_in = 0
         self.stopping = False
         self.last_status_at: Instant = 0
         self.manager = CRMD
@@ -169,7 +171,7 @@ class Heartbeat:
         """The clock is known: choose our generation, make it durable, and only then be heard."""
         context = self.context
         restarted = started.persisted.get(RUN_FILE) == self._run_record(clean=False)
-        self.manager_was_here = self.manager_was_here or self._ended_without_goodbye(started)  # it may have been
+        self.manager_was_here = self.manager_was_here or self._last_run(started) == b"running"  # it may have been
         transmitter = context.transmitter
         transmitter.generation = self._next_generation(started)
         start = f"{started.incarnation} {context.boot_id} {transmitter.generation} {started.seed}"
@@ -180,6 +182,7 @@ class Heartbeat:
             uuid = context.random.randbytes(16)
             context.effects.append(Persist(UUID_FILE, uuid, plain=True))
         transmitter.uuid = uuid
+        self._note_return(started)
         if not restarted:  # else it says so already, and each write costs time in which we are not heard
             context.effects.append(Persist(RUN_FILE, self._run_record(clean=False)))
         self.began = True
@@ -206,10 +209,18 @@ class Heartbeat:
     def _run_record(self, clean: bool) -> bytes:
         return f"{self.context.boot_id} {self.pair_id} {'clean' if clean else 'running'}\n".encode()
 
-    def _ended_without_goodbye(self, started: Started) -> bool:
-        """We ran in this very boot, a moment or days ago, and did not stop cleanly."""
+    def _last_run(self, started: Started) -> bytes:
+        """If we ran in this very boot, a moment or days ago: "clean" after a goodbye, else "running"."""
         words = started.persisted.get(RUN_FILE, b"").split()
-        return len(words) > 1 and (words[0], words[-1]) == (self.context.boot_id.encode(), b"running")
+        return words[-1] if len(words) > 1 and words[0] == self.context.boot_id.encode() else b""
+
+    def _note_return(self, started: Started) -> None:
+        """ccm had ended before our goodbye: it has to learn of it now, from us or a successor."""
+        record = started.persisted.get(RETURN_FILE, b"")
+        if self._last_run(started) == b"clean":
+            record = b"%d" % self.context.generation
+            self.context.effects.append(Persist(RETURN_FILE, record))
+        self.returned_in = int(record) if record.isdigit() else 0
 
     def _next_generation(self, started: Started) -> int:
         """More than ever before: the time, as with Heartbeat, or one more than the record where the clock went back.
@@ -296,6 +307,7 @@ class Heartbeat:
             generation=context.generation,
             boot_id=context.boot_id,
             evidence="this node",
+            returned_in=self.returned_in,
         )
 
     def _consider_active(self) -> None:
