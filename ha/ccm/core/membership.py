@@ -283,7 +283,7 @@ class Ccm:
         if message.state != old_state:
             grounds = f": {message.evidence}" if message.evidence else ""
             self.context.note("info", f"node {message.node}: {old_state or 'unknown'} => {message.state}{grounds}")
-        if message.state == "left":
+        if message.state == "left" and old_state != "left":  # said again, it may be older than the life we know of
             self.context.end_life(Ended(message.node, life, "left"))
         elif message.state == "dead" and message.more_within_ms:
             self.context.arm(LOSSES, message.more_within_ms)
