@@ -84,6 +84,8 @@ class Peers:
         self.farewells: dict[str, Instant] = {}
         self.unheard: deque[Announced] = deque(maxlen=MAX_UNHEARD)
         """Said while the haresources worker was away. A Heartbeat 3.0.6 says nothing twice."""
+        self.forgotten_session = 0
+        """Our greatest session with any node that was deleted: what was said in it must not fit a later one."""
         self.changed = False
         """A node's state or generation changed in this step: others should hear from us at once."""
 
@@ -125,6 +127,7 @@ class Peers:
         if node.alive:
             self._end(node, "dead", "it was deleted from the cluster")
         del self.nodes[node.name]
+        self.forgotten_session = max(self.forgotten_session, node.association.session)
         self.context.transmitter.forget(node.name)
         for timer in ("dead", "association"):
             self.context.wake_at(f"{timer}:{node.name}", None)
@@ -139,7 +142,7 @@ class Peers:
             Silence(context.now, init_deadline),
             PeerSequence(context.random.randrange(ACK_EVERY)),
             Association(
-                (context.generation << SESSIONS_PER_GENERATION_BITS) + 1,
+                max(context.generation << SESSIONS_PER_GENERATION_BITS, self.forgotten_session) + 1,
                 self.fragment_bytes,
                 context.ha_cf.max_rexmit_delay_ms,
             ),

@@ -8,8 +8,8 @@ import pytest
 from ha.heartbeat.model import hostcache
 from ha.heartbeat.model.medium import is_socket_name
 from ha.heartbeat.msg import SetNodes
-from ha.machine import Fired, Local, Received
-from tests.unit.heartbeat.wire_world import World
+from ha.machine import Fired, Local, Packet, Received, Wire
+from tests.unit.heartbeat.wire_world import Host, World
 
 INITDEAD_MS = 10_000
 CONFIG = "initdead 10"
@@ -135,3 +135,30 @@ def test_the_timer_of_a_node_that_was_just_deleted_may_ring() -> None:
     core = world.hosts["a"].core
     core.step(Received(Local("ccm"), SetNodes(nodes={"a": 1, "b": 1, "c": 1}, deleted=("d",))), world.now)
     assert core.step(Fired("dead:d"), world.now) == []
+
+
+def test_what_a_node_said_before_it_was_deleted_proves_nothing_when_it_is_added_again() -> None:
+    world = World(list("ab"), CONFIG)
+    recorded: list[Received] = []
+    travel = world.travel
+
+    def record(sender: Host, wire: Wire, packet: Packet) -> None:
+        if sender.name == "b":
+            recorded.append(Received(Wire(wire.medium, "10.0.0.2:694"), packet))
+        travel(sender, wire, packet)
+
+    world.travel = record  # type: ignore[method-assign]
+    world.start()
+    world.run(1_000)
+    world.transmit("b", "a", b"once")
+    world.run(500)
+    world.stop("b")
+    world.run(500)
+    say(world, "a", "a", ("b",))
+    say(world, "a", "ab")
+    for event in recorded:
+        world.step("a", event)
+        world.run(1)
+    assert (world.hosts["a"].state_of("b"), world.hosts["a"].bodies("cib", "b")) == ("init", [b"once"])
+    world.boot("b")
+    world.run_until(lambda: hear_each_other(world, "ab"), INITDEAD_MS)
