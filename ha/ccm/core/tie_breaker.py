@@ -227,10 +227,11 @@ class TieBreaker:
             return
         reports = self.context.links.reports()
         highest = max(reports[node].promised for node in question.lives)
+        # A claim that is repeated keeps its number: else it outruns the views, and bars all halves of the next ones.
         question.claim = Grant(
             nodes=self.context.nodes,
             node_list=self.context.node_list.version,
-            instance=max(highest, self.context.state.promised, granted.instance if granted else 0) + 1,
+            instance=max(highest + 1, self.context.state.promised + 1, granted.instance if granted else 0),
             base=base.id.instance,
             life=self.context.state.life,
             members=question.lives,

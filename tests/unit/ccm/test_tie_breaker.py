@@ -5,9 +5,10 @@ from __future__ import annotations
 
 import pytest
 
+from ha.ccm.core.tie_breaker import TieBreaker
 from ha.ccm.model import STATE_NAME, State, load
 from ha.ccm.model import encode as encode_state
-from ha.ccm.model.register import GRANT_LIMIT_BYTES, Grant, GrantError, decode, encode
+from ha.ccm.model.register import GRANT_LIMIT_BYTES, Failed, Grant, GrantError, Written, decode, encode
 from ha.ccm.msg import ChangeNodes, Member, View, ViewId
 from ha.machine import Local, Received
 from ha.sim.cluster import Cluster
@@ -190,3 +191,23 @@ def test_the_half_that_goes_on_replaces_the_lost_one(kind: str) -> None:
     cluster.start(["n3", "n4"])
     world.run_for(20_000)
     assert [quorate(world, name) for name in ("n1", "n2")] == [True, True]
+
+
+def test_claims_whose_answers_were_lost_do_not_spoil_the_next_split(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A store that is read in time, and written too slowly for an answer."""
+    world, cluster = split("register")
+    finished = TieBreaker.finished
+
+    def too_late(self: TieBreaker, operation: str, outcome: object) -> None:
+        finished(self, operation, Failed("timed out") if isinstance(outcome, Written) else outcome)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(TieBreaker, "finished", too_late)
+        cut(cluster, "n1", "n2")
+        world.run_for(5_000)
+        cluster.heal()
+        world.run_for(5_000)
+    assert all(quorate(world, name) for name in world.nodes)
+    cluster.power_off("n2")
+    world.run_for(10_000)
+    assert quorate(world, "n1")
