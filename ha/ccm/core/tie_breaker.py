@@ -36,7 +36,7 @@ from msgspec import Struct
 from ha.ccm.core.context import Context
 from ha.ccm.model import register
 from ha.ccm.model.register import Contents, Failed, Grant, Outdated, ReadRegister, WriteRegister, Written
-from ha.ccm.msg import Propose, Report, View, ViewId, lives
+from ha.ccm.msg import Change, Propose, Report, View, ViewId, lives
 from ha.machine import Execute
 
 DEADLINE = "tie-breaker-deadline"
@@ -294,9 +294,14 @@ class TieBreaker:
             group[0] == self.context.node
             and self.context.node in self.context.nodes
             and self.context.quorum.tied(group)
-            and all(self.context.holds(change.view) and not change.forced for change in self.context.undecided(group))
+            and all(self._leaves_the_tie(change, group) for change in self.context.undecided(group))
             and not self.context.quorate_alone(group)
         )
+
+    def _leaves_the_tie(self, change: Change, group: tuple[str, ...]) -> bool:
+        """By a list that another may have decided the others may be a majority, and ask nobody."""
+        is_harmless = change.proposer == self.context.node or self.context.quorate_by(change.nodes, group)
+        return self.context.holds(change.view) and not change.forced and is_harmless
 
     def _report(self, node: str) -> Report:
         return self.context.links.reports()[node]

@@ -211,3 +211,21 @@ def test_claims_whose_answers_were_lost_do_not_spoil_the_next_split(monkeypatch:
     cluster.power_off("n2")
     world.run_for(10_000)
     assert quorate(world, "n1")
+
+
+def test_a_half_that_may_be_outvoted_by_a_new_node_is_not_granted() -> None:
+    """n2 has accepted n3 as a node, and is cut off before it hears that this is decided."""
+    names = ["n1", "n2", "n3"]
+    world = make_world(names, {"layers": "ground", "tie_breaker": "register", "listed": "2"}, 1)
+    cluster = Cluster(world)
+    cluster.start(names)
+    world.run_for(15_000)
+    world.register.delay_us = 300_000
+    cluster.process("n1", "ccm").post(Received(Local("crmd"), ChangeNodes(request_id="1", node="n3", change="add")))
+    while not any("node list 1" in line.text for line in world.trace):
+        world.run_for(1)
+        if cluster.process("n2", "ccm").machine.context.state.change is not None:  # type: ignore[attr-defined]
+            cluster.cut("n1", "n2", both_ways=False)
+    cut(cluster, "n2", "n1 n3")
+    world.run_for(10_000)
+    assert [name for name in names if quorate(world, name)] == ["n1", "n3"]
