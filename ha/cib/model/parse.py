@@ -18,7 +18,7 @@ MAX_DOCUMENT_BYTES = 64 * 1024 * 1024
 MAX_DEPTH = 256
 """Nested elements, kept by libxml2; the deepest real ones (rules in sets in a group in a clone) stay under 20."""
 
-_text_between = etree.XPath("//text()[normalize-space()][1]")
+_texts = etree.XPath("//text()")
 _namespaced = etree.XPath("(//*[namespace-uri()] | //*[@*[namespace-uri()]])[1]")
 
 
@@ -56,15 +56,21 @@ def parse(data: bytes | str, is_own: bool = False) -> etree._Element:
 
 
 def _check_shape(root: etree._Element) -> None:
-    """No namespaces and no text between elements: the CIB has neither, so they are mistakes."""
-    texts = cast("list[etree._ElementUnicodeResult]", _text_between(root))
-    if texts:
-        holder = texts[0].getparent()
+    """No namespaces and no text between elements: the CIB has neither, so they are mistakes.
+
+    Blanks go. libxml2 keeps those of an empty element, and drops them once it has a child: such a CIB would have
+    another digest when it is read again.
+    """
+    for text in cast("list[etree._ElementUnicodeResult]", _texts(root)):
+        holder = text.getparent()
         assert holder is not None
+        if not text.strip(" \t\r\n"):
+            setattr(holder, "tail" if text.is_tail else "text", None)
+            continue
         above = holder.getparent()
-        if texts[0].is_tail and above is not None:
+        if text.is_tail and above is not None:
             holder = above
-        rule = f"text {texts[0].strip()[:40]!r} between elements"
+        rule = f"text {text.strip()[:40]!r} between elements"
         raise Refusal(Rc.DATA, rule, describe(holder), line_of(holder))
     strangers = cast("list[etree._Element]", _namespaced(root))
     if strangers:

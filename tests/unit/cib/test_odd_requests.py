@@ -114,3 +114,33 @@ def test_the_cib_searches_by_no_xpath_that_could_take_long(request_: Query | Wri
     node = world.nodes["n1"]
     node.receive(CLIENT, request_)
     assert [reply.rc for reply in node.replies[-1:] if isinstance(reply, Answer | Written)] == [Rc.USAGE]
+
+
+def fill_an_element_on_two_lines(world: World) -> None:
+    empty = '<cluster_property_set id="opts">\n</cluster_property_set>'
+    world.write("n1", Write(request_id="", operation="create", scope="crm_config", xml=empty))
+    world.option("n1", "a", "1")
+    world.settle()
+
+
+def test_an_empty_element_on_two_lines_keeps_no_node_from_joining() -> None:
+    world = three()
+    world.view("n1", "n2")
+    world.settle()
+    fill_an_element_on_two_lines(world)
+    view = world.view("n1", "n2", "n3")
+    world.settle(10)
+    assert world.leading("n1")[-1].view == view, world.nodes["n3"].notes[-1]
+
+
+def test_an_empty_element_on_two_lines_loses_no_later_change() -> None:
+    world = three()
+    fill_an_element_on_two_lines(world)
+    request = world.option("n1", "later", "1")
+    world.settle(1)
+    assert world.nodes["n1"].written(request).outcome == "committed"  # type: ignore[union-attr]
+    for name in world.nodes:
+        world.restart(name, power=True)
+    world.view("n1", "n2", "n3")
+    world.settle()
+    assert b"later" in world.nodes["n1"].disk.shown
