@@ -140,7 +140,7 @@ class CibFiles:
         self.folder.mkdir(mode=0o750, parents=True, exist_ok=True)
         path, sig = self.folder / "cib.xml", self.folder / "cib.xml.sig"
         data = request.xml + b"\n"
-        old = sig.read_text(encoding="ascii", errors="replace").split()[:1] if sig.exists() else []
+        old = _digest_in_force(path, sig)
         if request.backup and path.exists():
             self._back_up(path, sig)
         # Each name is certain before the next is replaced: a power cut may otherwise keep the later one alone, and a
@@ -187,6 +187,16 @@ class CibFiles:
         if self._journal >= 0:
             os.close(self._journal)
             self._journal = -1
+
+
+def _digest_in_force(path: Path, sig: Path) -> list[str]:
+    """That of the document, unless it is damaged. After a checkpoint that failed it is not the first in `sig`."""
+    known = sig.read_text(encoding="ascii", errors="replace").split() if sig.exists() else None
+    try:
+        digest = _hash(path.read_bytes())
+    except OSError:  # what cannot be read can still be replaced
+        return (known or [])[-2:]
+    return [digest] if known is None or digest in known else []
 
 
 def _read_document(path: Path) -> tuple[bytes, str]:

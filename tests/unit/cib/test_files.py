@@ -124,3 +124,18 @@ def test_a_damaged_small_file_does_not_end_the_worker(tmp_path: Path, name: str)
     files.checkpoint(checkpoint)
     (tmp_path / name).write_bytes(b"\xff" + (tmp_path / name).read_bytes()[1:])
     files.checkpoint(checkpoint)
+
+
+@pytest.mark.parametrize(("by_hand", "failures"), [(False, 2), (True, 1)])
+def test_checkpoints_that_fail_leave_the_cib_its_digest(tmp_path: Path, by_hand: bool, failures: int) -> None:
+    """There is room for the digest, and none for the document."""
+    files = CibFiles(tmp_path)
+    checkpoint(files, 1)
+    xml = checkpoint(files, 2)
+    if by_hand:
+        (tmp_path / "cib.xml.sig").unlink()
+    (tmp_path / "cib.xml.new").symlink_to("/dev/full")
+    for _ in range(failures):
+        with pytest.raises(OSError, match="No space"):
+            files.checkpoint(CheckpointCib(EMPTY, (), Version(0, 2, 1), backup=False))
+    assert CibFiles(tmp_path).load() == (xml, (), ())
