@@ -114,8 +114,10 @@ def _beyond(replica: Replica, entries: list[Entry]) -> Generator[None, None, Sna
 def _read_journal(replica: Replica, records: tuple[bytes, ...]) -> tuple[list[Entry], Version | None]:
     """The changes that lead on from the head, and the version that the last of them calls committed.
 
-    Others were folded into the document by a checkpoint that was cut short.
+    Others were folded into the document by a checkpoint that was cut short. Whose they were and which requests they
+    answer is noted all the same: the journal's base is older than they are.
     """
+    folded: list[Entry] = []
     entries: list[Entry] = []
     committed: Version | None = None
     digest, version = replica.head.digest, replica.head.version
@@ -128,10 +130,17 @@ def _read_journal(replica: Replica, records: tuple[bytes, ...]) -> tuple[list[En
         else:
             entry = record.entry
             replica.promise(entry.ballot)
+            if entry.version <= replica.head.version:
+                folded.append(entry)
             if entry.whole or (entry.before == digest and entry.version > version):
                 entries.append(entry)
                 digest, version = entry.digest, entry.version
                 committed = entry.committed or committed
+    for entry in folded:
+        if folded[-1].digest == replica.head.digest:
+            replica.obey(entry)
+        elif entry.quorate:  # the document is another node's, which had won over ours
+            replica.state = entry.ballot
     return entries, committed
 
 

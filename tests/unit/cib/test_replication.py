@@ -11,9 +11,9 @@ from ha.ccm.msg import ERA, MembershipEvent
 from ha.cib.core.journal import LATE_MS
 from ha.cib.core.writer import Phase
 from ha.cib.model.refusal import Rc
-from ha.cib.model.store import AppendRecords, PublishCib
+from ha.cib.model.store import AppendRecords, CheckpointCib, PublishCib
 from ha.cib.msg import Changed, Commit, GetStorage, Have, Query, Storage, Subscribe, Version, Write, Written
-from ha.machine import Connected, Local, Received
+from ha.machine import Connected, Fired, Local, Received
 from tests.unit.cib.world import CLIENT, World
 
 
@@ -674,3 +674,41 @@ def test_a_disk_that_cannot_be_read_is_tried_again() -> None:
     node.disk.is_full = False
     world.settle()
     assert isinstance(node.to_crmd[-1], Changed)
+
+
+def cut_a_checkpoint_short(world: World, name: str) -> None:
+    """cib.xml is replaced, the journal not yet."""
+    node = world.nodes[name]
+    node.step(Fired("settle"))
+    checkpoint = node.operations.pop().request
+    assert isinstance(checkpoint, CheckpointCib)
+    node.disk.xml = checkpoint.xml
+
+
+def test_a_checkpoint_that_is_cut_short_does_not_let_an_older_cib_win() -> None:
+    world = three()
+    world.view("n1", "n2", "n3")
+    world.settle(1)
+    world.view("n1", "n2")
+    request = world.option("n1", "kept", "yes")
+    world.settle(0)
+    assert world.nodes["n1"].written(request).outcome == "committed"  # type: ignore[union-attr]
+    cut_a_checkpoint_short(world, "n1")
+    world.views.clear()
+    world.restart("n1", power=True)
+    world.view("n1", "n3")
+    world.settle()
+    assert b"kept" in world.nodes["n1"].disk.shown
+
+
+def test_a_checkpoint_that_is_cut_short_forgets_no_request() -> None:
+    world = three()
+    bump = Write(request_id="once", operation="bump")
+    world.write("n1", bump)
+    world.settle(0)
+    first = world.nodes["n1"].written("once")
+    cut_a_checkpoint_short(world, "n1")
+    world.restart("n1")
+    world.write("n1", bump)
+    world.settle()
+    assert world.nodes["n1"].written("once") == first
