@@ -38,7 +38,7 @@ from ha.cib.model.judge import apply_write
 from ha.cib.model.operations import set_version, stamp
 from ha.cib.model.refusal import Rc, Refusal
 from ha.cib.model.schema import Schema
-from ha.cib.model.store import Promise
+from ha.cib.model.store import MAX_REQUESTS, Promise
 from ha.cib.msg import (
     OPENING,
     Accepted,
@@ -106,6 +106,8 @@ class Writer:
         self._stored: deque[tuple[int, int]] = deque()
         self._own_acked = -1
         self._askers: dict[int, list[_Asker]] = {}
+        self._verdicts: dict[str, Written] = {}
+        """Of this ballot's writes that made no entry: a repetition may be on its way, and find another CIB."""
         self._promise_number = 0
         self._is_watching = False
         self._is_commit_late = False
@@ -136,6 +138,7 @@ class Writer:
         self._tell_failing()
         self._stored.clear()
         self._askers.clear()
+        self._verdicts.clear()
         self._own_acked = -1
         self._replica.promise(ballot)
         self._replica.renumber(0)
@@ -336,6 +339,10 @@ class Writer:
         if write.request_id in self._replica.requests:
             self._repeat(node, write.request_id)
             return True
+        given = self._verdicts.get(write.request_id)
+        if given is not None and not (forward.module and given.rc == Rc.QUORUM):  # a worker asks until there is quorum
+            self._answer(node, given)
+            return True
         if self._followers.seq - max(self._followers.committed, 0) >= MAX_IN_FLIGHT:
             self._refuse(node, write.request_id, Refusal(Rc.TRY_AGAIN, f"{MAX_IN_FLIGHT} writes are under way"))
             return True
@@ -453,6 +460,10 @@ class Writer:
         self._answer(node, written)
 
     def _answer(self, node: str, written: Written) -> None:
+        if written.request_id not in self._replica.requests and not written.xml:
+            self._verdicts[written.request_id] = written
+            if len(self._verdicts) > MAX_REQUESTS:
+                del self._verdicts[next(iter(self._verdicts))]
         verdict(self._context, node, written, self._settle)
 
     # Spreading -------------------------------------------------------------------------------------------------------

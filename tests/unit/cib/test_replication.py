@@ -712,3 +712,23 @@ def test_a_checkpoint_that_is_cut_short_forgets_no_request() -> None:
     world.write("n1", bump)
     world.settle()
     assert world.nodes["n1"].written("once") == first
+
+
+@pytest.mark.parametrize(
+    ("write", "outcome"),
+    [
+        (Write(request_id="w", operation="modify", xml='<nvpair id="opts-a" value="2"/>'), "refused"),
+        (Write(request_id="w", operation="delete", xml='<nvpair id="opts-a"/>'), "committed"),
+    ],
+)
+def test_what_made_no_entry_is_not_done_by_its_repetition(write: Write, outcome: str) -> None:
+    """The writer is a second late, so n2 has handed the write on twice; another comes between the two."""
+    world = three()
+    n2 = world.nodes["n2"]
+    world.write("n2", write)
+    world.option("n2", "a", "1")
+    world.now = n2.timers.pop("callers")
+    n2.step(Fired("callers"))
+    world.settle()
+    assert n2.written("w").outcome == outcome  # type: ignore[union-attr]
+    assert b'name="a" value="1"' in n2.disk.shown
