@@ -377,7 +377,7 @@ class Attrd:
             cause=change.request_id,
         )
         same = known is not None and replace(known, stamp=entry.stamp, cause=entry.cause) == entry
-        if same and not self.writer.dirty(key):
+        if same and (entry.dampen_ms or not self.writer.dirty(key)):
             self._finish(change.request_id, {asker})
             return
         self.table.merge([entry], {})

@@ -404,3 +404,12 @@ def test_who_waits_for_what_is_cleared_is_answered() -> None:
     world.say("n1", ClearNode(node="n2"))
     assert world.ask("n2", update("r2", "b", "1", private=True)) is not None
     assert any(getattr(m, "request_id", "") == "r1" for m in world.nodes["n2"].answers)
+
+
+def test_the_same_value_again_does_not_put_a_dampened_write_off() -> None:
+    """A ping agent says its value at every monitor, which may come more often than its dampening lasts."""
+    world = cluster("n1")
+    world.ask("n1", update("r", "pingd", "1000", dampen_ms=100), 200)
+    for number in range(20):
+        assert world.ask("n1", update(f"r{number}", "pingd", "0", dampen_ms=100), 60) is not None
+    assert world.written("n1") == {"pingd": "0"}
