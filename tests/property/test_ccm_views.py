@@ -44,7 +44,7 @@ def random_fault(world: World, chance: Random) -> None:
     elif choice < 0.93:
         world.heal()
     elif choice < 0.97:
-        world.leave(name, tell_itself=chance.random() < 0.5)
+        world.leave(name)
     else:
         # The machine did not go down: only the cluster's programs were started again.
         world.leave(name)

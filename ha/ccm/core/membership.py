@@ -117,7 +117,7 @@ class Ccm:
         self._unsaid = False
         self._is_due = False
         self._awake = False
-        self._departed = False
+        self._stopping = False
         self._lives = 0
         self._review_from: Instant = 0
         self._returns = Returns()
@@ -247,7 +247,7 @@ class Ccm:
     def on_stopping(self, event: Stopping) -> None:
         # We cannot know whether the node leaves or this worker alone is replaced. A claim of the two-node rule that is
         # kept wrongly splits the cluster: it stands again if the same heartbeat is still there.
-        self._departed = True
+        self._stopping = True
         if self.context.state.complete:
             self.context.save(complete=False, complete_in=self.context.links.peers[self.context.node].generation)
 
@@ -488,11 +488,6 @@ class Ccm:
     # Lives ------------------------------------------------------------------------------------------------------------
 
     def _own_status(self, message: NodeStatus) -> None:
-        if message.state == "left":
-            self._become_departed()
-            return
-        if self._departed and message.state == "active":
-            self._departed = False
         if message.returned_in not in (0, self.context.state.returned_in):
             self.context.save(returned_in=message.returned_in, life="", view=None, evicted=False)
             self._become_reborn(message.boot_id, "it had left")
@@ -548,16 +543,6 @@ class Ccm:
                           complete=False, complete_in=0, evicted=evicted)  # fmt: skip
         if held:
             self.context.tell_evicted()
-
-    def _become_departed(self) -> None:
-        """Our own heartbeat has said goodbye for this node: take no part any more."""
-        self._departed = True
-        self.agreement.forget()
-        if self.context.tie_breaker is not None:
-            self.context.tie_breaker.forget()
-        self.context.save(life="", view=None, promise=None, base=None, complete=False, complete_in=0)
-        self.context.note("notice", "this node has left the cluster")
-        self.context.tell_evicted()
 
     # Timers -----------------------------------------------------------------------------------------------------------
 
@@ -639,8 +624,8 @@ class Ccm:
         return None
 
     def _taking_part(self) -> bool:
-        """Whether we know enough to decide, and the node has not left."""
-        return self._awake and not self._departed
+        """Whether we know enough to decide, and are not about to end."""
+        return self._awake and not self._stopping
 
     def _hears_us(self, node: str) -> bool:
         """Whether the node could answer us, as far as we know."""

@@ -139,7 +139,7 @@ def test_ha_cf_may_list_other_nodes_after_a_stop(names: str, gap_ms: int, listed
         world.power_on(name)
     assert world.run(2 * INITDEAD_MS, lambda: world.agreement(names))
     for name in reversed(names):
-        world.leave(name, tell_itself=False)
+        world.leave(name)
         world.run(gap_ms)
     world.listed = tuple(listed)
     for name in listed:
@@ -337,7 +337,7 @@ def test_two_nodes_who_lacks_the_cib_of_the_last_man_waits_for_it_even_after_fen
 
 def test_two_nodes_who_left_without_knowing_it_waits_for_the_last_man() -> None:
     world = started("ab")
-    world.leave("b", tell_itself=False)
+    world.leave("b")
     assert world.run(50, lambda: world.members("a") == "a")
     world.cut_off("a", "b")
     world.power_on("b", same_boot=True)

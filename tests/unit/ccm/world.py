@@ -83,6 +83,7 @@ class Node:
     name: str
     disk: dict[str, bytes] = field(default_factory=dict)
     powered: bool = False
+    returned_in: int = 0
     joined: bool = False  # its heartbeat runs and takes part
     boots: int = 0
     generation: int = 0
@@ -187,17 +188,15 @@ class World:
             if other != name:
                 self._look(other, name)
 
-    def leave(self, name: str, *, tell_itself: bool = True) -> None:
+    def leave(self, name: str) -> None:
         """The stack is stopped in order: the signed goodbye reaches whom the links reach."""
         node = self.nodes[name]
         if not node.powered or node.core is None:
             return
         self.trace(f"{name}: leaves")
         generation = node.generation
-        if tell_itself:
-            self._step(name, Received(HEARTBEAT, NodeStatus(node=name, state="left", boot_id=node.boot)))
-        if node.core is not None:
-            self._step(name, Stopping())
+        node.returned_in = generation + 1
+        self._step(name, Stopping())
         for other in self.names:
             if other != name and self.nodes[other].joined and (name, other) not in self.cuts:
                 self.after(self._delay(), partial(self._goodbye, other, name, generation))
@@ -436,7 +435,9 @@ class World:
         node = self.nodes[name]
         core = node.core
         self._step(name, Connected(HEARTBEAT))
-        own = NodeStatus(node=name, state="active", generation=node.generation, boot_id=node.boot)
+        own = NodeStatus(
+            node=name, state="active", generation=node.generation, boot_id=node.boot, returned_in=node.returned_in
+        )
         if node.core is core:
             self._step(name, Received(HEARTBEAT, own))
         for other in node.sights:
