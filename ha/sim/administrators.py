@@ -8,11 +8,14 @@ swarm takes everything back once more at the end (`as_it_was`).
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from xml.sax.saxutils import quoteattr
 
 from ha.cib.msg import Operation, Write
 from ha.crm.msg import Cleanup
+from ha.sim.agents import Misbehaviour
 from ha.sim.faults import Trouble, Troublemaker, isolate_node, kill_worker, pull_the_plug
+from ha.sim.node import Node
 from ha.sim.programs import Program
 from ha.stonith.msg import FenceNode
 
@@ -137,6 +140,43 @@ def fence_by_hand(trouble: Trouble) -> None:
         )
         Program("administrator", process, lambda _: None).say(request)
 
+
+def _restart(trouble: Trouble, node: Node) -> None:
+    """`systemctl stop`, and `start` later, if it has stopped by then: the machine stays on."""
+    if "crmd" not in node.processes or node.paused:
+        return
+    trouble.cluster.world.log(node.name, "operator", "shut down")
+    trouble.cluster.shut_down(node.name)
+
+    def start() -> None:
+        if node.powered and not node.paused and not node.processes:
+            trouble.cluster.start_workers(node.name)
+
+    for _ in range(3):
+        trouble.later(300, 15_000, start)
+
+
+def restart_node(trouble: Trouble) -> None:
+    _restart(trouble, trouble.node())
+
+
+def restart_cluster(trouble: Trouble) -> None:
+    """All nodes, in any order, and they come back in another."""
+    for node in trouble.cluster.world.nodes.values():
+        trouble.later(0, 2_000, partial(_restart, trouble, node))
+
+
+def strike_at_probe(trouble: Trouble) -> None:
+    """While the probes after a refresh take their time nobody knows what runs; just then a node goes."""
+    chance = trouble.chance
+    for resource_id in trouble.resources:
+        extra_ms, count = chance.randrange(500, 5_000), len(trouble.cluster.world.nodes)
+        trouble.cluster.misbehave(Misbehaviour("slow", resource_id, "monitor", extra_ms=extra_ms, count=count))
+    clean_up(trouble)
+    trouble.later(0, 1_000, lambda: chance.choice((restart_node, isolate_node, kill_worker))(trouble))
+
+
+MECHANICS: tuple[Troublemaker, ...] = (restart_node, restart_node, restart_cluster, strike_at_probe, strike_at_probe)
 
 ADMINISTRATORS: tuple[Troublemaker, ...] = (
     unmanage_resource, unmanage_resource, stop_resource, lower_threshold, maintain_cluster, ban_resource, add_resource,

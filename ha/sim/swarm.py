@@ -20,7 +20,7 @@ from msgspec import Struct
 from ha.attrd.msg import Attributes, QueryAttributes, UpdateAttribute
 from ha.cib.msg import Operation, Write, Written
 from ha.machine import Message
-from ha.sim.administrators import ADMINISTRATORS, EXTRA, WITH_FENCING, as_it_was, strike_at_migration
+from ha.sim.administrators import ADMINISTRATORS, EXTRA, MECHANICS, WITH_FENCING, as_it_was, strike_at_migration
 from ha.sim.cluster import Cluster, NotIdle, OperatorError
 from ha.sim.configuration import to_xml
 from ha.sim.disaster import lose_most, take_back
@@ -83,6 +83,9 @@ RECONFIGURED_SEEDS = 2_000_000
 MIGRATING_SEEDS = 3_000_000
 """In clusters of seeds from here on a resource moves live, too."""
 
+SERVICED_SEEDS = 5_000_000
+"""Clusters of seeds from here on are as the first ones, and are restarted without a boot and probed anew, too."""
+
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 W = TypeVar("W")
@@ -129,8 +132,14 @@ class Plan(Struct, frozen=True):
     disaster: bool = False
     """Half of the nodes or more are lost at once, until all is healed."""
 
+    mechanics: bool = False
+    """The cluster is stopped and started on machines that stay on, and nodes go while they are probed."""
+
     @property
     def troublemakers(self) -> tuple[Troublemaker, ...]:
+        return self._of_its_kind() + MECHANICS * 3 * self.mechanics
+
+    def _of_its_kind(self) -> tuple[Troublemaker, ...]:
         if self.administrators:
             base = EVERYTHING + WITH_FENCING if self.fencing else HARMLESS
             return base + OPERATORS + ADMINISTRATORS * 2 + (strike_at_migration,) * 10 * self.migrations
@@ -160,8 +169,9 @@ def plan(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
     nodes = chance.choice((2, 3, 3, 3, 4, MAX_NODES))
     fencing = chance.random() < 0.7
-    disaster = seed >= BURNING_SEEDS
-    operators = seed >= BUSY_SEEDS and not disaster
+    operators = BUSY_SEEDS <= seed < BURNING_SEEDS
+    disaster = BURNING_SEEDS <= seed < SERVICED_SEEDS
+    mechanics = seed >= SERVICED_SEEDS
     changing = seed % 13 == CHANGING_SEEDS and not operators and not disaster
     return Plan(
         nodes=nodes,
@@ -172,14 +182,15 @@ def plan(seed: int) -> Plan:
         administrators=operators and seed >= RECONFIGURED_SEEDS,
         migrations=operators and seed >= MIGRATING_SEEDS,
         disaster=disaster,
+        mechanics=mechanics,
         watchdog_ms=(
             WATCHDOG_MS
             if not fencing and nodes > 2 and seed % 3 == WATCHDOG_SEEDS and not changing and not operators
             else 0
         ),
         watchdogs_fence=seed // 3 % 2 == 0,
-        profile="workers" if chance.random() < 0.2 and not disaster else "all",
-        faults=chance.randrange(MIN_FAULTS, MAX_FAULTS + 1) * (2 if seed >= RECONFIGURED_SEEDS else 1),
+        profile="workers" if chance.random() < 0.2 and seed < BURNING_SEEDS else "all",
+        faults=chance.randrange(MIN_FAULTS, MAX_FAULTS + 1) * (2 if RECONFIGURED_SEEDS <= seed < SERVICED_SEEDS else 1),
         drift_ppm=tuple(chance.choice((0, 0, chance.randrange(-200, 200))) for _ in range(nodes)),
         media=chance.choice((1, 1, 2)),
         times="fast" if chance.random() < FAST_SHARE and nodes <= 3 else "default",
