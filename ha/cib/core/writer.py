@@ -340,7 +340,7 @@ class Writer:
             self._repeat(node, write.request_id)
             return True
         given = self._verdicts.get(write.request_id)
-        if given is not None and not (forward.module and given.rc == Rc.QUORUM):  # a worker asks until there is quorum
+        if given is not None and not (forward.module and given.outcome == "refused"):  # a worker asks until it may
             self._answer(node, given)
             return True
         if self._followers.seq - max(self._followers.committed, 0) >= MAX_IN_FLIGHT:

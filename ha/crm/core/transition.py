@@ -250,7 +250,9 @@ class Transition:
     def _is_probed(self, node: str) -> bool:
         """Whether the graph was made without knowing all that runs on the node. The policy engine lets a shutdown wait
         for stops, not for probes; and after a refresh the node's LRM knows no better (P1)."""
-        return self.crmd.status.awaits_probe(node) or any(
+        if self.crmd.status.awaits_probe(node):
+            return True
+        return "_monitor_0" in self.graph and any(
             action.get("on_node") == node and action.get("operation_key", "").endswith("_monitor_0")
             for action in etree.fromstring(self.graph.encode()).iterfind("synapse/action_set/rsc_op")
         )
