@@ -27,7 +27,7 @@ from ha.cib.model.query import container_of, section, select
 from ha.cib.model.refusal import Rc, Refusal
 from ha.cib.model.sections import SECTIONS
 from ha.cib.model.upgrade import upgrade_acls
-from ha.cib.model.version import COUNTERS, MAX_COUNTER, counters, version_of
+from ha.cib.model.version import COUNTERS, MAX_BY_HAND, MAX_COUNTER, counters, version_of
 from ha.cib.msg import Version, Write
 
 INFINITY = 1_000_000
@@ -72,6 +72,9 @@ def _raise_version(transaction: Transaction, write: Write, wanted: Version | Non
     else:
         version = Version(before.admin_epoch, before.epoch, before.num_updates + 1)
     if wanted is not None and _is_raised_by_hand(before, wanted):
+        for name in COUNTERS:
+            if getattr(wanted, name) > max(MAX_BY_HAND, getattr(version, name)):
+                raise Refusal(Rc.CONFIG, f"{name} can be raised to {MAX_BY_HAND} at most")
         version = max(version, wanted)
     set_version(transaction, version)
 

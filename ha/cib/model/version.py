@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 COUNTERS = ("admin_epoch", "epoch", "num_updates")
 MAX_COUNTER = 2**62
+MAX_BY_HAND = MAX_COUNTER // 2
+"""The rest is for the cluster, which must count on from there."""
 
 
 def _counter(element: etree._Element, name: str) -> int:

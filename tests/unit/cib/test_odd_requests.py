@@ -7,6 +7,7 @@ import pytest
 
 from ha.cib.model import parse
 from ha.cib.model.refusal import Rc
+from ha.cib.model.version import COUNTERS, MAX_COUNTER
 from ha.cib.msg import Answer, Query, Subscribe, Write, Written
 from ha.machine import Client, Lost
 from tests.unit.cib.world import CLIENT, World
@@ -144,3 +145,16 @@ def test_an_empty_element_on_two_lines_loses_no_later_change() -> None:
     world.view("n1", "n2", "n3")
     world.settle()
     assert b"later" in world.nodes["n1"].disk.shown
+
+
+@pytest.mark.parametrize("counter", COUNTERS)
+def test_a_version_by_hand_leaves_room_to_count_on(counter: str) -> None:
+    world = three()
+    version = " ".join(f'{name}="{MAX_COUNTER if name == counter else 9}"' for name in COUNTERS)
+    world.write("n1", Write(request_id="w", operation="modify", xml=f"<cib {version}/>"))
+    world.node_state("n1", "online")
+    world.settle()
+    view = world.view("n2", "n3")
+    world.settle()
+    assert world.leading("n2")[-1].view == view
+    assert world.nodes["n1"].written("w").rc == Rc.CONFIG  # type: ignore[union-attr]
