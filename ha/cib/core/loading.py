@@ -25,11 +25,13 @@ AT_A_TIME = 50
 
 class Rebuilt(Struct, frozen=True):
     """`is_stored`: the disk has the head, and nothing else. `fault`: why the journal's newest changes do not count, ""
-    when all do; `given_up` is what they lead to."""
+    when all do; `given_up` is what they lead to. `unfit`: changes of the configuration that lead neither to the
+    document nor on from it."""
 
     is_stored: bool
     fault: str = ""
     given_up: Snapshot | None = None
+    unfit: tuple[Entry, ...] = ()
 
 
 def rebuild(replica: Replica, loaded: LoadedCib) -> Generator[None, None, Rebuilt]:
@@ -43,7 +45,7 @@ def rebuild(replica: Replica, loaded: LoadedCib) -> Generator[None, None, Rebuil
         yield
         replica.reset(document)
     replica.published = replica.head
-    entries, committed = _read_journal(replica, loaded.records)
+    entries, committed, unfit = _read_journal(replica, loaded.records)
     shown = _newest_up_to(committed, [replica.head.version, *(entry.version for entry in entries)])
     if shown == 0:
         replica.published = replica.head
@@ -55,7 +57,7 @@ def rebuild(replica: Replica, loaded: LoadedCib) -> Generator[None, None, Rebuil
     elif loaded.published:
         replica.published = replica.head
     is_stored = _begin(replica, loaded)
-    return Rebuilt(is_stored and not fault, fault, given_up)
+    return Rebuilt(is_stored and not fault, fault, given_up, tuple(entry for entry in unfit if entry.configuration))
 
 
 def _replay(replica: Replica, entries: list[Entry], shown: int) -> Generator[None, None, tuple[int, str]]:
@@ -111,14 +113,15 @@ def _beyond(replica: Replica, entries: list[Entry]) -> Generator[None, None, Sna
     return found
 
 
-def _read_journal(replica: Replica, records: tuple[bytes, ...]) -> tuple[list[Entry], Version | None]:
-    """The changes that lead on from the head, and the version that the last of them calls committed.
+def _read_journal(replica: Replica, records: tuple[bytes, ...]) -> tuple[list[Entry], Version | None, list[Entry]]:
+    """The changes that lead on from the head, the version that the last of them calls committed, and the unfit ones.
 
     Others were folded into the document by a checkpoint that was cut short. Whose they were and which requests they
     answer is noted all the same: the journal's base is older than they are.
     """
     folded: list[Entry] = []
     entries: list[Entry] = []
+    unfit: list[Entry] = []
     committed: Version | None = None
     digest, version = replica.head.digest, replica.head.version
     for data in records:
@@ -136,12 +139,16 @@ def _read_journal(replica: Replica, records: tuple[bytes, ...]) -> tuple[list[En
                 entries.append(entry)
                 digest, version = entry.digest, entry.version
                 committed = entry.committed or committed
+            elif entry.version > replica.head.version:
+                unfit.append(entry)
+    if folded and folded[-1].digest != replica.head.digest:
+        unfit = folded + unfit
     for entry in folded:
         if folded[-1].digest == replica.head.digest:
             replica.obey(entry)
         elif entry.quorate:  # the document is another node's, which had won over ours
             replica.state = entry.ballot
-    return entries, committed
+    return entries, committed, unfit
 
 
 def _take_base(replica: Replica, base: Base) -> None:

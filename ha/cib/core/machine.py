@@ -19,13 +19,14 @@ from ha.cib.core.replica import Replica
 from ha.cib.core.writer import Phase, Writer
 from ha.cib.model.acl import User
 from ha.cib.model.schema import Schema
-from ha.cib.model.store import LoadCib, LoadedCib
+from ha.cib.model.store import KeepDropped, LoadCib, LoadedCib
 from ha.cib.msg import (
     Accepted,
     Ballot,
     CannotStore,
     Collect,
     Commit,
+    Entry,
     Fetch,
     Follow,
     Forward,
@@ -194,12 +195,22 @@ class Cib:
         if rebuilt.given_up is not None:
             self._context.note("error", f"the journal's changes after CIB {head.version} are given up: {rebuilt.fault}")
             self._context.keep_dropped(rebuilt.given_up)
+        if rebuilt.unfit:
+            self._keep_unfit(rebuilt.unfit)
         if not rebuilt.is_stored:
             self._context.note("warning", f"CIB {head.version} is not what the disk has: it is written now")
             self._journal.replace()
             self._journal.flush()
         while self._early:
             self._received(self._early.popleft())
+
+    def _keep_unfit(self, entries: tuple[Entry, ...]) -> None:
+        """As the patches that they are: the document that they were made for is gone."""
+        head, newest = self._replica.head.version, entries[-1].version
+        text = f"the journal's changes up to {newest} do not fit CIB {head}, which may lack them"
+        self._context.note("warning", f"{text}; they are kept in a file")
+        changes = "\n".join(entry.diff or entry.whole for entry in entries)
+        self._context.execute("keep:unfit", KeepDropped(newest, f"<changes>\n{changes}\n</changes>".encode()))
 
     def _stored(self) -> None:
         self._member.pay()

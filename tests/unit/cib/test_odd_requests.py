@@ -158,3 +158,18 @@ def test_a_version_by_hand_leaves_room_to_count_on(counter: str) -> None:
     world.settle()
     assert world.leading("n2")[-1].view == view
     assert world.nodes["n1"].written("w").rc == Rc.CONFIG  # type: ignore[union-attr]
+
+
+@pytest.mark.parametrize("edited", [b'admin_epoch="0" dc-uuid="1"', b'admin_epoch="1"'])
+def test_changes_that_do_not_fit_the_document_are_reported_and_kept(edited: bytes) -> None:
+    world = three()
+    node = world.nodes["n1"]
+    world.option("n1", "later", "1")
+    world.settle(1)
+    node.disk.xml = node.disk.xml.replace(b'admin_epoch="0"', edited)
+    world.views.clear()
+    world.seen.clear()  # the editor has given a version other bytes
+    world.restart("n1", power=True)
+    world.settle()
+    assert any("do not fit" in note for note in node.notes)
+    assert parse.parse(node.disk.dropped[0]).find("diff//nvpair[@name='later']") is not None
