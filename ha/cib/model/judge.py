@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from lxml import etree
+
 from ha.cib.model import alerts, parse
 from ha.cib.model.acl import WORKER, Permissions, User, is_judged
 from ha.cib.model.document import Document, Snapshot
@@ -15,6 +17,11 @@ from ha.cib.msg import Write
 
 ROOM_BYTES = 64 * 1024
 """For what is said of a change in <cib> itself."""
+MAX_TAG_BYTES = 4 * 1024 * 1024
+"""With its attributes, as it is written. libxml2 reads none of 10 MB."""
+MAX_NESTING = 64
+"""Within a section: well below what libxml2 reads, for diffs and answers put more around it."""
+_is_too_deep = etree.XPath(f"boolean(*{'/*' * MAX_NESTING})")
 
 OF_THE_WHOLE = ("bump", "erase", "sync", "upgrade")
 """Operations that concern the whole CIB, whatever they change of it."""
@@ -40,7 +47,7 @@ def apply_write(document: Document, write: Write, schema: Schema, user: User = W
         refusal = _broken_references(transaction, write, before)
     if refusal is None and is_on and "alerts" in transaction.sections:
         refusal = _bad_alert(transaction, before)
-    refusal = refusal or _excess(before, document.snapshot())
+    refusal = refusal or _excess(before, document.snapshot()) or _unreadable(transaction, before)
     if refusal is not None:
         transaction.rollback()
         raise refusal
@@ -53,6 +60,26 @@ def _excess(before: Snapshot, after: Snapshot) -> Refusal | None:
     if size <= parse.MAX_DOCUMENT_BYTES - ROOM_BYTES or size <= sum(map(len, before.parts)):
         return None
     return Refusal(Rc.DATA, f"the CIB would have {size} bytes; the limit is {parse.MAX_DOCUMENT_BYTES - ROOM_BYTES}")
+
+
+def _unreadable(transaction: Transaction, before: Snapshot) -> Refusal | None:
+    """That a request could be read does not say so of the CIB: there it lies deeper, is merged, and is escaped."""
+    document = transaction.document
+    is_frame_touched = "configuration" in transaction.sections  # a new container brings parts that nobody touched
+    for part in document.root.iterfind("*/*") if is_frame_touched else transaction.parts():
+        if len(part) and part.getparent() is not None and _is_too_deep(part):
+            return Refusal(Rc.DATA, f"holds elements nested deeper than {MAX_NESTING}", parse.describe(part))
+    for data in document.snapshot().parts:
+        if len(data) > MAX_TAG_BYTES and _has_long_tag(data) and data not in before.parts:
+            return Refusal(Rc.DATA, f"the attributes of an element would have more than {MAX_TAG_BYTES} bytes")
+    return None
+
+
+def _has_long_tag(data: bytes) -> bool:
+    at = 0
+    while at >= 0 and len(data) - at > MAX_TAG_BYTES:
+        at = data.rfind(b"<", at + 1, at + 1 + MAX_TAG_BYTES)
+    return at < 0
 
 
 def _broken_references(transaction: Transaction, write: Write, snapshot: Snapshot) -> Refusal | None:

@@ -173,3 +173,36 @@ def test_changes_that_do_not_fit_the_document_are_reported_and_kept(edited: byte
     world.settle()
     assert any("do not fit" in note for note in node.notes)
     assert parse.parse(node.disk.dropped[0]).find("diff//nvpair[@name='later']") is not None
+
+
+def goes_on_after(*writes: Write) -> None:
+    """Whether they are taken or refused: the next change is committed, and outlives the power."""
+    world = three()
+    for write in writes:
+        world.write("n1", write)
+    request = world.option("n1", "later", "1")
+    for _ in range(300):  # not settle(): it might never return
+        if world.choices():
+            world.happen(world.choices()[0])
+    assert world.nodes["n1"].written(request) is not None
+    for _ in ("from the journal", "from cib.xml"):
+        for name in world.nodes:
+            world.restart(name, power=True)
+        world.view("n1", "n2", "n3")
+        world.settle()
+        assert all(b"later" in node.disk.shown and not node.disk.dropped for node in world.nodes.values())
+
+
+def create(scope: str, xml: str) -> Write:
+    return Write(request_id="", operation="create", scope=scope, xml=xml, force=True)
+
+
+def test_no_cib_is_too_deep_to_be_read_again() -> None:
+    rules = '<expression id="e" attribute="a" operation="defined"/>'
+    for number in range(parse.MAX_DEPTH - 4):
+        rules = f'<rule id="r{number}" score="1">{rules}</rule>'
+    goes_on_after(create("constraints", f'<rsc_location id="l" rsc="p">{rules}</rsc_location>'))
+
+
+def test_no_tag_is_too_long_to_be_read_again() -> None:
+    goes_on_after(create("nodes", f"""<node id="1" uname="n1" description='{'"' * 1_700_000}'/>"""))
