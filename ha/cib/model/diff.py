@@ -206,7 +206,7 @@ def _result(change: etree._Element, target: etree._Element) -> dict[str, str]:
         name = item.get("name", "")
         if item.get("operation") == "unset":
             attributes.pop(name, None)
-        elif _NAME.fullmatch(name):
+        elif _NAME.fullmatch(name) and name != "xmlns":
             attributes[name] = item.get("value", "")
         else:
             raise Refusal(Rc.DATA, f"{name[:80]!r} is no name of an attribute", describe(item), line_of(item))

@@ -52,6 +52,8 @@ def parse(data: bytes | str, is_own: bool = False) -> etree._Element:
         raise Refusal(Rc.DATA, f"not well-formed XML: {getattr(error, 'msg', None) or error}", line=line) from error
     if not is_own:
         _check_shape(root)
+        if b"xmlns" in data:  # declared and not used: each part would repeat it, until the CIB is read again
+            etree.cleanup_namespaces(root)
     return root
 
 

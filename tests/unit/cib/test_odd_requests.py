@@ -6,6 +6,8 @@ from __future__ import annotations
 import pytest
 
 from ha.cib.model import parse
+from ha.cib.model.document import Document
+from ha.cib.model.operations import perform
 from ha.cib.model.refusal import Rc
 from ha.cib.model.version import COUNTERS, MAX_COUNTER
 from ha.cib.msg import Answer, Query, Subscribe, Write, Written
@@ -206,3 +208,28 @@ def test_no_cib_is_too_deep_to_be_read_again() -> None:
 
 def test_no_tag_is_too_long_to_be_read_again() -> None:
     goes_on_after(create("nodes", f"""<node id="1" uname="n1" description='{'"' * 1_700_000}'/>"""))
+
+
+def patch(changes: str) -> Write:
+    return Write(request_id="", operation="patch", xml=f'<diff format="2">{changes}</diff>')
+
+
+def test_a_patch_makes_no_namespace() -> None:
+    change = (
+        '<change operation="modify" path="/cib/status/tickets/ticket_state"><change-list>'
+        '<change-attr name="xmlns" operation="set" value="u"/></change-list></change>'
+    )
+    goes_on_after(create("status", '<tickets><ticket_state id="t"/></tickets>'), patch(change))
+
+
+def test_a_namespace_that_is_only_declared_is_not_kept() -> None:
+    changes = (
+        '<change operation="delete" path="/cib/status"/>'
+        '<change operation="create" path="/cib" position="1"><status xmlns:x="u"/></change>'
+    )
+    document = Document.empty()
+    perform(document, patch(changes))
+    again = Document.from_bytes(document.snapshot().to_bytes())
+    for each in (document, again):
+        perform(each, create("status", '<node_state id="1"/>'))
+    assert document.snapshot() == again.snapshot()
