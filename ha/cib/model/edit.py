@@ -151,6 +151,8 @@ class Transaction:
             for known in [known for known in record if known is element or element in known.iterancestors()]:
                 if not (record is self._added and known is element):
                     record.pop(known)
+        for known in [known for known in self._coarse if known is element or element in known.iterancestors()]:
+            del self._coarse[known]
 
     def _coarsen(self, element: etree._Element) -> None:
         """Tell the change of `element` by replacing it, or the nearest one above that has a path."""

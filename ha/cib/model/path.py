@@ -46,7 +46,11 @@ def path_of(element: etree._Element) -> str | None:
             return None
         steps.append(step)
         node = parent
-    return "".join(reversed(steps))
+    return _if_readable("".join(reversed(steps)))
+
+
+def _if_readable(path: str) -> str | None:
+    return path if len(path) <= MAX_PATH_LENGTH else None
 
 
 class Paths:
@@ -66,7 +70,7 @@ class Paths:
             self._twins[parent] = _count(parent)
         above = self._known[parent]
         step = _step(element, self._twins[parent][element.tag, element.get("id")])
-        return None if above is None or step is None else above + step
+        return None if above is None or step is None else _if_readable(above + step)
 
 
 def _count(parent: etree._Element) -> Counter[tuple[object, str | None]]:

@@ -233,3 +233,21 @@ def test_a_namespace_that_is_only_declared_is_not_kept() -> None:
     for each in (document, again):
         perform(each, create("status", '<node_state id="1"/>'))
     assert document.snapshot() == again.snapshot()
+
+
+def test_a_deletion_with_a_comment_can_be_followed() -> None:
+    resources = '<resources><!-- old --><primitive id="p"/></resources>'
+    goes_on_after(
+        create(
+            "resources", '<primitive id="p" class="lsb" type="D"><utilization id="u"><!----></utilization></primitive>'
+        ),
+        Write(request_id="", operation="delete", scope="resources", xml=resources),
+    )
+
+
+def test_changes_at_a_very_long_path_can_be_followed() -> None:
+    goes_on_after(
+        create("nodes", f'<node id="{"x" * 17_000}" uname="a"/>'),
+        Write(request_id="", operation="modify", xml='<node uname="b"/>'),
+        Write(request_id="", operation="delete", xml="<node/>"),
+    )
