@@ -11,7 +11,8 @@ Judged by the CIB as it is before a change, so that nobody grants himself anythi
   element that holds it; the root has none of itself. Who has no <acl_target>, <acl_group> or <acl_user> has no right.
 * Seeing wants read or write. Of an element that may not be seen, and that holds some that may, only tag and id show.
 * Changing an attribute, moving or removing an element wants write on it, and on all that goes with it. A new element
-  wants write where it is put; one that carries nothing but an id, outside <acls>, is only a place for others.
+  wants write where it is put; an empty section or set of attributes in the configuration, outside <acls>, is only a
+  place for others.
 
 The older <acl_user> with <role_ref> and <read>, <write>, <deny> says the same in other words.
 Source: Pacemaker Explained, chapter "Access Control Lists"; the behaviour of Pacemaker 2.1. Stricter than there:
@@ -30,11 +31,13 @@ from ha.cib.model.document import attributes_of
 from ha.cib.model.parse import describe, line_of
 from ha.cib.model.query import select
 from ha.cib.model.refusal import Rc, Refusal
+from ha.cib.model.sections import SECTIONS
 
 Right = Literal["", "read", "write", "deny"]
 _STRENGTH: dict[str, int] = {"": 0, "read": 1, "write": 2, "deny": 3}
 _switches = etree.XPath("configuration/crm_config//nvpair[@name='enable-acl']/@value", smart_strings=False)
 _TRUE = ("true", "on", "yes", "y", "1")
+_PLACES = {*SECTIONS, "cluster_property_set", "instance_attributes", "meta_attributes", "utilization"} - {"acls"}
 _COUNTED = ("epoch", "num_updates")
 """Attributes of <cib> that every change raises."""
 
@@ -125,7 +128,7 @@ class Permissions:
         if node is not None and self._rights[node] == "write":
             return True
         is_bare = not [name for name in element.attrib if name != "id"]
-        return is_bare and element.tag != "acls" and not any(a.tag == "acls" for a in element.iterancestors())
+        return is_bare and element.tag in _PLACES and next(element.iterancestors("acls", "status"), None) is None
 
     def _refusal_of_order(self) -> Refusal | None:
         """Known children that have changed places want write on what holds them."""

@@ -241,3 +241,20 @@ def test_a_write_does_not_tell_what_may_not_be_seen(guess: str) -> None:
     wanted = f"//nvpair[@name='passwd' and @value='{guess}']"
     assert attempt(document, "modify", xpath=wanted, xml='<nvpair id="a-pw" value="x"/>') == Rc.NO_SUCH
     assert document.root.find(".//nvpair[@id='a-pw']") is not None
+
+
+@pytest.mark.parametrize(
+    ("xml", "rc"),
+    [
+        ('<resource_set id="s"><resource_ref id="b"/></resource_set>', Rc.PRIVILEGE),
+        ('<status><node_state id="1"/></status>', Rc.PRIVILEGE),
+        ("<resources><!-- filling --></resources>", Rc.PRIVILEGE),
+        ('<primitive id="b"><meta_attributes id="m"/></primitive>', Rc.OK),
+    ],
+)
+def test_what_says_something_by_its_id_alone_wants_write(xml: str, rc: Rc) -> None:
+    document = cib()
+    members = '<resource_set id="s"><resource_ref id="a"/></resource_set>'
+    ban = f'<rsc_location id="l" node="n1" score="-INFINITY">{members}</rsc_location>'
+    assert attempt(document, "create", WORKER, scope="constraints", xml=ban) == Rc.OK
+    assert attempt(document, "modify", xml=xml) == rc
