@@ -86,15 +86,23 @@ class Permissions:
 
     def visible(self) -> etree._Element | None:
         """A copy with what the user may see; None when that is nothing."""
-        return self._copy(self._root)
+        return self._copy(self._root, {})
 
-    def _copy(self, element: etree._Element) -> etree._Element | None:
+    def found_by(self, xpath: str) -> set[etree._Element]:
+        """What it finds by way of what the user may see: its tests tell him nothing of the rest. Raises Refusal."""
+        originals: dict[etree._Element, etree._Element] = {}
+        seen = self._copy(self._root, originals)
+        hits = select(seen, xpath) if seen is not None else []
+        return {originals[hit] for hit in hits if self.may_see(originals[hit])}
+
+    def _copy(self, element: etree._Element, originals: dict[etree._Element, etree._Element]) -> etree._Element | None:
         if not isinstance(element.tag, str):
             return None
         seen = self.may_see(element)
         kept = attributes_of(element) if seen else {k: v for k, v in attributes_of(element).items() if k == "id"}
         copied = etree.Element(element.tag, kept)
-        copied.extend(child for child in map(self._copy, element) if child is not None)
+        originals[copied] = element
+        copied.extend(copy for child in element if (copy := self._copy(child, originals)) is not None)
         return copied if seen or len(copied) else None
 
     def refusal_of_whole(self) -> Refusal | None:

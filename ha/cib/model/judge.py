@@ -39,7 +39,11 @@ def apply_write(document: Document, write: Write, schema: Schema, user: User = W
         whole = permissions.refusal_of_whole()
         if whole is not None:
             raise whole
-    transaction = perform(document, write, *([permissions.may_see] if permissions is not None else []))
+    if permissions is None:
+        transaction = perform(document, write)
+    else:
+        may_see = permissions.found_by(write.xpath).__contains__ if write.xpath else permissions.may_see
+        transaction = perform(document, write, may_see)
     refusal = permissions.refusal_of_changes() if permissions is not None else None
     refusal = refusal or schema.check_changes(transaction)
     is_on = document.root.get("validate-with") != "none"

@@ -258,3 +258,11 @@ def test_what_says_something_by_its_id_alone_wants_write(xml: str, rc: Rc) -> No
     ban = f'<rsc_location id="l" node="n1" score="-INFINITY">{members}</rsc_location>'
     assert attempt(document, "create", WORKER, scope="constraints", xml=ban) == Rc.OK
     assert attempt(document, "modify", xml=xml) == rc
+
+
+@pytest.mark.parametrize("guess", ["p", "q"])
+def test_an_xpath_tests_nothing_hidden_on_its_way(guess: str) -> None:
+    document = cib('kind="read" xpath="/cib"', 'kind="deny" reference="a-pw"')
+    pairs = "/cib/configuration/resources/primitive/instance_attributes/nvpair"
+    assert attempt(document, "delete", xpath=f"{pairs}[starts-with(@value,'{guess}')]/..") == Rc.OK
+    assert attempt(document, "delete", xpath=f"{pairs}[@name='x']/..") == Rc.PRIVILEGE
