@@ -196,7 +196,8 @@ def _selected(root: etree._Element, permission: etree._Element) -> list[etree._E
         return []
     return [
         element
-        for element in root.iter(tag if tag is not None else etree.Element)
-        if (reference is None or element.get("id") == reference)
+        for element in root.iter(etree.Element)
+        if tag in (None, "*", element.tag)
+        and (reference is None or element.get("id") == reference)
         and (attribute is None or element.get(attribute) is not None)
     ]

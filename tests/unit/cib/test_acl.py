@@ -266,3 +266,8 @@ def test_an_xpath_tests_nothing_hidden_on_its_way(guess: str) -> None:
     pairs = "/cib/configuration/resources/primitive/instance_attributes/nvpair"
     assert attempt(document, "delete", xpath=f"{pairs}[starts-with(@value,'{guess}')]/..") == Rc.OK
     assert attempt(document, "delete", xpath=f"{pairs}[@name='x']/..") == Rc.PRIVILEGE
+
+
+@pytest.mark.parametrize("tag", ["", "{"])
+def test_an_object_type_that_is_no_tag_selects_nothing(tag: str) -> None:
+    assert seen(cib(f'kind="read" object-type="{tag}"')) == ""
