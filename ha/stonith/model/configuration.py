@@ -236,7 +236,7 @@ def _is_pattern(text: str) -> bool:
         return False
     try:
         re.compile(text)
-    except re.error:
+    except (re.error, OverflowError, RecursionError, ValueError):
         return False
     return True
 

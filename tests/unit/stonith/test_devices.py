@@ -294,3 +294,11 @@ def test_what_is_referred_to_may_stand_anywhere() -> None:
 def test_an_outlet_that_is_configured_is_the_one(own: dict[str, str]) -> None:
     device = Device("d", "fence_apc", {**own, "pcmk_host_list": "n1"})
     assert device.options("reboot", "n1", APC) == {**own, "nodename": "n1"}
+
+
+@pytest.mark.parametrize("pattern", ["n{99999999999}", "(" * 999, "(?a)(?u)n"], ids=["count", "depth", "flags"])
+def test_a_pattern_that_cannot_be_compiled_is_ignored(pattern: str) -> None:
+    level = f'<fencing-level id="l" index="1" devices="d" target-pattern="{pattern}"/>'
+    found = parse_configuration(f"<configuration><fencing-topology>{level}</fencing-topology></configuration>")
+    assert not found.levels
+    assert "is no pattern" in found.complaints[0]
