@@ -11,6 +11,8 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable
 
+from msgspec.structs import replace
+
 from ha.machine import Effect, Execute, Instant, Local, Note, Remote, Send
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.history import FenceLog
@@ -109,7 +111,27 @@ class Orders:
             return f"{order.target} is a member again" if was_lost and order.target in self._leader.members else ""
 
         task.on_end, task.why_not = on_end, why_not
+        if self._registry.may_hit_another(device, order.target):
+            return self._list_first(task, now)
         return self._hands().submit(task, now)
+
+    def _list_first(self, fence: Task, now: Instant) -> list[Effect]:
+        """Our list may be of yesterday. The new one takes of the time of the fence, and goes by its key."""
+
+        def on_end(result: FenceAgentResult, at: Instant) -> list[Effect]:
+            if fence.device != self._registry.device(fence.device.id):
+                reason = "it was changed meanwhile"
+            elif not result.ok:
+                reason = f"it does not say which nodes it reaches: {result.reason}"
+            else:
+                self._registry.listed(fence.device.id, result.output)
+                if not self._registry.may_hit_another(fence.device, fence.target):
+                    fence.timeout_ms = max(1, fence.timeout_ms - (at - now))
+                    return self._hands().submit(fence, at)
+                reason = f"it does not list {fence.target}"
+            return fence.on_end(FenceAgentResult(ok=False, fate="error", reason=reason), at)
+
+        return self._hands().submit(replace(fence, kind="list", action="list", target="", on_end=on_end), now)
 
     def _await_watchdog(self, order: RunDevice, requester: str, life: str, now: Instant) -> list[Effect]:
         def on_end(wait: Wait, result: FenceAgentResult, at: Instant) -> list[Effect]:

@@ -162,10 +162,19 @@ class Registry:
                 return True
             case "static-list":
                 return target in device.host_list
-            case "dynamic-list" if device.id in self.lists:
-                return device.host_map.get(target, target).lower() in self.lists[device.id] or None
+            case "dynamic-list":
+                return self._has_listed(device, target) or None
             case _:
                 return None
+
+    def _has_listed(self, device: Device, target: str) -> bool:
+        return device.host_map.get(target, target).lower() in self.lists.get(device.id, ())
+
+    def may_hit_another(self, device: Device, target: str) -> bool:
+        """Whether trying is dangerous: neither its list nor a level for this very node says that it is right."""
+        if any(level.target == target and device.id in level.devices for level in self.configuration.levels):
+            return False
+        return device.must_list(self.traits(device.agent)) and not self._has_listed(device, target)
 
     def delay_base_ms(self, target: str) -> int:
         """What is configured to hold up the fencing of the target, whatever chance adds."""

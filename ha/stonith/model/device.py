@@ -80,6 +80,14 @@ class Device(Struct, frozen=True):
             return "dynamic-list"
         return "status" if "status" in traits.actions or not traits.known else "none"
 
+    def must_list(self, traits: AgentTraits) -> bool:
+        """Whether only its list keeps it from shooting the wrong node. An agent that is told the target fails for one
+        that it does not know; a Linux-HA plug-in such as external/ipmi does not look at the name."""
+        if not self.agent.startswith("fence_"):
+            return self.host_check(traits) in ("dynamic-list", "status")
+        argument = self.host_argument(traits)
+        return self.host_check(traits) == "dynamic-list" and (not argument or bool(self._configured_outlet(argument)))
+
     # Calls -----------------------------------------------------------------------------------------------------------
 
     def action_name(self, action: str) -> str:
@@ -165,7 +173,7 @@ def parse_host_list(output: str) -> frozenset[str]:
     for line in output.splitlines():
         for name in line.replace("|", ",").split(",")[:2]:
             if name.strip():
-                names.add(name.strip().lower())
+                names.update((name.strip().lower(), *name.lower().split()))  # plug-ins may print all in one line
     return frozenset(names)
 
 
