@@ -3,7 +3,8 @@
 
 With a topology the levels are the configured ones; every device of a level must succeed. Without, each device that
 reaches the target is a level of its own. `reboot` across several devices is: all off, then all on again; so is it for
-an agent that knows no reboot. The target is fenced once everything is off, whatever becomes of "on".
+an agent that knows no reboot. The target is fenced once everything is off, whatever becomes of "on". What only
+guards a disk or a port stays off: the target still runs all that it ran (P1).
 
 `on` of a member is unfencing: it is there and wants to use what a device guards, so that every device whose meta-data
 calls `on` automatic must let it, and no power switch has anything to do. Where such an agent works on the node itself
@@ -55,7 +56,8 @@ def _steps(registry: Registry, devices: list[Device], action: FenceAction) -> tu
     if action != "reboot" or (len(devices) == 1 and _can_reboot(registry, devices[0])):
         return tuple((device.id, action, True) for device in devices)
     off: list[Step] = [(device.id, "off", True) for device in devices]
-    return (*off, *((device.id, "on", False) for device in devices if device.agent != FENCE_WATCHDOG))
+    switches = [each for each in devices if each.agent != FENCE_WATCHDOG and not registry.traits(each.agent).unfences]
+    return (*off, *((device.id, "on", False) for device in switches))
 
 
 def _can_reboot(registry: Registry, device: Device) -> bool:

@@ -67,3 +67,16 @@ def test_what_the_metadata_says(attributes: str, expected: tuple[bool, bool]) ->
     text = f'<resource-agent><actions><action name="on" {attributes}/><action name="off"/></actions></resource-agent>'
     found = parse_metadata(text.encode())
     assert (found.unfences, found.on_target) == expected
+
+
+@pytest.mark.parametrize("topology", ["", '<fencing-level id="l" index="1" target="n3" devices="keys,port"/>'])
+@pytest.mark.parametrize("metadata", [ANYWHERE, ON_TARGET])
+def test_a_reboot_does_not_let_the_target_in_again(metadata: FenceMetadata, topology: str) -> None:
+    """It has kept its power, and all that it ran (P1)."""
+    world = World("", topology=topology)
+    world.metadata = replace(metadata, actions=("on", "off", "status", "monitor"))
+    world.configure(GUARDS)
+    world.nodes["n1"].fences("n3")
+    world.advance(1_000)
+    assert {call.split()[2] for call in world.called()} == {"off"}
+    assert [told.ok for told in world.nodes["n1"].fenced()] == [True]
