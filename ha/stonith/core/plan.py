@@ -47,8 +47,9 @@ def make_plan(registry: Registry, target: str, action: FenceAction, members: tup
         devices = [registry.device(name) for name in names]
         absent = [name for name, device in zip(names, devices, strict=True) if device is None]
         missing += absent
-        if not absent:
-            levels.append(_steps(registry, [device for device in devices if device is not None], action))
+        able = [device for device in devices if device is not None and registry.reach(device, target) is not False]
+        if len(able) == len(names):
+            levels.append(_steps(registry, able, action))
     return Plan(tuple(levels), tuple(missing))
 
 

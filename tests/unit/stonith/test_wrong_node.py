@@ -41,3 +41,15 @@ def test_a_list_of_yesterday_is_read_anew(before: Behaviour) -> None:
     world.nodes["n1"].fences("n3")
     world.advance(1_000)
     assert world.called() == ["n1: pdu reboot n3"]
+
+
+def test_a_level_for_many_nodes_does_not_count_for_one_that_its_device_does_not_reach() -> None:
+    world = World(
+        primitive("ipmi-n2", pcmk_host_list="n2") + primitive("ipmi-n3", pcmk_host_list="n3"),
+        topology='<fencing-level id="a" index="1" target-pattern="n.*" devices="ipmi-n2"/>'
+        '<fencing-level id="b" index="2" target-pattern="n.*" devices="ipmi-n3"/>',
+    )
+    world.lose("n3")
+    world.nodes["n1"].fences("n3")
+    world.advance(1_000)
+    assert world.called() == ["n1: ipmi-n3 reboot n3"]
