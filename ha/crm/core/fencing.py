@@ -218,7 +218,10 @@ class Fencing:
             self.context.note("warning", text)
             return
         cause = "it is lost, and of two nodes one goes on"
-        self._shoot(node, "reboot", DEFAULT_TIMEOUT_MS, None, cause, *self._delays_ms(node))
+        configuration = self.crmd.ground.configuration
+        action: FenceAction = "off" if configuration.fences_off else "reboot"
+        timeout_ms = max(configuration.fencing_timeout_ms, DEFAULT_TIMEOUT_MS)
+        self._shoot(node, action, timeout_ms, None, cause, *self._delays_ms(node))
 
     def _delays_ms(self, node: str) -> tuple[int, int]:
         """By the more important resources; the race's own where that is not asked for, or both halves have the same."""

@@ -31,6 +31,10 @@ class Configuration(Struct, frozen=True):
     """
 
     stonith_enabled: bool = True
+    fences_off: bool = False
+    """stonith-action: who is fenced stays off."""
+    fencing_timeout_ms: int = 0
+    """stonith-timeout; 0: not set."""
     start_failure_is_fatal: bool = True
     takeover_grace_ms: int | None = None
     recheck_interval_ms: int = DEFAULT_RECHECK_MS
@@ -114,6 +118,8 @@ def read_configuration(configuration: etree._Element) -> Configuration:
     flag, structure = _Flags(options), _structure_of(configuration)
     return Configuration(
         stonith_enabled=flag.truth("stonith-enabled", flag.truth("fencing-enabled", True)),
+        fences_off=options.get("fencing-action", options.get("stonith-action")) in ("off", "poweroff"),
+        fencing_timeout_ms=flag.time_ms("fencing-timeout", flag.time_ms("stonith-timeout", 0)),
         start_failure_is_fatal=flag.truth("start-failure-is-fatal", True),
         takeover_grace_ms=flag.grace_ms(),
         recheck_interval_ms=flag.time_ms("cluster-recheck-interval", DEFAULT_RECHECK_MS),
