@@ -352,7 +352,8 @@ def _skew(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
 # Agents and fence devices --------------------------------------------------------------------------------------------
 
 
-@verb(r"agent (?P<resource>[\w.-]+) (?P<kind>fails|hangs|lies) on (?P<operation>start|stop|monitor|promote|demote)"
+@verb(r"agent (?P<resource>[\w.-]+) (?P<kind>fails|hangs|lies)"
+      r" on (?P<operation>start|stop|monitor|promote|demote|notify)"
       r"(?: on (?P<node>n\d+))?(?: with rc (?P<rc>\d+))?(?P<once> once)?")  # fmt: skip
 def _agent(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.cluster.misbehave(

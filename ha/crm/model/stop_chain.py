@@ -3,7 +3,8 @@
 
 Promise P1: without fencing, a lost node's resources are taken over only after it had this time. The chain is read
 generously: every order constraint counts whatever its kind but Serialize, a group stops one member after another,
-promotable clones demote first. Too long a grace delays a takeover, too short a one runs a resource twice.
+promotable clones demote first, notifications are waited for. Too long a grace delays a takeover,
+too short a one runs a resource twice.
 """
 
 from __future__ import annotations
@@ -39,9 +40,17 @@ def _weight_ms(resource: etree._Element, known: dict[str, etree._Element], defau
     if resource.tag == "bundle":  # its container and, inside, its primitive
         return default_ms + sum(_weight_ms(p, known, default_ms) for p in resource.iterfind("primitive"))
     total = sum(_weight_ms(p, known, default_ms) for p in resource if p.tag in ("primitive", *CONTAINERS))
-    if resource.tag == "master" or _is_promotable(resource):
-        total += sum(_timeout_ms(p, "demote", known, default_ms) for p in resource.iter("primitive"))
-    return total
+    demotes = resource.tag == "master" or _is_promotable(resource)
+    tasks = ["demote"] if demotes else []
+    if resource.tag != "group" and _notifies(resource):
+        tasks += ["notify"] * (4 if demotes else 2)  # before and after each step
+    return total + sum(_timeout_ms(p, task, known, default_ms) for p in resource.iter("primitive") for task in tasks)
+
+
+def _notifies(clone: etree._Element) -> bool:
+    path = "meta_attributes/nvpair[@name='notify']"
+    pairs = clone.findall(f".//{path}") or clone.findall(f"../../rsc_defaults/{path}")
+    return any(boolean(pair.get("value")) for pair in pairs)
 
 
 def _is_promotable(clone: etree._Element) -> bool:

@@ -156,6 +156,12 @@ def primitive(name: str, stop: str = "", demote: str = "", template: str = "") -
             14_000,
         ),
         (
+            f'<master id="c"><meta_attributes id="m"><nvpair id="n" name="notify" value="true"/></meta_attributes>'
+            f"{primitive('A', '5s', '9s')}</master>",
+            "",
+            94_000,
+        ),
+        (
             primitive("A", "1s") + primitive("B", "2s") + primitive("C", "4s"),
             '<rsc_order id="o"><resource_set id="s"><resource_ref id="A"/><resource_ref id="B"/></resource_set>'
             '<resource_set id="t"><resource_ref id="C"/></resource_set></rsc_order>',
