@@ -28,10 +28,12 @@ def longest_stop_chain_ms(configuration: etree._Element) -> int:
 
 
 def _default_timeout_ms(configuration: etree._Element) -> int:
-    for pair in configuration.iterfind("op_defaults/meta_attributes/nvpair"):
-        if pair.get("name") == "timeout":
-            return milliseconds(pair.get("value")) or DEFAULT_STOP_TIMEOUT_MS
-    return DEFAULT_STOP_TIMEOUT_MS
+    """The longest that may hold: a set with a rule may be for other operations or resources."""
+    pairs = configuration.findall("op_defaults/meta_attributes/nvpair[@name='timeout']")
+    found = [milliseconds(pair.get("value")) or DEFAULT_STOP_TIMEOUT_MS for pair in pairs]
+    if all(pair.xpath("../rule") for pair in pairs):
+        found.append(DEFAULT_STOP_TIMEOUT_MS)
+    return max(found)
 
 
 def _weight_ms(resource: etree._Element, known: dict[str, etree._Element], default_ms: int) -> int:
