@@ -11,6 +11,7 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.crm.model.priorities import priorities
+from ha.crm.model.resource_tree import spell_out
 from ha.crm.model.stop_chain import longest_stop_chain_ms
 from ha.crm.model.unmanaged import left_running
 from ha.pe.model.heeded import attributes_named
@@ -104,6 +105,7 @@ def _structure_of(configuration: etree._Element) -> _Structure:
 def _structure(sections: bytes) -> _Structure:
     parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True)
     configuration = etree.fromstring(b"<configuration>%s</configuration>" % sections, parser)
+    spell_out(configuration)
     return _Structure(
         longest_stop_chain_ms(configuration),
         frozenset(attributes_named(configuration)),

@@ -3,11 +3,13 @@
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Iterator
 
 from lxml import etree
 
 CONTAINERS = ("group", "clone", "master", "bundle")
+REFERRING = ("nvpair", "meta_attributes", "instance_attributes", "operations", "resource_set")
 
 
 def outermost(configuration: etree._Element) -> Iterator[etree._Element]:
@@ -17,13 +19,30 @@ def outermost(configuration: etree._Element) -> Iterator[etree._Element]:
             yield element
 
 
-def homes(configuration: etree._Element) -> dict[str, str]:
-    """The id of the outermost resource, for the id of every resource."""
-    return {
-        part.get("id", ""): top.get("id", "")
-        for top in outermost(configuration)
-        for part in top.iter("primitive", *CONTAINERS)
+def homes(configuration: etree._Element) -> dict[str, list[str]]:
+    """Ids of outermost resources, by each name that a constraint may use: of a resource, a template or a tag."""
+    found: dict[str, list[str]] = {}
+    for top in outermost(configuration):
+        for part in top.iter("primitive", *CONTAINERS):
+            for name in filter(None, (part.get("id"), part.get("template"))):
+                found.setdefault(name, []).append(top.get("id", ""))
+    tags = {tag.get("id", ""): tag.findall("obj_ref") for tag in configuration.iterfind("tags/tag")}
+    return found | {
+        name: [home for member in members for home in found.get(member.get("id", ""), ())]
+        for name, members in tags.items()
     }
+
+
+def spell_out(configuration: etree._Element) -> None:
+    """Put a copy of what each `id-ref` refers to in its place, inner kinds first."""
+    for kind in REFERRING:
+        references = configuration.findall(f".//{kind}[@id-ref]")
+        known = {element.get("id"): element for element in configuration.iter(kind)} if references else {}
+        for reference in references:
+            original = known.get(reference.get("id-ref"))
+            if original is not None:
+                reference.attrib.update({**dict(original.items()), **dict(reference.items())})
+                reference.extend(list(copy.deepcopy(original)))
 
 
 def meta_values(

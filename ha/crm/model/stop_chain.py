@@ -3,8 +3,8 @@
 
 Promise P1: without fencing, a lost node's resources are taken over only after it had this time. The chain is read
 generously: every order constraint counts whatever its kind but Serialize, a group stops one member after another,
-promotable clones demote first, notifications are waited for. Too long a grace delays a takeover,
-too short a one runs a resource twice.
+promotable clones demote first, notifications are waited for. Too long a grace delays a takeover, too short a one runs
+a resource twice.
 """
 
 from __future__ import annotations
@@ -20,19 +20,19 @@ DEFAULT_STOP_TIMEOUT_MS = 20_000  # Pacemaker's default-action-timeout
 
 
 def longest_stop_chain_ms(configuration: etree._Element) -> int:
-    """Milliseconds; 0 when nothing is configured."""
-    default_ms = _default_timeout_ms(configuration)
+    """Milliseconds; 0 when nothing is configured. References are spelled out already."""
+    default_ms = _set_timeout_ms(configuration.find("op_defaults"), DEFAULT_STOP_TIMEOUT_MS)
     known = templates(configuration)
     weights = {top.get("id", ""): _weight_ms(top, known, default_ms) for top in outermost(configuration)}
     return _longest_path(weights, _orders(configuration, homes(configuration)))
 
 
-def _default_timeout_ms(configuration: etree._Element) -> int:
-    """The longest that may hold: a set with a rule may be for other operations or resources."""
-    pairs = configuration.findall("op_defaults/meta_attributes/nvpair[@name='timeout']")
-    found = [milliseconds(pair.get("value")) or DEFAULT_STOP_TIMEOUT_MS for pair in pairs]
+def _set_timeout_ms(holder: etree._Element | None, otherwise_ms: int) -> int:
+    """The longest that the holder's sets of attributes may give: one with a rule may not apply."""
+    pairs = holder.findall("*/nvpair[@name='timeout']") if holder is not None else []
+    found = [milliseconds(pair.get("value")) or otherwise_ms for pair in pairs]
     if all(pair.xpath("../rule") for pair in pairs):
-        found.append(DEFAULT_STOP_TIMEOUT_MS)
+        found.append(otherwise_ms)
     return max(found)
 
 
@@ -42,55 +42,45 @@ def _weight_ms(resource: etree._Element, known: dict[str, etree._Element], defau
     if resource.tag == "bundle":  # its container and, inside, its primitive
         return default_ms + sum(_weight_ms(p, known, default_ms) for p in resource.iterfind("primitive"))
     total = sum(_weight_ms(p, known, default_ms) for p in resource if p.tag in ("primitive", *CONTAINERS))
-    demotes = resource.tag == "master" or _is_promotable(resource)
+    demotes = resource.tag == "master" or _may_be_on(resource, "promotable")
     tasks = ["demote"] if demotes else []
-    if resource.tag != "group" and _notifies(resource):
+    if _may_be_on(resource, "notify"):
         tasks += ["notify"] * (4 if demotes else 2)  # before and after each step
     return total + sum(_timeout_ms(p, task, known, default_ms) for p in resource.iter("primitive") for task in tasks)
 
 
-def _notifies(clone: etree._Element) -> bool:
-    path = "meta_attributes/nvpair[@name='notify']"
+def _may_be_on(clone: etree._Element, name: str) -> bool:
+    """A meta attribute: of the clone or of what is in it, else the default."""
+    path = f"meta_attributes/nvpair[@name='{name}']"
     pairs = clone.findall(f".//{path}") or clone.findall(f"../../rsc_defaults/{path}")
-    return any(boolean(pair.get("value")) for pair in pairs)
-
-
-def _is_promotable(clone: etree._Element) -> bool:
-    pairs = clone.iterfind("meta_attributes/nvpair")
-    return any(p.get("name") == "promotable" and boolean(p.get("value")) for p in pairs)
+    return clone.tag != "group" and any(boolean(pair.get("value")) for pair in pairs)
 
 
 def _timeout_ms(primitive: etree._Element, task: str, known: dict[str, etree._Element], default_ms: int) -> int:
+    """The longest that may hold: there may be an operation for each role."""
     for source in (primitive, known.get(primitive.get("template", ""))):
-        if source is None:
-            continue
-        for op in source.iterfind("operations/op"):
-            if op.get("name") == task:
-                value = op.get("timeout") or next(
-                    (p.get("value") for p in op.iterfind("meta_attributes/nvpair") if p.get("name") == "timeout"), None
-                )
-                parsed = milliseconds(value)
-                if parsed is not None:
-                    return parsed
+        operations = source.findall(f"operations/op[@name='{task}']") if source is not None else []
+        if operations:
+            return max(milliseconds(op.get("timeout")) or _set_timeout_ms(op, default_ms) for op in operations)
     return default_ms
 
 
-def _orders(configuration: etree._Element, home: dict[str, str]) -> dict[str, list[str]]:
-    """first -> thens, between top-level resources, in document order."""
+def _orders(configuration: etree._Element, home: dict[str, list[str]]) -> dict[str, list[str]]:
+    """Who waits -> for whose stops, in document order. Between the outermost resources of its two ends stands the
+    constraint itself, which takes no time: a tag of a thousand on each side would make a million pairs."""
     edges: dict[str, list[str]] = {}
-
-    def add(first: str | None, then: str | None) -> None:
-        one, other = home.get(first or ""), home.get(then or "")
-        if one is not None and other is not None and one != other and other not in edges.setdefault(one, []):
-            edges[one].append(other)
-
     for order in configuration.iterfind("constraints/rsc_order"):
         if order.get("kind") == "Serialize":
             continue
-        add(order.get("first"), order.get("then"))
-        line = [ref.get("id") for each in order.iterfind("resource_set") for ref in each.iterfind("resource_ref")]
-        for first, then in pairwise(line):
-            add(first, then)
+        name = order.get("id", "")
+        pairs = [(first, name) for first in home.get(order.get("first", ""), ())]
+        pairs += [(name, then) for then in home.get(order.get("then", ""), ())]
+        pairs += pairwise(top for ref in order.iter("resource_ref") for top in home.get(ref.get("id", ""), ()))
+        actions = {order.get("first-action"), *(each.get("action") for each in order.iterfind("resource_set"))}
+        is_of_stops = not actions.isdisjoint(("stop", "demote"))  # else they go the other way round
+        for first, then in pairs:
+            waits, stops = (then, first) if is_of_stops else (first, then)
+            edges.setdefault(waits, []).append(stops)
     return edges
 
 
@@ -110,7 +100,7 @@ def _longest_path(weights: dict[str, int], edges: dict[str, list[str]]) -> int:
             if waiting:
                 stack.append(waiting[0])
                 continue
-            longest[name] = weights[name] + max((longest.get(t, 0) for t in edges.get(name, [])), default=0)
+            longest[name] = weights.get(name, 0) + max((longest.get(t, 0) for t in edges.get(name, [])), default=0)
             open_names.discard(name)
             stack.pop()
     return max(longest.values(), default=0)

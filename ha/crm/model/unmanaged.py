@@ -26,7 +26,7 @@ def left_running(configuration: etree._Element) -> frozenset[str]:
     if not found:
         return frozenset()
     home = homes(configuration)
-    links = [{home[end] for end in ends if end in home} for ends in _links(configuration)]
+    links = [{name for end in ends for name in home.get(end, ())} for ends in _links(configuration)]
     while grown := [link for link in links if link & found and not link <= found]:
         found.update(*grown)
     return frozenset(part.get("id", "") for name in found for part in primitives[name])

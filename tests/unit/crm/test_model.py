@@ -189,6 +189,43 @@ def test_the_longest_chain_of_stops(resources: str, constraints: str, expected_m
     assert longest_stop_chain_ms(configuration(resources, constraints)) == expected_ms
 
 
+TAG = '<tags><tag id="both"><obj_ref id="A"/><obj_ref id="B"/></tag></tags>'
+THREE = primitive("A", "1s") + primitive("B", "2s") + primitive("C", "4s")
+STOP_300 = '<op id="long" name="stop" interval="0" timeout="300s" role="Promoted"/>'
+
+
+@pytest.mark.parametrize(
+    ("resources", "constraints", "expected_ms"),
+    [
+        (THREE, '<rsc_order id="o" first="both" then="C"/>', 6_000),
+        (THREE, '<rsc_order id="o"><resource_set id="s"><resource_ref id="both"/><resource_ref id="C"/></resource_set>'
+                "</rsc_order>", 7_000),
+        (THREE, '<rsc_colocation id="c"><resource_set id="s"><resource_ref id="A"/><resource_ref id="C"/>'
+                '</resource_set></rsc_colocation><rsc_order id="o"><resource_set id-ref="s"/></rsc_order>', 5_000),
+        (THREE, '<rsc_order id="o" first="A" then="B"/><rsc_order id="p" first="A" first-action="stop" then="C"/>',
+         7_000),
+        (THREE + '<template id="t"/>' + primitive("D", "8s", template="t"), '<rsc_order id="o" first="t" then="C"/>',
+         12_000),
+        (f'<group id="g"><primitive id="A"><operations id="ops">{STOP_300}</operations></primitive>'
+         '<primitive id="B"><operations id-ref="ops"/></primitive></group>', "", 600_000),
+        (primitive("A", "1s").replace("</operations>", f"{STOP_300}</operations>"), "", 300_000),
+    ],
+    ids=["tag", "tag in a set", "set by reference", "order of stops", "template", "shared operations", "roles"],
+)  # fmt: skip
+def test_the_chain_of_stops_in_other_words(resources: str, constraints: str, expected_ms: int) -> None:
+    assert read_configuration(configuration(resources, constraints, rest=TAG)).stop_chain_ms == expected_ms
+
+
+def test_what_is_unmanaged_by_a_reference_or_tied_to_it_by_a_tag_is_left_running() -> None:
+    resources = (
+        '<primitive id="A"/><primitive id="B"/><primitive id="C"><meta_attributes id-ref="m"/></primitive>'
+        '<template id="t"><meta_attributes id="m"><nvpair id="n" name="is-managed" value="false"/></meta_attributes>'
+        '</template><primitive id="D"/>'
+    )
+    found = read_configuration(configuration(resources, '<rsc_order id="o" first="both" then="C"/>', rest=TAG))
+    assert found.left_running == {"A", "B", "C"}
+
+
 def test_op_defaults_count_for_stops_without_a_timeout() -> None:
     defaults = (
         '<op_defaults><meta_attributes id="d"><nvpair id="t" name="timeout" value="90s"/></meta_attributes>'
