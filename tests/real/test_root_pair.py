@@ -7,6 +7,7 @@ import os
 import queue
 import signal
 import socket
+import sys
 import threading
 from pathlib import Path
 
@@ -248,3 +249,19 @@ def test_an_rmd_that_dies_again_and_again_is_not_replaced_for_ever() -> None:
             assert lives <= MAX_SHORT_LIVES
         assert lives == MAX_SHORT_LIVES + 1
         assert node.rmd_pid is None
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
+def test_a_program_that_has_changed_its_user_does_not_keep_rmd_from_being_replaced() -> None:
+    daemon = {"command": f"{sys.executable} -uc 'import os, signal; os.setuid(65534); print(65534); signal.pause()'"}
+    with Node({"one": BEATING, "daemon": daemon}).start() as node:
+        wait_for(lambda: node.log("daemon") == "65534\n", "it has given up its privileges")
+        rmd, former = node.rmd_pid, node.pid("daemon")
+        assert rmd is not None
+        try:
+            os.kill(rmd, signal.SIGKILL)
+            await_new_rmd(node, rmd)
+            assert not alive(former)
+        finally:
+            if alive(former):
+                os.kill(former, signal.SIGKILL)

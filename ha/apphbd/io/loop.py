@@ -78,6 +78,7 @@ class Loop:
         self._timers: dict[str, Instant] = {}
         self._events: deque[Event] = deque()
         self._stopping = False
+        self._has_killed = False
         self._journal = Journal("apphbd", self.node, root)
         self._selector = selectors.DefaultSelector()
         self._readers: dict[int, Callable[[], None]] = {}
@@ -279,8 +280,9 @@ class Loop:
 
     def _replace_rmd(self, operation: str, request: ReplaceRmd) -> None:
         try:
-            end_and_await(request)
+            end_and_await(request, again=self._has_killed)
         except (NotReplaced, OSError) as error:
+            self._has_killed |= isinstance(error, NotReplaced)
             self._events.append(Finished(operation, str(error)))
             return
         # The watchdog's descriptor is closed without the magic word: the new rmd's apphbd pets it in time, or it acts.

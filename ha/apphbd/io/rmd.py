@@ -98,27 +98,30 @@ def short_lives() -> int:
     return int(text) if text.isascii() and text.isdigit() and len(text) < 10 else 0
 
 
-def end_and_await(request: ReplaceRmd) -> None:
-    """Kill rmd if it lives and wait until it and its workers have ended. Raises NotReplaced."""
+def end_and_await(request: ReplaceRmd, *, again: bool = False) -> None:
+    """Kill rmd and its workers and wait until they have ended. Raises NotReplaced.
+
+    `again`: they were killed seconds ago, and a number may be a stranger's by now: they are only waited for.
+    """
     watched: dict[int, int] = {}
     try:
-        _end_and_await(request, watched)
+        _end_and_await(request, watched, again=again)
     finally:
         for descriptor in watched:
             os.close(descriptor)
 
 
-def _end_and_await(request: ReplaceRmd, watched: dict[int, int]) -> None:
+def _end_and_await(request: ReplaceRmd, watched: dict[int, int], *, again: bool) -> None:
     """`watched` is filled with descriptors of the processes."""
     for pid in (request.pid, *request.workers):
         try:
             watched[os.pidfd_open(pid)] = pid
         except ProcessLookupError:
             continue  # it has ended
-    for descriptor, pid in watched.items():
-        if pid == request.pid:
+    if not again:
+        for descriptor in watched:  # a program that has changed its user has lost its PR_SET_PDEATHSIG
             _kill(descriptor)
-    # The workers die with their parent (PR_SET_PDEATHSIG). They are waited for so that there are never two of one.
+    # They are waited for so that there are never two of one.
     poll = select.poll()
     for descriptor in watched:
         poll.register(descriptor, select.POLLIN)
