@@ -3,11 +3,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import sys
 
 from msgspec.structs import replace
 
+from ha import whole_file
 from ha.apphbd.core import build
 from ha.apphbd.io import lease_file
 from ha.apphbd.io.beats import inherited_line
@@ -22,6 +24,9 @@ from ha.whole_file import config_text
 
 WATCHDOG_VARIABLE = "HA_WATCHDOG"
 """A watchdog device that goes before the configuration files' ("" for none): for tests and playgrounds."""
+
+DEVICE_IN_USE = "watchdog-device"
+"""Below the run directory: the name of the device that the latest apphbd has opened; empty for none."""
 
 EXIT_CONFIG = 78  # sysexits.h: EX_CONFIG
 EXIT_DEVICE = 71  # EX_OSERR
@@ -44,6 +49,8 @@ def main(root: Root) -> int:
     except WatchdogError as error:
         print(error, file=sys.stderr)
         return EXIT_DEVICE
+    with contextlib.suppress(OSError):  # a full /run must not cost the pets
+        whole_file.replace(root.run_dir / DEVICE_IN_USE, settings.watchdog_device.encode(), durable=False)
     try:
         lease_until = lease_file.load(root)
     except lease_file.LeaseFileError as error:

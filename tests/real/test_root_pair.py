@@ -265,3 +265,21 @@ def test_a_program_that_has_changed_its_user_does_not_keep_rmd_from_being_replac
         finally:
             if alive(former):
                 os.kill(former, signal.SIGKILL)
+
+
+def test_no_reload_leaves_a_running_watchdog_without_pets(tmp_path: Path) -> None:
+    device = tmp_path / "watchdog"
+    device.touch()
+    with Node({"one": BEATING}, files={"apphbd.cf": f"watchdog_device {device}\n"}) as node:
+        node.environment.pop("HA_WATCHDOG", None)
+        node.start()
+        assert node.run("--check").returncode == 0
+        rmd, apphbd = node.rmd_pid, node.pid("apphbd")
+        assert rmd is not None
+        (node.root.config_dir / "apphbd.cf").write_text("")
+        os.kill(rmd, signal.SIGHUP)
+        wait_for(lambda: "no reload" in node.log() or not alive(apphbd), "the reload is refused, or done")
+        assert alive(apphbd) or device.read_bytes().endswith(b"V")
+        assert node.run("--stop").returncode == 0
+        assert device.read_bytes().endswith(b"V")
+        assert node.run("--check").returncode == 0

@@ -14,15 +14,18 @@ import tempfile
 from collections.abc import Iterator, MutableMapping
 from pathlib import Path
 
+from ha.apphbd.daemon import DEVICE_IN_USE
 from ha.apphbd.daemon import read_settings as read_apphbd_settings
 from ha.directives import ConfigError
 from ha.rmd.io.configuration import read_settings
 from ha.rmd.io.directories import prepare, stanzas
 from ha.rmd.io.loading import LoadError, load
 from ha.rmd.io.options import RootOptions, write_configuration
+from ha.rmd.io.pidfile import holder
 from ha.rmd.io.succession import package_path
 from ha.rmd.model import WorkerFunction, worker_function
 from ha.root import Root
+from ha.whole_file import config_text
 
 MAX_REASON_BYTES = 4_000
 
@@ -33,8 +36,9 @@ def verify(root: Root) -> None:
     A worker's module may have a function `check(root)`, which raises ValueError. Raises ConfigError, DirectoryError.
     """
     read_settings(root)
-    read_apphbd_settings(root)
+    device = read_apphbd_settings(root).watchdog_device
     prepare(root)
+    _check_watchdog(root, device)
     for name, function in _workers(root):
         try:
             load(function)
@@ -43,6 +47,16 @@ def verify(root: Root) -> None:
                 check(root)
         except (LoadError, ValueError) as error:
             raise ConfigError(f"{name}: {error}") from error
+
+
+def _check_watchdog(root: Root, device: str) -> None:
+    """A reload leaves the device running, for the next apphbd to pet. Raises ConfigError when that one would not."""
+    in_use = config_text(root.run_dir / DEVICE_IN_USE)
+    if in_use not in ("", device) and holder(root.run_dir / "rmd.pid") is not None:
+        raise ConfigError(
+            f"watchdog {in_use} runs and is configured no more: after a reload it would reset the machine; "
+            "stop the node and start it instead"
+        )
 
 
 def _workers(root: Root) -> Iterator[tuple[str, WorkerFunction]]:
