@@ -259,3 +259,19 @@ def test_any_users_application_is_watched_and_comes_no_further() -> None:
         paths = [str(node.root.run_dir / name) for name in names]
         done = subprocess.run([sys.executable, "-I", "-c", TRIES, *paths], capture_output=True, text=True, check=True)
         assert done.stdout.split() == ["refused"] * len(names)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root may ask for a reset")
+def test_a_failure_that_has_ended_the_node_does_not_end_it_at_each_start() -> None:
+    with Node({"one": BEATING}).start() as node:
+        code = (
+            "import sys, types; from ha.root import Root; from tests.real.test_root_applications import *;"
+            "link = dial(types.SimpleNamespace(root=Root.choose(None))); ask(link, registration(b'vital'));"
+            "ask(link, request(b'setboot', struct.pack('@L', 1))); sys.stdin.read()"
+        )
+        kept = node.root.run_dir / "applications"
+        with subprocess.Popen([sys.executable, "-c", code], env=node.environment, stdin=subprocess.PIPE):
+            wait_for(lambda: kept.exists() and json.loads(kept.read_text())[0]["reset"], "it is kept")
+        assert node.process is not None and node.process.wait(20) == 75
+        node.start()
+        assert node.log().count("reset of this node") == 1

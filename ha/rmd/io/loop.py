@@ -25,6 +25,7 @@ from supervisor.options import ProcessException
 from supervisor.states import ProcessStates, SupervisorStates
 from supervisor.supervisord import Supervisor
 
+from ha.apphbd.io import registrations
 from ha.apphbd.io.realtime import become_ordinary
 from ha.apphbd.msg import ShuttingDown
 from ha.ipc.journal import Journal
@@ -604,6 +605,8 @@ class RootSupervisor(Supervisor):
         self.failure = self.failure or reason
         self._kill_everyone()
         self.critical(f"every worker was killed; {reset_machine(how, self.root)}")
+        with contextlib.suppress(OSError):  # as a boot would: else the next start finds the same failure again
+            (self.root.run_dir / registrations.FILE).unlink()
         raise asyncore.ExitNow  # also where the kernel does not let us reset it, in a container say
 
     def _kill_everyone(self) -> None:
