@@ -275,3 +275,19 @@ def test_a_failure_that_has_ended_the_node_does_not_end_it_at_each_start() -> No
         assert node.process is not None and node.process.wait(20) == 75
         node.start()
         assert node.log().count("reset of this node") == 1
+
+
+def test_a_hang_is_told_to_rmd_also_when_applications_have_filled_its_channel() -> None:
+    with Node({"one": BEATING}, rmd_cf="pair_deadline_ms 8000\n").start() as node, dial(node) as link:
+        rmd, one = node.rmd_pid, node.pid("one")
+        assert rmd is not None
+        os.kill(rmd, signal.SIGSTOP)  # busy, for less than its deadline
+        for _ in range(1000):
+            assert ask(link, registration(b"restless")) == ask(link, request(b"unreg")) == 0
+        with Connection.open(node.root, "apphbd", program="test") as watcher:
+            watcher.ask(Subscribe(), 5000)
+            os.kill(one, signal.SIGSTOP)
+            wait_for(lambda: getattr(watcher.receive(20_000), "event", "") == "NOHB", "apphbd finds it hung")
+        os.kill(rmd, signal.SIGCONT)
+        node.await_replacement("one", one)
+        assert node.rmd_pid == rmd

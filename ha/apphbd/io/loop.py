@@ -25,7 +25,7 @@ from ha.apphbd.io.stderr import to_stderr
 from ha.apphbd.io.watchdog import Watchdog
 from ha.apphbd.model import End, ReplaceRmd
 from ha.apphbd.model.registrations import AwaitEnd, KeepRegistrations, LoadRegistrations
-from ha.apphbd.msg import Beat, Expect, Gone, Goodbye, Notice
+from ha.apphbd.msg import Beat, ClientEvent, Expect, Gone, Goodbye, Notice, Promised
 from ha.ipc.codec import CodecError
 from ha.ipc.journal import Journal
 from ha.machine import (
@@ -60,6 +60,8 @@ GATHER_FIRST_MS = 8
 """While a worker starts its first beat is waited for; after one beat the next is not read for so long."""
 START_MS = 10_000
 """A start that has not led to a beat by then is not waited for in particular."""
+MAX_UNSENT = 2048
+"""Messages that wait for room in rmd's channel; other users than root can fill half of it. One more is lost."""
 
 
 def boot_time_ms() -> Instant:
@@ -77,6 +79,7 @@ class Loop:
         self._watchdog = watchdog
         self._timers: dict[str, Instant] = {}
         self._events: deque[Event] = deque()
+        self._unsent: deque[Message] = deque()
         self._stopping = False
         self._has_killed = False
         self._journal = Journal("apphbd", self.node, root)
@@ -179,6 +182,7 @@ class Loop:
                 reader()
             if ready & selectors.EVENT_WRITE and (writer := self._writers.get(key.fd)):
                 writer()
+        self._send_to_rmd()
         self._drain()
         now = boot_time_ms()  # who is due by now has been heard until now, however long the rest has taken
         is_due = any(deadline <= now for deadline in self._timers.values())
@@ -266,9 +270,17 @@ class Loop:
                 raise AssertionError(f"not an effect of apphbd: {effect!r}")
 
     def _to_rmd(self, message: Message) -> None:
-        assert self._rmd is not None
-        if not self._rmd.send(message) and not isinstance(message, Beat):
-            self.note("warning", f"rmd does not take {type(message).__name__}")
+        """A hang is reported once: what rmd does not take now waits for a later turn, at the latest its next beat's."""
+        is_foreign = isinstance(message, Promised) or (isinstance(message, ClientEvent) and message.uid > 0)
+        if len(self._unsent) < (MAX_UNSENT // 2 if is_foreign else MAX_UNSENT):
+            self._unsent.append(message)
+        else:
+            self._door.complain(f"rmd does not take {type(message).__name__}")
+        self._send_to_rmd()
+
+    def _send_to_rmd(self) -> None:
+        while self._unsent and self._rmd is not None and self._rmd.send(self._unsent[0]):
+            self._unsent.popleft()
 
     def _pet(self) -> None:
         assert self._watchdog is not None
