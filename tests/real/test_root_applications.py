@@ -291,3 +291,37 @@ def test_a_hang_is_told_to_rmd_also_when_applications_have_filled_its_channel() 
         os.kill(rmd, signal.SIGCONT)
         node.await_replacement("one", one)
         assert node.rmd_pid == rmd
+
+
+FLOOD = """
+import os, select, socket, sys
+from ha.apphbd.model.applications import encode
+from ha.apphbd.msg import AppBeat, Register
+os.setgid(65534), os.setuid(65534)
+links = [socket.socket(socket.AF_UNIX) for _ in range(64)]
+for number, link in enumerate(links):
+    link.connect(sys.argv[1])
+    link.sendall(encode(Register(name="flood", instance=str(number), pid=os.getpid(), uid=65534, gid=65534)))
+    link.recv(12)
+print(flush=True)
+while True:
+    for link in select.select([], links, [])[1]:
+        link.sendall(encode(AppBeat()) * 2048)
+"""
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="another user's program needs root")
+def test_a_user_who_floods_the_classic_socket_neither_hides_a_hang_nor_has_apphbd_killed() -> None:
+    with Node({"one": BEATING}, files={"apphbd.cf": "realtime no\n"}).start() as node:
+        Path(node.root.prefix).chmod(0o711)
+        one, apphbd = node.pid("one"), node.pid("apphbd")
+        command = [sys.executable, "-c", FLOOD, str(node.root.path(SOCKET))]
+        with subprocess.Popen(command, env=node.environment, stdout=subprocess.PIPE) as flood:
+            try:
+                assert flood.stdout is not None and flood.stdout.readline()
+                os.kill(one, signal.SIGSTOP)
+                wait_for(lambda: f"(pid {one}) is hung" in node.log(), "the hang is noticed", timeout_s=6)
+                assert node.pid("apphbd") == apphbd
+                assert flood.poll() is None
+            finally:
+                flood.kill()

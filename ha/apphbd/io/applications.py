@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import socket
+from collections import Counter
 from collections.abc import Callable
 from typing import Protocol
 
@@ -21,7 +22,11 @@ MAX_CONNECTIONS = 320
 MAX_CONNECTIONS_PER_USER = 80
 """At once, in all and of one user who is not root. One more is closed at once."""
 BACKLOG = 256
-READ_BYTES = 4096
+READ_BYTES = 1024
+
+MAX_REQUESTS_PER_PERIOD = 192
+PERIOD_MS = 50
+"""Of one user who is not root. The rest waits in its sockets: an apphbd that is kept busy finds nobody hung."""
 
 
 class Host(Protocol):
@@ -43,6 +48,8 @@ class Connection:
         self._requests = Requests()
 
     def readable(self) -> None:
+        if self._owner.puts_off(self):
+            return
         try:
             data = self.stream.recv(READ_BYTES)
         except BlockingIOError:
@@ -55,6 +62,7 @@ class Connection:
             self._owner.complain(f"pid {self.address.pid}: {error}")
             data = b""
         else:
+            self._owner.served[self.address.uid] += max(1, len(requests))
             for request in requests:
                 self._owner.host.heard(self.address, request)
         if not data:
@@ -77,6 +85,10 @@ class ApplicationSocket:
         self.host = host
         self._connections: dict[Client, Connection] = {}
         self._serial = 0
+        self.served: Counter[int] = Counter()
+        """Requests of each user in this period."""
+        self._period_end: Instant = 0
+        self._resting: list[Connection] = []
         self._complaints = Moderation("refusals on the classic apphb socket")
         # Any user's application may have itself watched; what one user may take is bounded by the core.
         self._listener = Listener(root.path(SOCKET), host, self._take_in, BACKLOG, MODE_FOR_EVERYBODY)
@@ -93,6 +105,32 @@ class ApplicationSocket:
         if connection is not None and isinstance(message, AppAnswer):
             connection.send(answer(message.error))
         return connection is not None
+
+    def puts_off(self, connection: Connection) -> bool:
+        """Whether its user has had its share: then it rests until `due`."""
+        self.resume()
+        uid = connection.address.uid
+        if not uid or self.served[uid] < MAX_REQUESTS_PER_PERIOD:
+            return False
+        self.host.unwatch(connection.stream.fileno())
+        self._resting.append(connection)
+        return True
+
+    @property
+    def due(self) -> Instant | None:
+        return self._period_end if self._resting else None
+
+    def resume(self) -> None:
+        """Begins a new period, if it is time."""
+        now = self.host.now()
+        if now < self._period_end:
+            return
+        self._period_end = now + PERIOD_MS
+        self.served.clear()
+        for connection in self._resting:
+            if connection.address in self._connections:
+                self.host.watch(connection.stream.fileno(), connection.readable)
+        self._resting.clear()
 
     def complain(self, text: str) -> None:
         now = self.host.now()

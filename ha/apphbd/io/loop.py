@@ -182,6 +182,8 @@ class Loop:
                 reader()
             if ready & selectors.EVENT_WRITE and (writer := self._writers.get(key.fd)):
                 writer()
+        if self._applications.due is not None:
+            self._applications.resume()
         self._send_to_rmd()
         self._drain()
         now = boot_time_ms()  # who is due by now has been heard until now, however long the rest has taken
@@ -226,6 +228,8 @@ class Loop:
             moments.append(self._gather_until)
         if self._notices.due is not None:
             moments.append(self._notices.due)
+        if self._applications.due is not None:
+            moments.append(self._applications.due)
         if not moments:
             return None
         return max(0, min(moments) - boot_time_ms()) / 1000
