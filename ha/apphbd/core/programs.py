@@ -60,7 +60,7 @@ class Programs:
         if notice.watchdog == "trigger":
             return self._become_hung(client, silent_ms, effects)
         report: EventName | None = None
-        if notice.watchdog == "1" or (notice.ready and client.state == "starting"):
+        if notice.watchdog == "1" or (notice.ready if client.state == "starting" else notice.watchdog_ms is not None):
             report = client.beat(now)
         if client.state != "starting":
             self._watch(client)

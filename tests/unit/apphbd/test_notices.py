@@ -166,6 +166,14 @@ def test_nothing_is_expected_of_a_program_that_promised_nothing_until_it_promise
     assert service.promises() == [Promised(module="player", pid=7, main_pid=7, watchdog_ms=200)]
 
 
+def test_a_new_interval_counts_from_when_it_is_said() -> None:
+    service = Service(start_deadline_ms=0, watchdog_ms=0)
+    service.run_to(60_000)
+    service.says("READY=1\nWATCHDOG_USEC=1000000")
+    service.run_to(70_000)
+    assert service.told("player") == [(60_750, "HBWARN"), (61_000, "NOHB")]
+
+
 def test_a_changed_interval_and_a_new_main_process_are_told_to_rmd_once() -> None:
     service = Service()
     service.says("MAINPID=9\nWATCHDOG_USEC=300000")
