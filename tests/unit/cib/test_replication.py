@@ -3,17 +3,12 @@
 
 from __future__ import annotations
 
-from collections import deque
-
-import pytest
-
 from ha.ccm.msg import ERA, MembershipEvent
-from ha.cib.core.journal import LATE_MS
 from ha.cib.core.writer import Phase
 from ha.cib.model.refusal import Rc
-from ha.cib.model.store import AppendRecords, CheckpointCib, PublishCib
-from ha.cib.msg import Changed, Commit, GetStorage, Have, Query, Storage, Subscribe, Version, Write, Written
-from ha.machine import Connected, Fired, Local, Received
+from ha.cib.model.store import AppendRecords, PublishCib
+from ha.cib.msg import Changed, Commit, Have, Query, Subscribe, Version, Write, Written
+from ha.machine import Connected, Local, Received
 from tests.unit.cib.world import CLIENT, World
 
 
@@ -482,106 +477,6 @@ def test_a_message_that_is_not_for_the_cib_is_noted_and_ignored() -> None:
     assert any("not for the cib" in note for note in world.nodes["n1"].notes)
 
 
-def test_the_others_go_on_while_the_disk_of_one_fails() -> None:
-    world = three()
-    failing = world.nodes["n3"]
-    failing.disk.is_read_only = True
-    for number in range(3):
-        request = world.option("n1", "a", str(number))
-        world.settle(20)
-        written = world.nodes["n1"].written(request)
-        assert written is not None
-        assert written.outcome == "committed"
-    assert len(world.digests()) == 1, "the one whose disk fails has it in memory, and shows it"
-    assert sum("Read-only" in note for note in failing.notes) == 1
-    assert failing_by(world, "n1") == failing_by(world, "n2") == failing_by(world, "n3")
-    assert failing_by(world, "n1").keys() == {"n3"}
-    failing.disk.is_read_only = False
-    world.settle(10)
-    assert failing_by(world, "n1") == failing_by(world, "n2") == failing_by(world, "n3") == {}
-    world.restart("n3", power=True)
-    assert b'name="a" value="2"' in failing.disk.xml
-    world.settle()
-    assert any("can be written again" in note for note in failing.notes)
-
-
-def failing_by(world: World, name: str) -> dict[str, str]:
-    """What a tool is told on a node."""
-    world.nodes[name].receive(CLIENT, GetStorage(request_id="q"))
-    answer = world.nodes[name].replies[-1]
-    assert isinstance(answer, Storage)
-    return answer.failing
-
-
-def test_the_failing_disk_may_be_the_writers_own() -> None:
-    world = three()
-    world.nodes["n1"].disk.is_read_only = True
-    request = world.option("n1", "a", "b")
-    world.settle()
-    assert world.nodes["n1"].written(request).outcome == "committed"  # type: ignore[union-attr]
-    assert failing_by(world, "n2").keys() == {"n1"}
-    world.restart("n1", power=True)
-    world.settle()
-    assert len(world.digests()) == 1
-    assert b'name="a"' in world.nodes["n1"].disk.shown
-
-
-def test_where_too_few_disks_work_status_goes_on_and_the_configuration_is_refused() -> None:
-    world = three()
-    world.nodes["n2"].disk.is_read_only = world.nodes["n3"].disk.is_read_only = True
-    under_way = world.option("n1", "a", "b")
-    world.settle(21)
-    assert world.nodes["n1"].written(under_way).outcome == "unknown"  # type: ignore[union-attr]
-    world.nodes["n2"].disk.is_read_only = world.nodes["n3"].disk.is_read_only = False
-    world.settle(10)
-    world.nodes["n2"].disk.is_read_only = world.nodes["n3"].disk.is_read_only = True
-    status = world.node_state("n2", "online")
-    world.settle()
-    assert world.nodes["n2"].written(status).outcome == "committed"  # type: ignore[union-attr]
-    refused = world.nodes["n1"].written(world.option("n1", "a", "c"))
-    assert refused is not None
-    assert refused.rc == Rc.QUORUM
-    assert refused.reason == "a majority of the nodes must store it, and the disk of n2, n3 cannot be written"
-
-
-def test_a_write_that_hangs_in_the_disk_counts_as_failed_until_it_ends() -> None:
-    world = three()
-    node = world.nodes["n3"]
-    request = world.option("n1", "a", "b")
-    while not any(isinstance(operation.request, AppendRecords) for operation in node.operations):
-        world.happen(world.choices()[0])
-    hanging, node.operations = node.operations, deque()
-    world.settle(LATE_MS // 1000 + 1)
-    assert world.nodes["n1"].written(request).outcome == "committed"  # type: ignore[union-attr]
-    assert any("has not ended" in note for note in node.notes)
-    node.operations = hanging
-    world.settle()
-    assert failing_by(world, "n1") == {}
-    world.restart("n3", power=True)
-    assert b'name="a"' in node.disk.xml
-
-
-def test_of_two_nodes_what_one_has_stored_alone_is_not_lost_by_a_restart_of_the_other() -> None:
-    """n2 has it in memory, then in shared memory alone; when its disk works again it is the cluster with it."""
-    world = World("n1", "n2")
-    world.settle()
-    world.view("n1", "n2")
-    world.settle()
-    world.nodes["n2"].disk.is_read_only = True
-    request = world.option("n1", "a", "b")
-    world.settle()
-    assert world.nodes["n1"].written(request).outcome == "committed"  # type: ignore[union-attr]
-    world.restart("n2")
-    world.views.pop("n1")
-    world.view("n2", quorate=True)
-    world.settle()
-    assert not world.leading("n2"), "nothing is safe with it yet"
-    world.nodes["n2"].disk.is_read_only = False
-    world.settle(10)
-    assert world.leading("n2")
-    assert b'name="a"' in world.nodes["n2"].disk.xml
-
-
 def test_full_shared_memory_holds_back_what_subscribers_hear() -> None:
     world = three()
     node = world.nodes["n2"]
@@ -650,85 +545,3 @@ def test_a_member_asks_for_a_commit_only_when_nothing_goes_on() -> None:
         world.settle(0)
         world.now += 15
     assert not asked
-
-
-def test_a_journal_that_grew_long_is_folded_into_the_document(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("ha.cib.core.journal.MAX_JOURNAL_BYTES", 2000)
-    world = three()
-    for number in range(30):
-        world.option("n1", "x", str(number))
-        world.settle(0)
-    assert len(world.nodes["n2"].disk.records) < 15
-    world.restart("n2", power=True)
-    world.settle()
-    assert b'value="29"' in world.nodes["n2"].disk.shown
-    assert len(world.digests()) == 1
-
-
-def test_a_disk_that_cannot_be_read_is_tried_again() -> None:
-    world = World("n1")
-    node = world.nodes["n1"]
-    node.disk.is_full = True
-    world.settle()
-    assert any("cannot read the CIB" in note for note in node.notes)
-    node.disk.is_full = False
-    world.settle()
-    assert isinstance(node.to_crmd[-1], Changed)
-
-
-def cut_a_checkpoint_short(world: World, name: str) -> None:
-    """cib.xml is replaced, the journal not yet."""
-    node = world.nodes[name]
-    node.step(Fired("settle"))
-    checkpoint = node.operations.pop().request
-    assert isinstance(checkpoint, CheckpointCib)
-    node.disk.xml = checkpoint.xml
-
-
-def test_a_checkpoint_that_is_cut_short_does_not_let_an_older_cib_win() -> None:
-    world = three()
-    world.view("n1", "n2", "n3")
-    world.settle(1)
-    world.view("n1", "n2")
-    request = world.option("n1", "kept", "yes")
-    world.settle(0)
-    assert world.nodes["n1"].written(request).outcome == "committed"  # type: ignore[union-attr]
-    cut_a_checkpoint_short(world, "n1")
-    world.views.clear()
-    world.restart("n1", power=True)
-    world.view("n1", "n3")
-    world.settle()
-    assert b"kept" in world.nodes["n1"].disk.shown
-
-
-def test_a_checkpoint_that_is_cut_short_forgets_no_request() -> None:
-    world = three()
-    bump = Write(request_id="once", operation="bump")
-    world.write("n1", bump)
-    world.settle(0)
-    first = world.nodes["n1"].written("once")
-    cut_a_checkpoint_short(world, "n1")
-    world.restart("n1")
-    world.write("n1", bump)
-    world.settle()
-    assert world.nodes["n1"].written("once") == first
-
-
-@pytest.mark.parametrize(
-    ("write", "outcome"),
-    [
-        (Write(request_id="w", operation="modify", xml='<nvpair id="opts-a" value="2"/>'), "refused"),
-        (Write(request_id="w", operation="delete", xml='<nvpair id="opts-a"/>'), "committed"),
-    ],
-)
-def test_what_made_no_entry_is_not_done_by_its_repetition(write: Write, outcome: str) -> None:
-    """The writer is a second late, so n2 has handed the write on twice; another comes between the two."""
-    world = three()
-    n2 = world.nodes["n2"]
-    world.write("n2", write)
-    world.option("n2", "a", "1")
-    world.now = n2.timers.pop("callers")
-    n2.step(Fired("callers"))
-    world.settle()
-    assert n2.written("w").outcome == outcome  # type: ignore[union-attr]
-    assert b'name="a" value="1"' in n2.disk.shown

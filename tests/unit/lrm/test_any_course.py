@@ -154,5 +154,8 @@ def test_any_course(course: list[tuple[object, ...]], durations: list[int], fork
     world.advance(1_000)
     assert sum(isinstance(m, Forgotten) and m.user_data == "end" for m in world.sent) == len(RESOURCES)
     assert not world.jobs
-    assert set(world.records) <= {"calls"}
+    world.crmd_says(GetHistory())
+    history = world.sent[-1]
+    assert isinstance(history, History)
+    assert set(world.records) - {"calls"} == {f"doubt:{name}" for name in history.doubtful}
     assert not any(isinstance(m, Cancelled) and not m.user_data.startswith("c") for m in world.sent)
