@@ -3,15 +3,13 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import sys
 
 from msgspec.structs import replace
 
-from ha import whole_file
 from ha.apphbd.core import build
-from ha.apphbd.io import lease_file
+from ha.apphbd.io import in_force, lease_file
 from ha.apphbd.io.beats import inherited_line
 from ha.apphbd.io.loop import Loop, boot_time_ms
 from ha.apphbd.io.realtime import become_realtime
@@ -19,22 +17,21 @@ from ha.apphbd.io.rmd import Rmd, Succession, short_lives
 from ha.apphbd.io.watchdog import Watchdog, WatchdogError
 from ha.apphbd.model import Settings, read_apphbd_cf, watchdog_of_ha_cf
 from ha.directives import ConfigError
+from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root
 from ha.whole_file import config_text
 
 WATCHDOG_VARIABLE = "HA_WATCHDOG"
 """A watchdog device that goes before the configuration files' ("" for none): for tests and playgrounds."""
 
-DEVICE_IN_USE = "watchdog-device"
-"""Below the run directory: the name of the device that the latest apphbd has opened; empty for none."""
-
 EXIT_CONFIG = 78  # sysexits.h: EX_CONFIG
 EXIT_DEVICE = 71  # EX_OSERR
 
 
 def main(root: Root) -> int:
+    pair = os.environ.get(PAIR_VARIABLE, "")
     try:
-        settings = read_settings(root)
+        settings = choose_settings(root, pair)
         rmd = Rmd.from_environment()
     except ConfigError as error:
         print(error, file=sys.stderr)
@@ -49,8 +46,7 @@ def main(root: Root) -> int:
     except WatchdogError as error:
         print(error, file=sys.stderr)
         return EXIT_DEVICE
-    with contextlib.suppress(OSError):  # a full /run must not cost the pets
-        whole_file.replace(root.run_dir / DEVICE_IN_USE, settings.watchdog_device.encode(), durable=False)
+    in_force.keep(root, in_force.InForce(pair, settings))
     try:
         lease_until = lease_file.load(root)
     except lease_file.LeaseFileError as error:
@@ -71,7 +67,32 @@ def main(root: Root) -> int:
         loop.note("info", watchdog.identity())
         if reasons := watchdog.boot_reasons():
             loop.note("warning", f"watchdog {watchdog.device} on the machine's last reset: {', '.join(reasons)}")
-    return loop.run()
+    status = loop.run()
+    in_force.keep(root, None)
+    return status
+
+
+def choose_settings(root: Root, pair: str) -> Settings:
+    """Those of the files, unless a predecessor has died whose watchdog they would leave without pets. Raises
+    ConfigError."""
+    former = in_force.load(root)
+    if former is None or former.pair != pair:
+        return read_settings(root)
+    try:
+        settings = read_settings(root)
+        check_device(former.settings, settings)
+    except ConfigError as error:
+        return replace(former.settings, warnings=(f"the settings of the former apphbd hold: {error}",))
+    return settings
+
+
+def check_device(former: Settings, new: Settings) -> None:
+    """A device runs on from one apphbd to the next. Raises ConfigError when that one would not pet it."""
+    if former.watchdog_device not in ("", new.watchdog_device):
+        raise ConfigError(
+            f"watchdog {former.watchdog_device} runs and is configured no more: left alone it would reset the machine; "
+            "stop the node and start it instead"
+        )
 
 
 def read_settings(root: Root) -> Settings:

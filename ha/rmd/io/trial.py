@@ -14,8 +14,9 @@ import tempfile
 from collections.abc import Iterator, MutableMapping
 from pathlib import Path
 
-from ha.apphbd.daemon import DEVICE_IN_USE
+from ha.apphbd.daemon import check_device
 from ha.apphbd.daemon import read_settings as read_apphbd_settings
+from ha.apphbd.io import in_force
 from ha.directives import ConfigError
 from ha.rmd.io.configuration import read_settings
 from ha.rmd.io.directories import prepare, stanzas
@@ -25,7 +26,6 @@ from ha.rmd.io.pidfile import holder
 from ha.rmd.io.succession import package_path
 from ha.rmd.model import WorkerFunction, worker_function
 from ha.root import Root
-from ha.whole_file import config_text
 
 MAX_REASON_BYTES = 4_000
 
@@ -36,9 +36,10 @@ def verify(root: Root) -> None:
     A worker's module may have a function `check(root)`, which raises ValueError. Raises ConfigError, DirectoryError.
     """
     read_settings(root)
-    device = read_apphbd_settings(root).watchdog_device
+    apphbd_settings = read_apphbd_settings(root)
     prepare(root)
-    _check_watchdog(root, device)
+    if (running := in_force.load(root)) is not None and holder(root.run_dir / "rmd.pid") is not None:
+        check_device(running.settings, apphbd_settings)
     for name, function in _workers(root):
         try:
             load(function)
@@ -47,16 +48,6 @@ def verify(root: Root) -> None:
                 check(root)
         except (LoadError, ValueError) as error:
             raise ConfigError(f"{name}: {error}") from error
-
-
-def _check_watchdog(root: Root, device: str) -> None:
-    """A reload leaves the device running, for the next apphbd to pet. Raises ConfigError when that one would not."""
-    in_use = config_text(root.run_dir / DEVICE_IN_USE)
-    if in_use not in ("", device) and holder(root.run_dir / "rmd.pid") is not None:
-        raise ConfigError(
-            f"watchdog {in_use} runs and is configured no more: after a reload it would reset the machine; "
-            "stop the node and start it instead"
-        )
 
 
 def _workers(root: Root) -> Iterator[tuple[str, WorkerFunction]]:
