@@ -29,6 +29,7 @@ def traps(cluster: Cluster) -> Iterator[Trap]:
     }
     yield from _unwatched(services)
     if len(cluster.nodes) > 1:
+        yield from _unaimed(cluster)
         yield from _moving(services)
         yield from _banned_for_good(services)
         yield from _infinite_preferences(cluster)
@@ -45,6 +46,24 @@ def _unwatched(services: dict[str, Resource]) -> Iterator[Trap]:
 
 def _is_watched(resource: Resource) -> bool:
     return any(op.get("name") == "monitor" and interval_ms(op.get("interval")) > 0 for op in resource.operations)
+
+
+def _unaimed(cluster: Cluster) -> Iterator[Trap]:
+    """Several devices of one agent are mostly one for each node, and such an agent does not ask whose board it is."""
+    by_agent: dict[str | None, set[str]] = {}
+    for device in primitives(cluster.resources):
+        sets = children(device.xml, "instance_attributes") if device.fence_device else ()
+        names = {pair.get("name") for each in sets for pair in children(each, "nvpair")}
+        if names and names.isdisjoint(("pcmk_host_list", "pcmk_host_map", "pcmk_host_check")):
+            by_agent.setdefault(device.xml.get("type"), set()).add(base_name(device.id))
+    topology = cluster.document.section("fencing-topology")
+    for devices in map(sorted, by_agent.values()):
+        if len(devices) > 1 and (topology is None or not list(children(topology, "fencing-level"))):
+            yield (
+                f"fence devices that do not say which nodes they reach: {', '.join(devices)}. Unless their agent "
+                "knows, any of them is tried for any node, and the wrong machine may be reset",
+                f"crm_resource --resource {devices[0]} --set-parameter pcmk_host_list --parameter-value NODE",
+            )
 
 
 def _moving(services: dict[str, Resource]) -> Iterator[Trap]:

@@ -16,7 +16,7 @@ from msgspec import Struct
 
 from ha.machine import Arm, Disarm, Effect, Execute, Fence, Instant, Note
 from ha.stonith.core.registry import Registry
-from ha.stonith.model.device import Device
+from ha.stonith.model.device import COUNT, Device
 from ha.stonith.model.execution import (
     AwaitFenceAgent,
     DropFenceJob,
@@ -147,7 +147,7 @@ class Executor:
         text = queue.waiting[0].device.parameters.get("pcmk_action_limit", "1")
         if text == "-1":
             return True
-        limit = int(text) if text.isascii() and text.isdigit() else 1
+        limit = int(text) if COUNT.fullmatch(text) else 1
         return len(queue.running) < max(1, limit)
 
     def _call(self, task: Task, now: Instant) -> list[Effect]:

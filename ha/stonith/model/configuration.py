@@ -77,7 +77,7 @@ def parse_configuration(text: str | bytes) -> Configuration:
     data = text.encode() if isinstance(text, str) else text
     if len(data) > MAX_CONFIGURATION_BYTES:
         raise ConfigurationError(f"the configuration is larger than {MAX_CONFIGURATION_BYTES} bytes")
-    parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True)
+    parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True, remove_comments=True)
     try:
         root = etree.fromstring(data, parser)
     except etree.XMLSyntaxError as error:

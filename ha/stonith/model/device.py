@@ -28,6 +28,7 @@ HostCheck = Literal["static-list", "dynamic-list", "status", "none"]
 HOST_CHECKS: dict[str, HostCheck] = {
     "static-list": "static-list", "dynamic-list": "dynamic-list", "status": "status", "none": "none",
 }  # fmt: skip
+COUNT = re.compile(r"[0-9]{1,9}")
 HOST_SEPARATORS = re.compile(r"[;,\s]+")
 
 
@@ -100,7 +101,7 @@ class Device(Struct, frozen=True):
 
     def tries(self, action: str) -> int:
         text = self.parameters.get(f"pcmk_{_name(action)}_retries", "")
-        return min(MAX_TRIES, max(1, int(text))) if text.isascii() and text.isdigit() else DEFAULT_TRIES
+        return min(MAX_TRIES, max(1, int(text))) if COUNT.fullmatch(text) else DEFAULT_TRIES
 
     def delay_base_ms(self, target: str) -> int:
         """A duration, or one for each node: "n1:5s;n2:10s"."""
@@ -155,15 +156,14 @@ def duration_ms(text: str) -> int:
 
 
 def parse_host_map(text: str) -> dict[str, str]:
-    """ "n1:outlet1;n2:2,3" -> {"n1": "outlet1", "n2": "2,3"}; entries without a colon are skipped.
+    """ "n1:outlet1;n2:2,3" -> {"n1": "outlet1", "n2": "2,3"}; "=" serves as ":", entries without are skipped.
 
     Node names are lower case everywhere, so that a map written in capitals still finds them.
     """
     hosts: dict[str, str] = {}
     for entry in re.split(r"[;\s]+", text):
-        name, colon, port = entry.partition(":")
-        if name and colon and port:
-            hosts[name.lower()] = port
+        if found := re.fullmatch(r"([^:=]+)[:=](.+)", entry):
+            hosts[found[1].lower()] = found[2]
     return hosts
 
 

@@ -56,3 +56,13 @@ def test_what_nobody_watches_is_named_once() -> None:
 
 def test_what_an_order_of_crm_resource_left_behind_is_named_elsewhere() -> None:
     assert said(cluster(meta=STICKY, constraints=WISH.replace('"home"', '"cli-prefer-A"'))) == []
+
+
+@pytest.mark.parametrize(("parameter", "count"), [("ip", 1), ("pcmk_host_list", 0)])
+def test_a_board_for_each_node_has_to_say_whose_it_is(parameter: str, count: int) -> None:
+    boards = "".join(
+        f'<primitive id="{name}" class="stonith" type="fence_ipmilan"><instance_attributes id="{name}-i">'
+        f'<nvpair id="{name}-p" name="{parameter}" value="x"/></instance_attributes></primitive>'
+        for name in ("b1", "b2")
+    )
+    assert sum("which nodes they reach: b1, b2." in line for line in said(cib(resources=boards))) == count

@@ -72,7 +72,7 @@ def test_a_stopped_device_is_none(role: str, known: bool) -> None:
         ('<rsc_location id="l" rsc="g" node="n2" score="-INFINITY"/>', {"n2"}),
         (
             '<rsc_location id="l" rsc="d"><rule id="r" score="-INFINITY">'
-            '<expression id="e" attribute="#uname" operation="ne" value="n1"/></rule></rsc_location>',
+            '<expression id="e" attribute="#uname" operation="ne" value="n1"/><!-- why --></rule></rsc_location>',
             {"n2"},
         ),
         (
@@ -159,6 +159,7 @@ def test_how_to_learn_what_a_device_reaches(parameters: dict[str, str], traits: 
 def test_lists_and_maps() -> None:
     assert Device("d", "a", {"pcmk_host_list": "N1, n2;n3\nn4"}).host_list == {"n1", "n2", "n3", "n4"}
     assert parse_host_map("n1:1;n2:a:b broken ;:x;y:") == {"n1": "1", "n2": "a:b"}
+    assert parse_host_map("n1=1;n2:a=b") == {"n1": "1", "n2": "a=b"}
     assert parse_host_list("n1,alias\n\nN2\n3,,on\n") == {"n1", "alias", "n2", "3"}
 
 
