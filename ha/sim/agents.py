@@ -45,6 +45,7 @@ class AgentCall(Struct, frozen=True):
     unique: bool = True
     target: str = ""
     """Of a migrate_to: the node that takes the resource over."""
+    promoted_max: int = 1
 
 
 class AgentOutcome(Struct, frozen=True):
@@ -97,6 +98,10 @@ class Agents:
 
     def may_be_active(self, resource_id: str) -> bool:
         return self.node.powered and self.state(resource_id) != "stopped"
+
+    def may_be_promoted(self, resource_id: str) -> bool:
+        under_way = {(call.resource_id, call.operation) for call, _ in self.running.values()}
+        return self.state(resource_id) == "promoted" or (resource_id, "promote") in under_way
 
     def break_resource(self, resource_id: str) -> None:
         """The service dies by itself; the next monitor will find it."""

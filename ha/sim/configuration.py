@@ -6,6 +6,7 @@
     group site ip web
     clone c web meta interleave=true
     location l web 100: n2
+    location p c role=Promoted 100: n2
     colocation c inf: web ip
     order o ip web
     rsc_defaults resource-stickiness=100
@@ -159,10 +160,11 @@ def _score(word: str) -> str:
 
 
 def _location(configuration: etree._Element, words: list[str]) -> None:
-    identity, resource, score, node = words
+    identity, resource, *more, score, node = words
+    options = dict(word.split("=", 1) for word in more)
     etree.SubElement(
         _section(configuration, "constraints"), "rsc_location",
-        {"id": identity, "rsc": resource, "score": _score(score), "node": node},
+        {"id": identity, "rsc": resource, "score": _score(score), "node": node, **options},
     )  # fmt: skip
 
 

@@ -29,16 +29,26 @@ from ha.sim.world import Violation, Watcher, World
 class OneCopy(Watcher):
     """P1: no resource starts on a node while it may be active on another one.
 
-    Anonymous clones may run everywhere. "Active" is the truth of the agents, from a start's first instant to a stop's
-    last, or to the end of the node's power.
+    Anonymous clones may run everywhere, but be promoted no more often than is configured. "Active" is the truth of the
+    agents, from a start's first instant to a stop's last, or to the end of the node's power.
     """
 
     def __init__(self, world: World) -> None:
         self.world = world
 
     def agent_begins(self, node: Node, call: AgentCall) -> None:
-        if call.operation != "start" or not call.unique:
-            return
+        if call.operation == "promote":
+            self._promoted(node, call)
+        elif call.operation == "start" and call.unique:
+            self._started(node, call)
+
+    def _promoted(self, node: Node, call: AgentCall) -> None:
+        nodes = self.world.nodes.values()
+        others = [other.name for other in nodes if other is not node and other.agents.may_be_promoted(call.resource_id)]
+        if len(others) >= call.promoted_max:
+            raise Violation("P1", f"{call.resource_id} is promoted on {node.name} while it is so on {others[0]}")
+
+    def _started(self, node: Node, call: AgentCall) -> None:
         for other in self.world.nodes.values():
             if other is not node and other.agents.may_be_active(call.resource_id):
                 state = other.agents.state(call.resource_id)

@@ -25,7 +25,7 @@ from ha.sim.adapters import cib, lrm, pe, register, stonith
 from ha.sim.administrators import LIVE
 from ha.sim.network import PING_ADDRESS
 from ha.sim.promises import all_promises
-from ha.sim.swarm import Plan
+from ha.sim.swarm import REPLICA, Plan
 from ha.sim.world import Setup, Stack, WorkerKind, World, Wrap
 
 OLDER_FEATURE_SET = "3.1.0"
@@ -182,6 +182,18 @@ def swarm_configuration(plan: Plan) -> list[str]:
         "colocation apart -inf: db web",
         "order after site web",
         *([f"primitive {LIVE} ocf:heartbeat:Dummy meta allow-migrate=true op monitor interval=10s"] * plan.migrations),
+        *(_replicated(plan, stop) if plan.promotions else ()),
+    ]
+
+
+def _replicated(plan: Plan, stop: str) -> list[str]:
+    """Promoted on the first node that is there: so it goes back, too."""
+    monitors = "op monitor interval=10s role=Promoted op monitor interval=11s role=Unpromoted"
+    numbers = range(1, plan.nodes + plan.newcomers + 1)
+    return [
+        f"primitive {REPLICA} ocf:pacemaker:Stateful {monitors} op notify timeout=2s op demote timeout=2s{stop}",
+        f"clone replicas {REPLICA} meta promotable=true notify=true",
+        *(f"location lead-n{number} replicas role=Promoted {100 - 10 * number}: n{number}" for number in numbers),
     ]
 
 

@@ -86,6 +86,10 @@ MIGRATING_SEEDS = 3_000_000
 SERVICED_SEEDS = 5_000_000
 """Clusters of seeds from here on are as the first ones, and are restarted without a boot and probed anew, too."""
 
+PROMOTING_SEEDS = 6_000_000
+"""Those from here on have REPLICA, too: a resource that runs on all nodes, and is promoted on one."""
+REPLICA = "replica"
+
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 W = TypeVar("W")
@@ -135,6 +139,8 @@ class Plan(Struct, frozen=True):
     mechanics: bool = False
     """The cluster is stopped and started on machines that stay on, and nodes go while they are probed."""
 
+    promotions: bool = False
+
     @property
     def troublemakers(self) -> tuple[Troublemaker, ...]:
         return self._of_its_kind() + MECHANICS * 3 * self.mechanics
@@ -183,6 +189,7 @@ def plan(seed: int) -> Plan:
         migrations=operators and seed >= MIGRATING_SEEDS,
         disaster=disaster,
         mechanics=mechanics,
+        promotions=seed >= PROMOTING_SEEDS,
         watchdog_ms=(
             WATCHDOG_MS
             if not fencing and nodes > 2 and seed % 3 == WATCHDOG_SEEDS and not changing and not operators
@@ -390,6 +397,9 @@ class Swarm:
 
     def _wrong_places(self) -> list[str]:
         places = self.cluster.places()
+        if REPLICA in places:  # of its instances the promoted one counts
+            nodes = self.world.nodes
+            places[REPLICA] = [name for name in places[REPLICA] if nodes[name].agents.may_be_promoted(REPLICA)]
         left_over = [f"{name} runs still on {places[name]}" for name in places if name == EXTRA]
         homeless = set()
         if len(self.counted()) == 1:  # the others were deleted: what must be apart from something has no place

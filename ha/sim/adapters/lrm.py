@@ -164,7 +164,7 @@ def agent_call(request: RunAgent) -> AgentCall:
     return AgentCall(
         request.resource.id, request.operation, request.interval_ms, request.timeout_ms,
         unique=not clone or ":" in request.resource.id,
-        target=request.meta.get("migrate_target", ""),
+        target=request.meta.get("migrate_target", ""), promoted_max=int(request.meta.get("promoted_max", "1")),
     )  # fmt: skip
 
 
