@@ -13,6 +13,7 @@ from msgspec import Struct
 from ha.attrd import model
 from ha.attrd.core.table import AttributeTable, Key
 from ha.attrd.msg import Entry, Stamp
+from ha.cib.model.query import MAX_XPATH_LENGTH
 from ha.cib.msg import Answer, Query, Write, Written
 from ha.machine import Effect, Instant, Local, Note, Send
 
@@ -175,6 +176,9 @@ class CibWriter:
         removed = [entry for entry in entries if entry.value is None][:BATCH_LIMIT]
         if removed:
             xpath = model.pairs_path(node, [entry.name for entry in removed])
+            while len(xpath) > MAX_XPATH_LENGTH and len(removed) > 1:
+                removed = removed[: len(removed) // 2]
+                xpath = model.pairs_path(node, [entry.name for entry in removed])
             return self._write(node, removed, Write(request_id=self._id(), operation="delete-all", xpath=xpath))
         path = model.state_path(node)
         node_id = self._ids.get(node)

@@ -51,7 +51,7 @@ def select(root: etree._Element, xpath: str) -> list[etree._Element]:
 
     XPath 1.0 without extension functions: an expression reaches nothing outside the document.
     """
-    if len(xpath) > MAX_XPATH_LENGTH or sum(xpath.count(c) for c in ("[", "//", "|", "::")) > MAX_XPATH_STEPS:
+    if len(xpath) > MAX_XPATH_LENGTH or _steps(xpath) > MAX_XPATH_STEPS:
         raise Refusal(
             Rc.USAGE,
             f"XPath longer than {MAX_XPATH_LENGTH} characters or with more than {MAX_XPATH_STEPS} predicates and axes",
@@ -70,6 +70,12 @@ def select(root: etree._Element, xpath: str) -> list[etree._Element]:
         raise Refusal(Rc.USAGE, f"XPath finds more than {MAX_XPATH_HITS} places")
     hits = [hit for hit in found if isinstance(hit, etree._Element) and isinstance(hit.tag, str)]
     return list(dict.fromkeys(above for hit in hits if (above := hit.getparent()) is not None)) if goes_up else hits
+
+
+def _steps(xpath: str) -> int:
+    """What stands in quotes is none."""
+    bare = re.sub(_TEXT, "''", xpath)
+    return sum(bare.count(mark) for mark in ("[", "//", "|", "::"))
 
 
 def is_direct(xpath: str) -> bool:

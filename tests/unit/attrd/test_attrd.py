@@ -413,3 +413,13 @@ def test_the_same_value_again_does_not_put_a_dampened_write_off() -> None:
     for number in range(20):
         assert world.ask("n1", update(f"r{number}", "pingd", "0", dampen_ms=100), 60) is not None
     assert world.written("n1") == {"pingd": "0"}
+
+
+@pytest.mark.parametrize(("name", "count"), [("database", 50), ("[" * 70, 1), ("a::b", 40)], ids=["long", "[", "::"])
+def test_many_failures_are_cleared_at_once(name: str, count: int) -> None:
+    world = cluster("n1", "n2")
+    for number in range(count):
+        world.ask("n1", failure(f"f{number}", f"{name}-{number}"))
+    world.ask("n1", ClearFailures(request_id="clear"))
+    world.ask("n2", update("after", "pingd", "1"), 2_000)
+    assert world.written("n2") == {"pingd": "1"}
