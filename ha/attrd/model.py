@@ -31,7 +31,7 @@ class BadAttribute(ValueError):
 def check(node: str, name: str, value: str | None, set_id: str = "") -> None:
     """Raises BadAttribute unless all are fit for the CIB."""
     for what, text in (("node name", node), ("attribute name", name), ("set id", set_id or "-")):
-        if not _NAME.fullmatch(text):
+        if not _NAME.fullmatch(text) or _NOT_XML.search(text):
             raise BadAttribute(f"{text[:NAME_LIMIT]!r} is no {what}: no blanks, quotes, <, > or &")
         if len(text) > NAME_LIMIT:
             raise BadAttribute(f"a {what} of {len(text)} characters, the limit is {NAME_LIMIT}")

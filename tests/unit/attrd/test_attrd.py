@@ -423,3 +423,12 @@ def test_many_failures_are_cleared_at_once(name: str, count: int) -> None:
     world.ask("n1", ClearFailures(request_id="clear"))
     world.ask("n2", update("after", "pingd", "1"), 2_000)
     assert world.written("n2") == {"pingd": "1"}
+
+
+@pytest.mark.parametrize(("name", "set_id"), [("a\uffff", ""), ("a", "s\ufffe")])
+def test_a_name_that_xml_cannot_hold_keeps_no_other_from_the_cib(name: str, set_id: str) -> None:
+    world = cluster("n1")
+    answer = world.ask("n1", update("odd", name, "1", set_id=set_id))
+    world.ask("n1", update("after", "pingd", "1"), 2_000)
+    assert world.written("n1") == {"pingd": "1"}
+    assert answer is not None and answer.rc == INVALID_PARAMETER
