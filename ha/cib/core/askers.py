@@ -18,6 +18,7 @@ from ha.machine import Client, Local
 
 PRIVILEGED_NAMES = ("", "root", "hacluster")
 MAX_WAITING = 1024
+MAX_USER_LENGTH = 256  # LOGIN_NAME_MAX
 Request = Write | Query | Subscribe
 
 
@@ -40,6 +41,8 @@ class Askers:
             self._take(caller, request, WORKER)
         elif not isinstance(request, Subscribe) and request.xpath and not is_direct(request.xpath):
             self._refuse(caller, request, "the cib has no time for such an XPath: look in a copy", Rc.USAGE)
+        elif len(wanted) > MAX_USER_LENGTH or not wanted.isprintable():
+            self._refuse(caller, request, f"{wanted[:40]!a} is no name of a user", Rc.USAGE)
         elif caller.uid == 0 and wanted in PRIVILEGED_NAMES:
             self._take(caller, request, User(wanted, privileged=True))
         elif (caller, wanted) in self._known:

@@ -251,3 +251,12 @@ def test_changes_at_a_very_long_path_can_be_followed() -> None:
         Write(request_id="", operation="modify", xml='<node uname="b"/>'),
         Write(request_id="", operation="delete", xml="<node/>"),
     )
+
+
+@pytest.mark.parametrize("user", ["a\x01", "a\0", "a\uffff", "a" * 257], ids=["control", "nul", "no XML", "long"])
+def test_an_odd_user_is_refused(user: str) -> None:
+    world = three()
+    world.write("n2", Write(request_id="w", operation="bump", user=user))
+    world.settle()
+    written = world.nodes["n2"].written("w")
+    assert written is not None and (written.outcome, written.rc) == ("refused", Rc.USAGE)
