@@ -22,6 +22,7 @@ SECRET_NAME = re.compile(
 )
 ADDRESS = re.compile(r"[0-9.]+|[0-9a-fA-F:]*:[0-9a-fA-F:]*")
 URL = re.compile(r"https?://(?:(?P<user>[^/\s@]+)@)?[^\s?]*(?:\?(?P<query>\S+))?")
+DEVICE = re.compile(r"(?P<head>[#\s]*stonith_host\s+\S+\s+\S+)(?P<given>.*)", re.IGNORECASE)
 LEAST_SECRET_LENGTH = 4
 """A shorter value is masked where it stands, but not looked for elsewhere: "no" would be everywhere."""
 
@@ -91,11 +92,12 @@ def masked_ha_cf(ha_cf: str) -> tuple[str, set[str]]:
     lines, secrets = [], set()
     known = [line.split() for line in ha_cf.splitlines()]
     nodes = {name.lower() for words in known if words[:1] == ["node"] for name in words[1:]}
-    for line, words in zip(ha_cf.splitlines(), known, strict=True):
-        if words[:1] == ["stonith_host"]:
-            given = words[3:]
-            secrets |= {word for word in given if not ADDRESS.fullmatch(word) and word.lower() not in nodes}
-            line = " ".join([*words[:3], *(MASK for _ in given)])
+    for line in ha_cf.splitlines():
+        if device := DEVICE.match(line):
+            given = device["given"].split()
+            if "#" not in device["head"]:  # a comment may be prose: its words are not looked for elsewhere
+                secrets |= {word for word in given if not ADDRESS.fullmatch(word) and word.lower() not in nodes}
+            line = " ".join([device["head"], *(MASK for _ in given)])
         for found in URL.finditer(line):
             secrets |= {found[part] for part in ("user", "query") if found[part]}
         lines.append(line)
@@ -106,11 +108,12 @@ def masked_keys(authkeys: str) -> tuple[str, set[str]]:
     """authkeys without its secrets, and these."""
     lines, secrets = [], set()
     for line in authkeys.splitlines():
+        line = line.partition("#")[0]  # a comment may be the key of yesterday, or of tomorrow
         words = line.split(None, 2)
         if len(words) == 3 and words[0].isdigit():
             secrets.add(words[2].strip())
             line = f"{words[0]} {words[1]} {MASK}"
         elif words[:1] != ["auth"]:
-            line = line if line.startswith("#") else ""
+            line = ""
         lines.append(line)
     return "\n".join(lines) + "\n", secrets

@@ -179,3 +179,15 @@ def test_crm_report_takes_what_pcs_gives(root: Root, short_path: Path) -> None:
                               env={"HA_ROOT": root.prefix})  # fmt: skip
     assert done.exit_code == 0 and (short_path / "pcs.tar.gz").exists(), done.output
     assert CliRunner().invoke(crm_report, ["-f", "soon", str(target)]).exit_code == 64
+
+
+def test_a_key_that_is_commented_out_is_not_shown() -> None:
+    text, found = masked_keys("auth 2 # was old-word\n#1 sha1 old-word\n2 sha1 new-word # since May\n")
+    assert "-word" not in text and "auth 2" in text
+    assert found == {"new-word"}
+
+
+@pytest.mark.parametrize("directive", ["#stonith_host", " ## stonith_host", "STONITH_HOST"])
+def test_a_device_that_is_commented_out_or_in_capitals_is_masked(directive: str) -> None:
+    text, _ = masked_ha_cf(f"{directive} * apcmaster 192.0.2.9 apc outlet-word\n")
+    assert text == f"{directive} * apcmaster {MASK} {MASK} {MASK}\n"
