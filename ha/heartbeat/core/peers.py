@@ -306,6 +306,8 @@ class Peers:
 
     def announced(self, node: str, fields: dict[str, str]) -> None:
         """A Heartbeat 3.0.6, or a program of this node, says something about resources to the worker."""
+        # Bytes that were no UTF-8 are surrogates here, which no message can carry.
+        fields = {name: value.encode(errors="replace").decode() for name, value in fields.items()}
         message = Announced(node=node, fields=fields)
         if HARESOURCES in self.context.modules.up:
             self.context.effects.append(Send(Local(HARESOURCES), message))

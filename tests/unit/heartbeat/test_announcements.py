@@ -8,7 +8,7 @@ import pytest
 from ha.heartbeat.core.legacy import is_announcement
 from ha.heartbeat.model.wire import Fields, encode_unsigned, unpack
 from ha.heartbeat.msg import Announce, Announced, ApiFrame, NodeStatus, NothingRuns
-from ha.ipc.codec import decode
+from ha.ipc.codec import decode, encode
 from ha.machine import Connected, Effect, Local, Lost, Note, Received, Send, Stopping
 from tests.unit.heartbeat.test_api import signed_on
 from tests.unit.heartbeat.test_legacy import OldPeer, of_type
@@ -140,3 +140,12 @@ def test_what_a_heartbeat_3_says_while_the_worker_is_restarted_is_told_once() ->
     heard = told(peer.world.step("a", Connected(WORKER)), Announced)
     assert heard == [Announced(node="b", fields={"t": "ask_resources", "rsc_hold": "all", "info": "done"})]
     assert not told(peer.world.step("a", Connected(WORKER)), Announced)
+
+
+def test_what_is_no_utf8_can_be_told_to_the_worker() -> None:
+    world = old_pair().world
+    world.step("a", Connected(WORKER))
+    frame = ApiFrame(data=b">>>\nt=ask_resources\ninfo=me\nrsc_hold=\xff\n<<<\n")
+    effects = world.step("a", Received(signed_on(world, name="ipfail"), frame))
+    sent = [decode(encode(effect.message)) for effect in effects if isinstance(effect, Send)]
+    assert sent == [Announced(node="a", fields={"t": "ask_resources", "rsc_hold": "?"})]
