@@ -321,6 +321,8 @@ class Api:
         """A message of a signed-on client to its namesakes; or its wish that this node go standby, as ipfail has it."""
         if not session.name or session.casual:
             raise WireError("a message from a program that has not signed on by name")
+        if any(field.startswith("(") or not field.isprintable() for field, _ in fields):
+            raise WireError("a field whose name others would read as another")  # in lines, "(0)t" is "t"
         if fields.text("t") == "ask_resources" and fields.text("info") == "me":
             self.peers.announced(self.context.node, {"t": "ask_resources", "rsc_hold": fields.text("rsc_hold")})
             return

@@ -149,3 +149,14 @@ def test_what_is_no_utf8_can_be_told_to_the_worker() -> None:
     effects = world.step("a", Received(signed_on(world, name="ipfail"), frame))
     sent = [decode(encode(effect.message)) for effect in effects if isinstance(effect, Send)]
     assert sent == [Announced(node="a", fields={"t": "ask_resources", "rsc_hold": "?"})]
+
+
+def test_a_program_cannot_speak_for_its_node_by_a_name_that_lines_would_change() -> None:
+    world = World(["a", "b"], config="msgfmt classic")
+    world.start("a")
+    world.run(50)
+    OldPeer(world).status("active")
+    frame = ApiFrame(data=encode_unsigned(Fields([("(0)t", "shutdone"), ("st", "dead")])))
+    effects = world.step("a", Received(signed_on(world, name="ipfail"), frame))
+    packets = [unpack(e.message.data, KEYS) for e in effects if isinstance(e, Send) and hasattr(e.message, "data")]
+    assert not of_type(packets, "shutdone")
