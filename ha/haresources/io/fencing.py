@@ -12,6 +12,7 @@ from ha.shell import Loop
 PROGRAM = "stonith"
 TIMEOUT_S = 60
 MAX_TOLD = 400
+MAX_LINE_BYTES = 1023  # what the program reads of a file; the rest would be lost without a word
 
 
 class StonithAdapter:
@@ -34,10 +35,14 @@ def fence(request: FencePeer) -> FenceEnd:
     if program is None:
         return FenceEnd(False, f"there is no program {PROGRAM} (package cluster-glue)")
     device = request.device
-    option = "-F" if device.is_file else "-p"
-    words = [program, "-t", device.plugin, option, device.parameters, "-T", "reset", request.node]
+    # Not by -p: every user can read a command line, and there are passwords among the parameters.
+    file, given = (device.parameters, "") if device.is_file else ("/dev/stdin", f"{device.parameters}\n")
+    source = ["-F", file] if device.parameters and len(given.encode()) <= MAX_LINE_BYTES else ["-p", device.parameters]
+    words = [program, "-t", device.plugin, *source, "-T", "reset", request.node]
     try:
-        done = subprocess.run(words, capture_output=True, text=True, timeout=TIMEOUT_S, check=False, errors="replace")
+        done = subprocess.run(
+            words, input=given, capture_output=True, text=True, timeout=TIMEOUT_S, check=False, errors="replace"
+        )
     except subprocess.TimeoutExpired:
         return FenceEnd(False, f"{device.plugin} was not done in {TIMEOUT_S} s")
     except (OSError, ValueError) as error:

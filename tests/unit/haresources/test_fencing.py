@@ -16,7 +16,8 @@ REQUEST = FencePeer(FenceDevice("*", "external/switch", "alpha beta"), "beta")
 @pytest.mark.parametrize(
     ("script", "confirmed", "text"),
     [
-        ('echo "$@" >&2; exit 0', True, "-t external/switch -p alpha beta -T reset beta"),
+        ('echo "$@" >&2; exit 0', True, "-t external/switch -F /dev/stdin -T reset beta"),
+        ('cat "$4"', True, "alpha beta"),
         ("echo no power >&2; exit 1", False, "no power"),
         ("exit 5", False, "exit code 5"),
     ],
