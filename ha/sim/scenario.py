@@ -27,6 +27,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
+from ha.attrd.msg import UpdateAttribute, Updated
 from ha.cib.msg import Write
 from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster, NotIdle, OperatorError
@@ -241,6 +242,12 @@ def _configure(scenario: Scenario, match: re.Match[str], more: list[str]) -> Non
 def _delete(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     write = Write(request_id=scenario.cluster.request_id(), operation="delete", xpath=match["xpath"])
     scenario.cluster.write(_door(scenario, match["node"]), write)
+
+
+@verb(r"set (?P<name>[^\s=]+)=(?P<value>\S+) on (?P<node>\w+)")
+def _set(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    update = UpdateAttribute(request_id=scenario.cluster.request_id(), name=match["name"], value=match["value"])
+    scenario.cluster.ask(match["node"], "attrd", update, Updated)
 
 
 def _door(scenario: Scenario, node: str | None) -> str:

@@ -437,6 +437,9 @@ class Attrd:
             self._effects.append(Send(Remote(sender.node, "attrd"), table))
 
     def on_table(self, sender: Remote, message: Table) -> None:
+        if self._ready and not self._restarted and (newer := self.table.take_back(message.entries)):
+            self._learn(Spread(entries=newer))  # this life began out of the sender's hearing
+            self._effects.append(Send(MEMBERS, Spread(entries=newer)))
         self._learn(message)
         self._missing.pop(sender.node, None)
         self._consider_ready()

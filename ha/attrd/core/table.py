@@ -5,6 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from msgspec.structs import replace
+
 from ha.attrd.msg import ENTRIES_LIMIT, Entry, Stamp
 
 Key = tuple[str, str]
@@ -58,6 +60,18 @@ class AttributeTable:
         for key in gone:
             del self.entries[key]
         return gone
+
+    def take_back(self, entries: Iterable[Entry]) -> list[Entry]:
+        """For a writer that has forgotten nothing of its node's life: a word of its own about that node which is news
+        to it is of a former life, whatever its stamp. Newer entries that say what holds now."""
+        newer = []
+        for entry in entries:
+            if entry.node == entry.stamp.writer == self._writer:
+                known = self.entries.get((entry.node, entry.name))
+                if known is None or (known != entry and known.stamp <= entry.stamp):
+                    self._see(entry.stamp)
+                    newer.append(replace(known or replace(entry, value=None, dampen_ms=0), stamp=self.stamp()))
+        return newer
 
     def listed(self) -> list[Entry]:
         return [self.entries[key] for key in sorted(self.entries)]
