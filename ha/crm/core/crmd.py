@@ -476,7 +476,7 @@ class Crmd:
     def node_left(self, node: str) -> None:
         configuration, status = self.ground.configuration, self.status
         status.recall(node)
-        in_maintenance = configuration.is_in_maintenance(node)
+        in_maintenance = status.is_in_maintenance(node)
         left_behind = status.active_on(node) if in_maintenance else status.unmanaged_on(node, configuration)
         if left_behind:
             changed = self.status.set_awaited(node, f"it left {', '.join(left_behind)} running", expected="down")

@@ -228,7 +228,7 @@ class Ground:
         # An answer that is still to come was made after this news, and shows it.
         if meaning.configuration and "configuration" not in self.questions.values():
             self.reload("configuration")
-        if meaning.history:
+        if meaning.history or self.crmd.status.may_end_maintenance(meaning):
             self.reload("")
             self.reads_for_change = True
         for node_id in meaning.shutdowns:

@@ -16,6 +16,7 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha.crm.core.context import Context
+from ha.crm.model.change import Meaning
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.history import (
     RC_OK,
@@ -161,6 +162,18 @@ class StatusKeeper:
         if record.in_cluster != was_in:
             self.crmd.alerts.node_changed(node, record.id, "member" if record.in_cluster else "lost")
         return changed
+
+    def is_in_maintenance(self, node: str) -> bool:
+        """By the configuration, or by a transient attribute."""
+        record = self.copy.nodes.get(node)
+        return self.crmd.ground.configuration.is_in_maintenance(node) or bool(record and record.maintenance)
+
+    def may_end_maintenance(self, meaning: Meaning) -> bool:
+        return any(
+            record.id in meaning.emptied or any(each.pair_id in record.maintenance for each in meaning.written)
+            for record in self.copy.nodes.values()
+            if record.maintenance
+        )
 
     def active_on(self, node: str) -> tuple[str, ...]:
         """What is known to run there, fence devices left out."""

@@ -159,6 +159,8 @@ class TakeoverGrace:
         record = self.crmd.status.copy.nodes[node]
         if record.is_awaited:
             return record.left_alone
+        if record.maintenance:
+            return "maintenance"
         return next(filter(None, (each.why_it_stops_nothing(node) for each in self._in_force(loss))), "")
 
     def _say_what_waits(self, node: str, why: str, moves: str) -> None:

@@ -232,7 +232,7 @@ class Transition:
             if self._is_probed(request.node):
                 self._answer(request, False, "it is not known yet what runs there")
                 return
-            in_maintenance = self.crmd.ground.configuration.is_in_maintenance(request.node)
+            in_maintenance = self.crmd.status.is_in_maintenance(request.node)
             self._give(request, Leave(self.crmd.status.active_on(request.node), in_maintenance))
         elif request.task == "clear_failcount":
             self.crmd.clear_failures(request.resource.get("id", ""), request.node)

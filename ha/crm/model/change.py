@@ -10,7 +10,7 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.cib.msg import Changed
-from ha.crm.model.status import SHUTDOWN
+from ha.crm.model.status import MAINTENANCE, SHUTDOWN
 
 _PAIR_ID = re.compile(r"""/nvpair\[@id=(['"])(.*?)\1\]$""")
 _NODE = re.compile(r"/cib/configuration/nodes/node\[@id=")
@@ -36,7 +36,8 @@ class AttributeChange(Struct, frozen=True):
 class Meaning(Struct, frozen=True):
     """`configuration`: cluster options or nodes may differ. `history`: somebody else touched node states or history.
     `attributes`: transient attributes differ. `shutdowns`: ids of the nodes whose attribute `shutdown` was written.
-    `text`: the first thing that changed, for the log. `written`: the transient attributes one by one."""
+    `text`: the first thing that changed, for the log. `written`: the transient attributes one by one. `emptied`:
+    ids of the nodes of which a whole set of them was removed."""
 
     configuration: bool = False
     history: bool = False
@@ -44,6 +45,7 @@ class Meaning(Struct, frozen=True):
     text: str = ""
     shutdowns: tuple[str, ...] = ()
     written: tuple[AttributeChange, ...] = ()
+    emptied: tuple[str, ...] = ()
 
     @property
     def matters(self) -> bool:
@@ -73,11 +75,15 @@ def meaning_of(
     first = ""
     shutdowns: dict[str, None] = {}
     written: list[AttributeChange] = []
+    emptied: list[str] = []
     for change in root.iter("change"):
         path = change.get("path", "")
         kind = _kind(path, change)
         found = _attributes(path, change) if kind == "attributes" else []
+        history = history or any(each.name == MAINTENANCE for each in found)  # as good as a state of the node
         shutdowns.update(dict.fromkeys(each.node_id for each in found if each.name == SHUTDOWN))
+        if kind == "attributes" and change.get("operation") == "delete" and not found:
+            emptied.append(_node_id(path))
         if kind == "attributes" and (own or _node_id(path) in gone):
             kind = "bookkeeping"
         if kind == "attributes":
@@ -90,7 +96,7 @@ def meaning_of(
         configuration = configuration or kind in ("configuration", "everything")
         history = history or (kind in ("history", "everything") and not own)
         attributes = attributes or kind in ("attributes", "everything")
-    return Meaning(configuration, history, attributes, first, tuple(shutdowns), tuple(written))
+    return Meaning(configuration, history, attributes, first, tuple(shutdowns), tuple(written), tuple(emptied))
 
 
 def _attributes(path: str, change: etree._Element) -> list[AttributeChange]:

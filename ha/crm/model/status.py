@@ -15,6 +15,7 @@ from msgspec import Struct
 
 from ha.crm.model.history import call_id
 from ha.lrm.msg import Resource
+from ha.pe.model.values import boolean
 
 JoinState = Literal["member", "pending", "down"]
 
@@ -34,6 +35,7 @@ PATHS_LENGTH = 4_000
 SHUTDOWN = "shutdown"
 """The transient attribute by which a node asks to leave (Pacemaker's name)."""
 
+MAINTENANCE = "maintenance"
 
 GRACE = "takeover-grace"
 """Why a node is awaited for a time only."""
@@ -65,6 +67,8 @@ class NodeRecord(Struct):
     transient: bool = False
     shutting_down: bool = False
     """The attribute `shutdown` may be set: the policy engine takes such a node for one that leaves in good order."""
+    maintenance: set[str] = set()
+    """Ids of the transient attributes that put it in maintenance."""
 
     @property
     def resources(self) -> dict[str, ResourceRecord]:
@@ -129,6 +133,8 @@ class Status:
                 shutting_down=state.find(f"transient_attributes//nvpair[@name='{SHUTDOWN}']") is not None,
             )
             record.attributes = {str(n): str(v) for n, v in state.attrib.items() if n not in ("id", "uname")}
+            pairs = state.iterfind(f"transient_attributes//nvpair[@name='{MAINTENANCE}']")
+            record.maintenance = {pair.get("id", "") for pair in pairs if boolean(pair.get("value"))}
             status.nodes[uname] = record
         return status
 
@@ -214,6 +220,7 @@ class Status:
         if record is None:
             return False
         record.transient = record.shutting_down = False
+        record.maintenance.clear()
         self._delete(f"{_state_path(uname)}/transient_attributes")
         return True
 
