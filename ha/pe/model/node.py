@@ -62,6 +62,11 @@ class Node:
         self.assigned_count = 0
 
     @property
+    def is_beyond_the_cut(self) -> bool:
+        """Out of reach of a partition that has to stop everything: no failure there may hold that back (P1)."""
+        return self.out_of_reach and not self.awaited
+
+    @property
     def is_guest(self) -> bool:
         """A guest or bundle node: a remote node that lives inside a resource."""
         return self.is_remote_kind and self.remote is not None and self.remote.launcher is not None

@@ -248,7 +248,7 @@ def _react(resource: Resource, node: Node, on_fail: OnFail, known_active: bool) 
     elif on_fail is OnFail.STANDBY_NODE:
         node.standby = node.fail_standby = True
         cluster.unsettled[resource.outermost.id] = None
-    elif on_fail is OnFail.BLOCK:
+    elif on_fail is OnFail.BLOCK and not node.is_beyond_the_cut:
         resource.managed = False
         resource.blocked = True
     elif on_fail is OnFail.BAN:

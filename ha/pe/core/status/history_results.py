@@ -240,7 +240,7 @@ def _by_exit_code(entry: Entry, findings: Findings, expired: bool) -> None:
 
 def _block_if_unrecoverable(entry: Entry) -> None:
     # A stop that can never succeed, on a node that cannot be fenced.
-    if entry.task == "stop" and not can_fence(entry.resource.cluster, entry.node):
+    if entry.task == "stop" and not entry.node.is_beyond_the_cut and not can_fence(entry.resource.cluster, entry.node):
         entry.resource.managed = False
         entry.resource.blocked = True
 
