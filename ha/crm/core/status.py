@@ -218,6 +218,9 @@ class StatusKeeper:
     def unmanaged_on(self, node: str, *by: Configuration) -> tuple[str, ...]:
         """Of what runs there, what the node would not stop by itself."""
         unmanaged = frozenset[str]().union(*(each.left_running for each in by))
+        for name, task in self.copy.nodes[node].failures():
+            keys = [(name.partition(":")[0], which) for which in (task, "")]
+            unmanaged = unmanaged.union(*(each.blocked_by.get(key, ()) for each in by for key in keys))
         return tuple(name for name in self.active_on(node) if name.partition(":")[0] in unmanaged)
 
     def set_lost(self, node: str) -> bool:

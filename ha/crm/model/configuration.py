@@ -13,7 +13,7 @@ from msgspec import Struct
 from ha.crm.model.priorities import priorities
 from ha.crm.model.resource_tree import spell_out
 from ha.crm.model.stop_chain import longest_stop_chain_ms
-from ha.crm.model.unmanaged import left_running
+from ha.crm.model.unmanaged import blocked_by, left_running
 from ha.pe.model.heeded import attributes_named
 from ha.pe.model.values import boolean, integer, milliseconds
 
@@ -55,12 +55,14 @@ class Configuration(Struct, frozen=True):
     """Of the primitives that have one."""
     left_running: frozenset[str] = frozenset()
     """Primitives that no node stops by itself, because they, or what they hang together with, are not managed."""
+    blocked_by: Mapping[tuple[str, str], frozenset[str]] = {}
+    """Likewise after a failure with on-fail=block: by primitive and operation, "" for any."""
 
     @property
     def habits(self) -> tuple[object, ...]:
         """What a node that is cut off goes by."""
         words = (self.options.get(name) for name in ("no-quorum-policy", "maintenance-mode"))
-        return (*words, self.in_maintenance, self.left_running, self.stop_chain_ms)
+        return (*words, self.in_maintenance, self.left_running, self.blocked_by, self.stop_chain_ms)
 
     @property
     def stops_without_quorum(self) -> bool:
@@ -92,6 +94,7 @@ class _Structure(NamedTuple):
     stop_chain_ms: int
     asks_for: frozenset[str]
     left_running: frozenset[str]
+    blocked_by: Mapping[tuple[str, str], frozenset[str]]
     priorities: Mapping[str, int]
 
 
@@ -110,6 +113,7 @@ def _structure(sections: bytes) -> _Structure:
         longest_stop_chain_ms(configuration),
         frozenset(attributes_named(configuration)),
         left_running(configuration),
+        blocked_by(configuration),
         priorities(configuration),
     )
 
@@ -145,6 +149,7 @@ def read_configuration(configuration: etree._Element) -> Configuration:
             *(attributes_named(section) for section in configuration if section.tag in ("crm_config", "nodes"))
         ),
         left_running=structure.left_running,
+        blocked_by=structure.blocked_by,
         priority_fencing_delay_ms=flag.time_ms("priority-fencing-delay", 0),
         priorities=structure.priorities,
     )

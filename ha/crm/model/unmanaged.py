@@ -32,6 +32,39 @@ def left_running(configuration: etree._Element) -> frozenset[str]:
     return frozenset(part.get("id", "") for name in found for part in primitives[name])
 
 
+def blocked_by(configuration: etree._Element) -> dict[tuple[str, str], frozenset[str]]:
+    """Ids of primitives that are left running once an operation with on-fail=block has failed, by its primitive and its
+    name; "" for any operation."""
+    known = templates(configuration)
+    by_default = [""] if any(map(_blocks, configuration.iterfind("op_defaults"))) else []
+    primitives = {top.get("id", ""): list(top.iter("primitive")) for top in outermost(configuration)}
+    tops = {
+        (part.get("id", ""), task): name
+        for name, parts in primitives.items()
+        for part in parts
+        for source in (part, known.get(part.get("template", "")))
+        if source is not None
+        for task in by_default or [op.get("name", "") for op in source.iter("op") if _blocks(op)]
+    }
+    if not tops:
+        return {}
+    home = homes(configuration)
+    tied = {name: frozenset([name]) for name in primitives}
+    for ends in _links(configuration):
+        together = frozenset[str]().union(*{tied[name] for end in ends for name in home.get(end, ())})
+        tied.update(dict.fromkeys(together, together))
+    ids = {
+        names: frozenset(part.get("id", "") for name in names for part in primitives[name])
+        for names in dict.fromkeys(tied.values())
+    }
+    return {key: ids[tied[name]] for key, name in tops.items()}
+
+
+def _blocks(holder: etree._Element) -> bool:
+    words = [pair.get("value", "") for pair in holder.iter("nvpair") if pair.get("name") == "on-fail"]
+    return "block" in map(str.lower, (holder.get("on-fail", ""), *words))
+
+
 def _is_unmanaged(primitive: etree._Element, known: dict[str, etree._Element], defaults: etree._Element | None) -> bool:
     managed = _nearest(meta_values(primitive, "is-managed", known, defaults))
     in_maintenance = _nearest(meta_values(primitive, "maintenance", known, defaults))
