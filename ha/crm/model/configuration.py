@@ -15,6 +15,8 @@ from ha.crm.model.resource_tree import spell_out
 from ha.crm.model.stop_chain import longest_stop_chain_ms
 from ha.crm.model.unmanaged import blocked_by, left_running
 from ha.pe.model.heeded import attributes_named
+from ha.pe.model.options import option_value
+from ha.pe.model.scores import parse_or
 from ha.pe.model.values import boolean, integer, milliseconds
 
 BOOTSTRAP_SET = "cib-bootstrap-options"
@@ -66,11 +68,11 @@ class Configuration(Struct, frozen=True):
 
     @property
     def stops_without_quorum(self) -> bool:
-        return self.options.get("no-quorum-policy", "stop") not in ("ignore", "freeze")
+        return self.options.get("no-quorum-policy", "stop").lower() not in ("ignore", "freeze")
 
     def why_it_stops_nothing(self, node: str) -> str:
         """Why a node that is cut off would not stop what it runs; "" if it does."""
-        if self.options.get("no-quorum-policy") == "freeze":
+        if self.options.get("no-quorum-policy", "").lower() == "freeze":
             return "no-quorum-policy=freeze"
         return "maintenance" if self.is_in_maintenance(node) else ""
 
@@ -123,7 +125,7 @@ def read_configuration(configuration: etree._Element) -> Configuration:
     options = cluster_options(configuration)
     flag, structure = _Flags(options), _structure_of(configuration)
     return Configuration(
-        stonith_enabled=flag.truth("stonith-enabled", flag.truth("fencing-enabled", True)),
+        stonith_enabled=bool(boolean(option_value(options, "fencing-enabled"))),
         fences_off=options.get("fencing-action", options.get("stonith-action")) in ("off", "poweroff"),
         fencing_timeout_ms=flag.time_ms("fencing-timeout", flag.time_ms("stonith-timeout", 0)),
         start_failure_is_fatal=flag.truth("start-failure-is-fatal", True),
@@ -156,11 +158,11 @@ def read_configuration(configuration: etree._Element) -> Configuration:
 
 
 def cluster_options(configuration: etree._Element) -> dict[str, str]:
-    """Name to value. The set `cib-bootstrap-options` wins over all, then the higher score, then the earlier set."""
+    """Name to value. The set `cib-bootstrap-options` wins over all, then the higher score, then the later set."""
     sets = configuration.findall("crm_config/cluster_property_set")
     order = sorted(
         range(len(sets)),
-        key=lambda i: (sets[i].get("id") != BOOTSTRAP_SET, -(integer(sets[i].get("score")) or 0), i),
+        key=lambda i: (sets[i].get("id") != BOOTSTRAP_SET, -parse_or(sets[i].get("score")), -i),
     )
     found: dict[str, str] = {}
     for i in order:

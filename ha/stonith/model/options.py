@@ -16,6 +16,7 @@ from __future__ import annotations
 from lxml import etree
 from msgspec import Struct
 
+from ha.pe.model.scores import parse_or
 from ha.stonith.model.device import DURATION, duration_ms
 
 BOOTSTRAP_SET = "cib-bootstrap-options"
@@ -65,7 +66,7 @@ def read_options(configuration: etree._Element) -> tuple[FencingOptions, list[st
 
     is_auto = given.get("stonith-watchdog-timeout", "").strip().startswith("-")
     interval_ms = duration("fencing-drill-interval", DEFAULT_DRILL_INTERVAL_MS)
-    enabled = given.get("stonith-enabled", given.get("fencing-enabled", "true")).lower() not in FALSE_WORDS
+    enabled = given.get("fencing-enabled", given.get("stonith-enabled", "true")).lower() not in FALSE_WORDS
     options = FencingOptions(
         enabled=enabled,
         drill_interval_ms=max(MIN_DRILL_INTERVAL_MS, interval_ms) if interval_ms else 0,
@@ -78,10 +79,11 @@ def read_options(configuration: etree._Element) -> tuple[FencingOptions, list[st
 
 
 def _cluster_options(configuration: etree._Element) -> dict[str, str]:
-    """Those of OPTIONS. The set `cib-bootstrap-options` wins over all others, then the earlier one."""
+    """Those of OPTIONS. The set `cib-bootstrap-options` wins over all, then the higher score, then the later set."""
     sets = configuration.findall("crm_config/cluster_property_set")
     found: dict[str, str] = {}
-    for properties in sorted(sets, key=lambda each: each.get("id") != BOOTSTRAP_SET):
+    sets.reverse()
+    for properties in sorted(sets, key=lambda s: (s.get("id") != BOOTSTRAP_SET, -parse_or(s.get("score")))):
         for pair in properties.iterfind("nvpair"):
             name = pair.get("name", "")
             if name in OPTIONS:

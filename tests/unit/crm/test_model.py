@@ -30,6 +30,7 @@ from ha.crm.model.unmanaged import left_running
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import ExecutionStatus, OperationResult, Resource, RunOperation
 from ha.pe.model.heeded import is_heeded
+from ha.stonith.model.options import read_options
 
 A = Resource(id="A", agent_class="ocf", agent_type="Dummy", provider="heartbeat")
 
@@ -123,6 +124,18 @@ def test_the_bootstrap_set_wins_then_the_score_then_the_order() -> None:
         )
     )
     assert options == {"one": "a", "two": "b", "three": "boot"}
+
+
+def test_options_mean_what_they_mean_to_the_scheduler() -> None:
+    for options in (
+        option_set("a", stonith_enabled="true", fencing_enabled="false"),
+        option_set("a", stonith_enabled="true") + option_set("b", stonith_enabled="false"),
+        option_set("a", "5", stonith_enabled="true") + option_set("b", "INFINITY", stonith_enabled="false"),
+    ):
+        assert not read_configuration(configuration(options=options)).stonith_enabled
+        assert not read_options(configuration(options=options))[0].enabled
+    frozen = read_configuration(configuration(options=option_set("a", no_quorum_policy="Freeze")))
+    assert frozen.why_it_stops_nothing("n1") and not frozen.stops_without_quorum
 
 
 def primitive(name: str, stop: str = "", demote: str = "", template: str = "") -> str:
