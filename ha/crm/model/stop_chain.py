@@ -14,7 +14,7 @@ from itertools import pairwise
 from lxml import etree
 
 from ha.crm.model.resource_tree import CONTAINERS, homes, outermost, templates
-from ha.pe.model.values import boolean, milliseconds
+from ha.pe.model.values import boolean, integer, milliseconds
 
 DEFAULT_STOP_TIMEOUT_MS = 20_000  # Pacemaker's default-action-timeout
 
@@ -46,14 +46,21 @@ def _weight_ms(resource: etree._Element, known: dict[str, etree._Element], defau
     tasks = ["demote"] if demotes else []
     if _may_be_on(resource, "notify"):
         tasks += ["notify"] * (4 if demotes else 2)  # before and after each step
-    return total + sum(_timeout_ms(p, task, known, default_ms) for p in resource.iter("primitive") for task in tasks)
+    total += sum(_timeout_ms(p, task, known, default_ms) for p in resource.iter("primitive") for task in tasks)
+    if _may_be_on(resource, "ordered"):  # a node's instances stop one after another
+        total *= max([1, *(integer(value) or 1 for value in _told(resource, "clone-node-max"))])
+    return total
 
 
 def _may_be_on(clone: etree._Element, name: str) -> bool:
+    return clone.tag != "group" and any(map(boolean, _told(clone, name)))
+
+
+def _told(clone: etree._Element, name: str) -> list[str]:
     """A meta attribute: of the clone or of what is in it, else the default."""
     path = f"meta_attributes/nvpair[@name='{name}']"
     pairs = clone.findall(f".//{path}") or clone.findall(f"../../rsc_defaults/{path}")
-    return clone.tag != "group" and any(boolean(pair.get("value")) for pair in pairs)
+    return [pair.get("value", "") for pair in pairs]
 
 
 def _timeout_ms(primitive: etree._Element, task: str, known: dict[str, etree._Element], default_ms: int) -> int:
