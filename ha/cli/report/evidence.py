@@ -19,7 +19,7 @@ from ha.cli.config.check import examine
 from ha.cli.crm_mon.sections import ALL, Sections
 from ha.cli.crm_mon.text_report import report
 from ha.cli.output.status_text import Style
-from ha.cli.report.masking import mask_cib, mask_text, masked_ha_cf, masked_keys, secrets_of
+from ha.cli.report.masking import mask_cib, mask_text, masked_ha_cf, masked_keys, secrets_of, secrets_of_stanza
 from ha.cli.source.cib import SourceError, connect
 from ha.cli.source.cluster import view_of
 from ha.cli.status import describe
@@ -60,7 +60,7 @@ def collect(root: Root, since_s: float, *, logs_only: bool = False) -> Evidence:
         name = "unknown"
     found = Evidence(name)
     secrets = _keys(root, found) | _ha_cf(root, found) | _cib(root, found, shown=not logs_only)
-    secrets |= _kept_secrets(root, found)
+    secrets |= _kept_secrets(root, found) | _secrets_of_stanzas(root, found)
     if logs_only:
         found.files = {}  # they were read for their secrets
     _logs(root, found, since_s, secrets, own_only=logs_only)
@@ -115,6 +115,16 @@ def _ha_cf(root: Root, found: Evidence) -> set[str]:
         found.remarks.append(f"configuration/ha.cf: {error.strerror}")
         return set()
     found.add("configuration/ha.cf", text.encode())
+    return secrets
+
+
+def _secrets_of_stanzas(root: Root, found: Evidence) -> set[str]:
+    secrets: set[str] = set()
+    for stanza in sorted(root.supervisor_dir.glob("*.conf")):
+        try:
+            secrets |= secrets_of_stanza(stanza.read_text(errors="replace"))
+        except OSError as error:
+            found.remarks.append(f"{stanza.name}: {error.strerror}: look for its secrets in the logs")
     return secrets
 
 

@@ -23,6 +23,7 @@ SECRET_NAME = re.compile(
 ADDRESS = re.compile(r"[0-9.]+|[0-9a-fA-F:]*:[0-9a-fA-F:]*")
 URL = re.compile(r"https?://(?:(?P<user>[^/\s@]+)@)?[^\s?]*(?:\?(?P<query>\S+))?")
 DEVICE = re.compile(r"(?P<head>[#\s]*stonith_host\s+\S+\s+\S+)(?P<given>.*)", re.IGNORECASE)
+ASSIGNMENT = re.compile(r"""\b(?P<name>\w+) *= *(?=(?P<value>"[^"\n]*"|'[^'\n]*'|[^\s,]+))""")
 LEAST_SECRET_LENGTH = 4
 """A shorter value is masked where it stands, but not looked for elsewhere: "no" would be everywhere."""
 
@@ -68,10 +69,21 @@ def _secret_pairs(root: Element) -> list[Element]:
 
 
 def _without_names(root: Element, pairs: Iterable[Element]) -> set[str]:
-    """The values of these pairs, but for what something in the configuration is called."""
+    """The values of these pairs and the credentials of alerts, but for what something configured is called."""
     named = root.iterfind("configuration//*")
     names = {element.get(name) for element in named for name in ("id", "uname", "type", "provider")}
-    return {pair.get("value", "") for pair in pairs} - names
+    recipients = " ".join(each.get("value", "") for each in root.iterfind("configuration/alerts/alert/recipient"))
+    return ({pair.get("value", "") for pair in pairs} | _in_urls(recipients)) - names
+
+
+def _in_urls(text: str) -> set[str]:
+    return {found[part] for found in URL.finditer(text) for part in ("user", "query") if found[part]}
+
+
+def secrets_of_stanza(stanza: str) -> set[str]:
+    """What is given by a name like a password's, in `environment=` or in a command. `user=` is none."""
+    named = ((found["name"], found["value"].strip("\"'")) for found in ASSIGNMENT.finditer(stanza))
+    return {value for name, value in named if name != "user" and SECRET_NAME.search(name)} | _in_urls(stanza)
 
 
 def mask_text(text: str, secrets: Iterable[str]) -> str:
@@ -98,8 +110,7 @@ def masked_ha_cf(ha_cf: str) -> tuple[str, set[str]]:
             if "#" not in device["head"]:  # a comment may be prose: its words are not looked for elsewhere
                 secrets |= {word for word in given if not ADDRESS.fullmatch(word) and word.lower() not in nodes}
             line = " ".join([device["head"], *(MASK for _ in given)])
-        for found in URL.finditer(line):
-            secrets |= {found[part] for part in ("user", "query") if found[part]}
+        secrets |= _in_urls(line)
         lines.append(line)
     return mask_text("\n".join(lines) + "\n", secrets), secrets
 

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 
 from ha.haresources.model.execution import FenceEnd, FencePeer
+from ha.runner.places import SYSTEM_PATH
 from ha.shell import Loop
 
 PROGRAM = "stonith"
@@ -41,8 +42,9 @@ def fence(request: FencePeer) -> FenceEnd:
     words = [program, "-t", device.plugin, *source, "-T", "reset", request.node]
     try:
         done = subprocess.run(
-            words, input=given, capture_output=True, text=True, timeout=TIMEOUT_S, check=False, errors="replace"
-        )
+            words, input=given, capture_output=True, text=True, timeout=TIMEOUT_S, check=False, errors="replace",
+            env={"PATH": SYSTEM_PATH},
+        )  # fmt: skip
     except subprocess.TimeoutExpired:
         return FenceEnd(False, f"{device.plugin} was not done in {TIMEOUT_S} s")
     except (OSError, ValueError) as error:

@@ -8,6 +8,9 @@ from ha.heartbeat.model.ha_cf import MAX_HA_CF_BYTES, PROFILES, HaCf, HaCfError,
 
 SAFE_INITDEAD_MS = 10_000  # below this a node that is slow to boot may be taken for dead
 
+WITH_SECRETS = ("stonith_host", "tie_breaker")
+"""Directives that may hold passwords: clients and resource scripts are not told of them."""
+
 
 def parse(text: str, filename: str) -> HaCf:
     """The checked content of an ha.cf. Raises HaCfError with all mistakes, each with file and line."""
@@ -53,7 +56,7 @@ def parse(text: str, filename: str) -> HaCf:
         stonith_hosts=tuple(draft.stonith_hosts),
         ping=tuple(draft.ping),
         environment=draft.environment,
-        parameters=values,
+        parameters={name: value for name, value in values.items() if name not in WITH_SECRETS},
         warnings=tuple(warnings),
         **draft.settings,
     )

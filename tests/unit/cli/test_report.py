@@ -27,11 +27,14 @@ CIB = b"""<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" epoch="1" 
 <configuration><crm_config/><nodes/><resources><primitive id="f" class="stonith" type="fence_ipmilan">
 <instance_attributes id="f-a"><nvpair id="1" name="passwd" value="hunter2&amp;co"/><nvpair id="2" name="ip" value="h"/>
 <nvpair id="3" name="snmp_auth" value="declared-private"/><nvpair id="4" name="pin" value="no"/>
-</instance_attributes></primitive></resources><constraints/></configuration>
+</instance_attributes></primitive></resources><constraints/>
+<alerts><alert id="a" path="/a"><recipient id="r" value="https://ha:h00k@chat.example/"/></alert></alerts>
+</configuration>
 <status><node_state id="n1"><lrm id="n1"><lrm_resources><lrm_resource id="f">
 <lrm_rsc_op id="f_last" operation="start" op-secure-params=" snmp_auth passwd "
  exit-reason="cannot log in with hunter2&amp;co"/></lrm_resource></lrm_resources></lrm></node_state></status></cib>"""
-SECRETS = (b"hunter2", b"declared-private", KEY.encode(), b"outlet-word", b"kept-aside", b"T0ken", b"signed")
+SECRETS = (b"hunter2", b"declared-private", KEY.encode(), b"outlet-word", b"kept-aside", b"T0ken", b"signed",
+           b"h00k", b"of a stanza")  # fmt: skip
 
 
 @pytest.fixture
@@ -45,6 +48,8 @@ def root(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> Root:
         "ucast lo 127.0.0.1\nnode n1\nstonith_host n1 apcmaster 192.0.2.9 apc outlet-word\n"
         "tie_breaker http https://ha:T0ken@store.example/lease?sig=signed\n"
     )
+    made.supervisor_dir.mkdir()
+    (made.supervisor_dir / "app.conf").write_text('[program:app]\nenvironment=DB_PASSWORD="of a stanza"\n')
     secrets.write(made, "f2", "passwd", "kept-aside")
     made.authkeys.touch(mode=0o600)
     made.authkeys.write_text(f"auth 1\n1 chacha20-poly1305 {KEY}\n")

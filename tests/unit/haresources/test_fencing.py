@@ -18,6 +18,7 @@ REQUEST = FencePeer(FenceDevice("*", "external/switch", "alpha beta"), "beta")
     [
         ('echo "$@" >&2; exit 0', True, "-t external/switch -F /dev/stdin -T reset beta"),
         ('cat "$4"', True, "alpha beta"),
+        ('echo "${PYTEST_CURRENT_TEST:-nothing of ours}"', True, "nothing of ours"),
         ("echo no power >&2; exit 1", False, "no power"),
         ("exit 5", False, "exit code 5"),
     ],

@@ -275,3 +275,8 @@ def test_the_manual_knows_every_directive_and_whether_it_is_acted_on() -> None:
         assert re.search(as_word, acted_on if directive.acted_on and name != "nice_failback" else not_acted_on), name
         if not directive.acted_on:
             assert not re.search(as_word, acted_on), name
+
+
+def test_clients_and_scripts_are_told_no_passwords() -> None:
+    more = "stonith_host * apcmaster 192.0.2.9 apc word\ntie_breaker http https://store.example/lease?sig=word\n"
+    assert parse(LEAST + more, "ha.cf").parameters == {"node": "a b", "bcast": "eth0"}
