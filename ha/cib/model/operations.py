@@ -21,6 +21,7 @@ from lxml import etree
 from ha.cib.model.diff import apply_diff, reconcile
 from ha.cib.model.document import SCHEMA_DEFAULT, Document, attributes_of
 from ha.cib.model.edit import Transaction
+from ha.cib.model.options import INFINITY
 from ha.cib.model.parse import describe, line_of, parse
 from ha.cib.model.path import FEW, child_of, key_of
 from ha.cib.model.query import container_of, section, select
@@ -30,7 +31,6 @@ from ha.cib.model.upgrade import upgrade_acls
 from ha.cib.model.version import COUNTERS, MAX_BY_HAND, MAX_COUNTER, counters, version_of
 from ha.cib.msg import Version, Write
 
-INFINITY = 1_000_000
 _INCREMENT = re.compile(r"([A-Za-z_][\w.-]*)(?:(\+\+)|\+=(\d{1,9}))\Z")
 _SECTION_TAGS = frozenset((*SECTIONS, "status", "configuration"))
 

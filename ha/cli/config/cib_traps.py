@@ -21,6 +21,8 @@ from ha.pe.model.values import interval_ms
 Trap = tuple[str, str]
 """(what it does, how to have it otherwise)."""
 
+OF_SAFETY = ("maintenance-mode", "no-quorum-policy", "stonith-enabled", "fencing-enabled", "takeover-grace")
+
 
 def traps(cluster: Cluster) -> Iterator[Trap]:
     """Of a cluster that was read. What concerns several resources is one trap."""
@@ -28,6 +30,7 @@ def traps(cluster: Cluster) -> Iterator[Trap]:
         base_name(one.id): one for one in primitives(cluster.resources) if not (one.fence_device or one.removed)
     }
     yield from _unwatched(services)
+    yield from _options_by_rule(cluster)
     if len(cluster.nodes) > 1:
         yield from _unaimed(cluster)
         yield from _moving(services)
@@ -48,6 +51,18 @@ def _is_watched(resource: Resource) -> bool:
     return any(op.get("name") == "monitor" and interval_ms(op.get("interval")) > 0 for op in resource.operations)
 
 
+def _options_by_rule(cluster: Cluster) -> Iterator[Trap]:
+    section = cluster.document.section("crm_config")
+    for properties in children(section, "cluster_property_set") if section is not None else ():
+        names = [name for pair in children(properties, "nvpair") if (name := pair.get("name") or "") in OF_SAFETY]
+        if names and children(properties, "rule"):
+            yield (
+                f"{properties.get('id')} has a rule for {', '.join(names)}. Only the scheduler heeds it: for fencing "
+                "and the takeover grace the set holds at all times",
+                "set the option by crm_attribute when it is due, from a timer perhaps",
+            )
+
+
 def _unaimed(cluster: Cluster) -> Iterator[Trap]:
     """Several devices of one agent are mostly one for each node, and such an agent does not ask whose board it is."""
     by_agent: dict[str | None, set[str]] = {}
@@ -58,7 +73,7 @@ def _unaimed(cluster: Cluster) -> Iterator[Trap]:
             by_agent.setdefault(device.xml.get("type"), set()).add(base_name(device.id))
     topology = cluster.document.section("fencing-topology")
     for devices in map(sorted, by_agent.values()):
-        if len(devices) > 1 and (topology is None or not list(children(topology, "fencing-level"))):
+        if len(devices) > 1 and (topology is None or not children(topology, "fencing-level")):
             yield (
                 f"fence devices that do not say which nodes they reach: {', '.join(devices)}. Unless their agent "
                 "knows, any of them is tried for any node, and the wrong machine may be reset",

@@ -230,7 +230,7 @@ class Ground:
             self.reload("configuration")
         if meaning.history or self.crmd.status.may_end_maintenance(meaning):
             self.reload("")
-            self.reads_for_change = True
+            self.reads_for_change = meaning.matters
         for node_id in meaning.shutdowns:
             self.crmd.shutdown_seen(self.crmd.status.uname(node_id))
         for attribute in meaning.written:

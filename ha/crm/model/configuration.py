@@ -10,16 +10,15 @@ from typing import NamedTuple
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.model.options import cluster_options
 from ha.crm.model.priorities import priorities
 from ha.crm.model.resource_tree import spell_out
 from ha.crm.model.stop_chain import longest_stop_chain_ms
 from ha.crm.model.unmanaged import blocked_by, left_running
 from ha.pe.model.heeded import attributes_named
 from ha.pe.model.options import option_value
-from ha.pe.model.scores import parse_or
 from ha.pe.model.values import boolean, integer, milliseconds
 
-BOOTSTRAP_SET = "cib-bootstrap-options"
 OTHER_SECTIONS = ("crm_config", "nodes", "alerts", "acls")
 """They have no say in what order resources stop, and which ones do."""
 AUTO = -1
@@ -155,20 +154,6 @@ def read_configuration(configuration: etree._Element) -> Configuration:
         priority_fencing_delay_ms=flag.time_ms("priority-fencing-delay", 0),
         priorities=structure.priorities,
     )
-
-
-def cluster_options(configuration: etree._Element) -> dict[str, str]:
-    """Name to value. The set `cib-bootstrap-options` wins over all, then the higher score, then the later set."""
-    sets = configuration.findall("crm_config/cluster_property_set")
-    order = sorted(
-        range(len(sets)),
-        key=lambda i: (sets[i].get("id") != BOOTSTRAP_SET, -parse_or(sets[i].get("score")), -i),
-    )
-    found: dict[str, str] = {}
-    for i in order:
-        for pair in sets[i].iterfind("nvpair"):
-            found.setdefault(pair.get("name", ""), pair.get("value", ""))
-    return found
 
 
 class _Flags:

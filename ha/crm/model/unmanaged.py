@@ -21,15 +21,9 @@ ENDS = ("first", "then", "rsc", "with-rsc")
 def left_running(configuration: etree._Element) -> frozenset[str]:
     """Ids of primitives."""
     known, defaults = templates(configuration), configuration.find("rsc_defaults")
-    primitives = {top.get("id", ""): list(top.iter("primitive")) for top in outermost(configuration)}
-    found = {name for name, parts in primitives.items() if any(_is_unmanaged(part, known, defaults) for part in parts)}
-    if not found:
-        return frozenset()
-    home = homes(configuration)
-    links = [{name for end in ends for name in home.get(end, ())} for ends in _links(configuration)]
-    while grown := [link for link in links if link & found and not link <= found]:
-        found.update(*grown)
-    return frozenset(part.get("id", "") for name in found for part in primitives[name])
+    found = [part.get("id", "") for part in _primitives(configuration) if _is_unmanaged(part, known, defaults)]
+    tied = _tied(configuration) if found else {}
+    return frozenset[str]().union(*{tied[name] for name in found})
 
 
 def blocked_by(configuration: etree._Element) -> dict[tuple[str, str], frozenset[str]]:
@@ -37,27 +31,33 @@ def blocked_by(configuration: etree._Element) -> dict[tuple[str, str], frozenset
     name; "" for any operation."""
     known = templates(configuration)
     by_default = [""] if any(map(_blocks, configuration.iterfind("op_defaults"))) else []
-    primitives = {top.get("id", ""): list(top.iter("primitive")) for top in outermost(configuration)}
-    tops = {
-        (part.get("id", ""), task): name
-        for name, parts in primitives.items()
-        for part in parts
+    found = [
+        (part.get("id", ""), task)
+        for part in _primitives(configuration)
         for source in (part, known.get(part.get("template", "")))
         if source is not None
         for task in by_default or [op.get("name", "") for op in source.iter("op") if _blocks(op)]
-    }
-    if not tops:
-        return {}
-    home = homes(configuration)
-    tied = {name: frozenset([name]) for name in primitives}
+    ]
+    tied = _tied(configuration) if found else {}
+    return {(name, task): tied[name] for name, task in found}
+
+
+def _primitives(configuration: etree._Element) -> Iterator[etree._Element]:
+    return (part for top in outermost(configuration) for part in top.iter("primitive"))
+
+
+def _tied(configuration: etree._Element) -> dict[str, frozenset[str]]:
+    """For each primitive: itself, and all primitives that hang together with it."""
+    tops, home = {top.get("id", ""): top for top in outermost(configuration)}, homes(configuration)
+    together = {name: frozenset([name]) for name in tops}
     for ends in _links(configuration):
-        together = frozenset[str]().union(*{tied[name] for end in ends for name in home.get(end, ())})
-        tied.update(dict.fromkeys(together, together))
-    ids = {
-        names: frozenset(part.get("id", "") for name in names for part in primitives[name])
-        for names in dict.fromkeys(tied.values())
-    }
-    return {key: ids[tied[name]] for key, name in tops.items()}
+        joined = frozenset[str]().union(*{together[name] for end in ends for name in home.get(end, ())})
+        together.update(dict.fromkeys(joined, joined))
+    tied: dict[str, frozenset[str]] = {}
+    for names in dict.fromkeys(together.values()):
+        parts = frozenset(part.get("id", "") for name in names for part in tops[name].iter("primitive"))
+        tied.update(dict.fromkeys(sorted(parts), parts))
+    return tied
 
 
 def _blocks(holder: etree._Element) -> bool:

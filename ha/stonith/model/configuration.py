@@ -13,12 +13,12 @@ import re
 from lxml import etree
 from msgspec import Struct, field
 
+from ha.cib.model.options import INFINITY, score_of
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
 from ha.stonith.model.options import FencingOptions, read_options
 
 MAX_CONFIGURATION_BYTES = 64_000_000
 MAX_REGEX_LENGTH = 1_000
-MINUS_INFINITY = -1_000_000
 MIN_LEVEL, MAX_LEVEL = 1, 9
 ABSENT: frozenset[str] = frozenset()
 WATCHDOG = Device("watchdog", FENCE_WATCHDOG)
@@ -143,7 +143,7 @@ def _attributes(configuration: etree._Element, holder: etree._Element, kind: str
         if block is not None and block.find("rule") is None:
             blocks.append(block)
     found: dict[str, str] = {}
-    for block in sorted(blocks, key=lambda block: -_score(block.get("score", "0"))):
+    for block in sorted(blocks, key=lambda block: -score_of(block)):
         for pair in block.iterfind("nvpair"):
             referred = pair.get("id-ref")
             real = _by_id(configuration, "nvpair", referred) if referred else pair
@@ -170,11 +170,11 @@ def _bans(configuration: etree._Element) -> dict[str, frozenset[str]]:
 
 
 def _banned(constraint: etree._Element, names: list[str]) -> frozenset[str]:
-    if constraint.get("node") and _score(constraint.get("score", "0")) <= MINUS_INFINITY:
+    if constraint.get("node") and score_of(constraint) <= -INFINITY:
         return frozenset({constraint.get("node", "").lower()})
     banned: set[str] = set()
     for rule in constraint.iterfind("rule"):
-        if _score(rule.get("score", "0")) <= MINUS_INFINITY:
+        if score_of(rule) <= -INFINITY:
             banned |= {name for name in names if _matches(rule, name)}
     return frozenset(banned)
 
@@ -190,18 +190,6 @@ def _matches(rule: etree._Element, name: str) -> bool:
     if not verdicts or len(verdicts) != len(rule):
         return False
     return any(verdicts) if rule.get("boolean-op") == "or" else all(verdicts)
-
-
-def _score(text: str) -> int:
-    word = text.strip().upper()
-    if word in ("-INFINITY", "-INF"):
-        return MINUS_INFINITY
-    if word in ("INFINITY", "+INFINITY", "INF", "+INF"):
-        return -MINUS_INFINITY
-    try:
-        return max(MINUS_INFINITY, min(-MINUS_INFINITY, int(word)))
-    except ValueError:
-        return 0
 
 
 def _levels(configuration: etree._Element) -> tuple[tuple[Level, ...], list[str]]:

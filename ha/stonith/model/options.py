@@ -16,10 +16,9 @@ from __future__ import annotations
 from lxml import etree
 from msgspec import Struct
 
-from ha.pe.model.scores import parse_or
+from ha.cib.model.options import cluster_options
 from ha.stonith.model.device import DURATION, duration_ms
 
-BOOTSTRAP_SET = "cib-bootstrap-options"
 DEFAULT_DRILL_INTERVAL_MS = 3_600_000
 MIN_DRILL_INTERVAL_MS = 10_000
 DEFAULT_MASS_HOLD_MS = 300_000
@@ -48,7 +47,7 @@ class FencingOptions(Struct, frozen=True):
 
 def read_options(configuration: etree._Element) -> tuple[FencingOptions, list[str]]:
     """From a <configuration>; with a complaint for each value that is none, for which the default stands."""
-    given = _cluster_options(configuration)
+    given = cluster_options(configuration)
     complaints: list[str] = []
 
     def number(name: str, highest: int) -> int:
@@ -76,16 +75,3 @@ def read_options(configuration: etree._Element) -> tuple[FencingOptions, list[st
         watchdog_wait_ms=AUTO if is_auto else duration("stonith-watchdog-timeout", 0),
     )
     return options, complaints
-
-
-def _cluster_options(configuration: etree._Element) -> dict[str, str]:
-    """Those of OPTIONS. The set `cib-bootstrap-options` wins over all, then the higher score, then the later set."""
-    sets = configuration.findall("crm_config/cluster_property_set")
-    found: dict[str, str] = {}
-    sets.reverse()
-    for properties in sorted(sets, key=lambda s: (s.get("id") != BOOTSTRAP_SET, -parse_or(s.get("score")))):
-        for pair in properties.iterfind("nvpair"):
-            name = pair.get("name", "")
-            if name in OPTIONS:
-                found.setdefault(name, pair.get("value", ""))
-    return found

@@ -66,3 +66,13 @@ def test_a_board_for_each_node_has_to_say_whose_it_is(parameter: str, count: int
         for name in ("b1", "b2")
     )
     assert sum("which nodes they reach: b1, b2." in line for line in said(cib(resources=boards))) == count
+
+
+def test_a_window_for_maintenance_by_a_rule_is_named() -> None:
+    window = (
+        b'<cluster_property_set id="nights"><rule id="r" score="0"><date_expression id="d" operation="date_spec">'
+        b'<date_spec id="s" hours="2"/></date_expression></rule>'
+        b'<nvpair id="m" name="maintenance-mode" value="true"/></cluster_property_set></crm_config>'
+    )
+    (line,) = said(cluster(meta=STICKY).replace(b"</crm_config>", window))
+    assert line.startswith("nights has a rule for maintenance-mode.")

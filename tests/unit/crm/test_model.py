@@ -7,12 +7,13 @@ import pytest
 from lxml import etree
 from msgspec.structs import replace
 
+from ha.cib.model.options import cluster_options
 from ha.cib.model.query import select
 from ha.cib.msg import Changed, Version
 from ha.crm.core.ground import MAX_WRITES
 from ha.crm.core.traits import read_traits
 from ha.crm.model.change import AttributeChange, meaning_of
-from ha.crm.model.configuration import cluster_options, read_configuration
+from ha.crm.model.configuration import read_configuration
 from ha.crm.model.history import (
     counts_as_failure,
     digest,
