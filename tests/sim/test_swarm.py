@@ -26,6 +26,7 @@ FOUND = (
     315,  # a view without quorum was split, the next one waited for the tie-breaker, and both sides had a DC (P2)
     770,  # a new attrd's question for the tables overtook what its predecessor had multicast
     3850,  # a cut-off node took a stop that had failed for the end of its service, and kept its watchdog quiet (P1)
+    3000122,  # the source of a migration had a late clock: an old stop on the target seemed to have come after it (P1)
 )
 
 

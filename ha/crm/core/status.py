@@ -296,7 +296,7 @@ class StatusKeeper:
             self.copy.leave_open(node, result.resource)  # forgotten is not stopped (P1): a probe will tell
             return True
         changed = False
-        found = entries(result, node, traits)
+        found = self._after_its_target(node, name, entries(result, node, traits))
         if found and not is_failure(result) and result.operation == "stop":
             changed = self._drop_recurring(node, name)
         if result.operation in CHANGES_ROLE:
@@ -391,6 +391,19 @@ class StatusKeeper:
                 entry["last-rc-change"] = str(max(kin) + 1)
         return found
 
+    def _after_its_target(self, node: str, resource_id: str, found: list[dict[str, str]]) -> list[dict[str, str]]:
+        """The policy engine tells by two nodes' clocks whether a migration has come after its target's last stop. One
+        whose order is in the status still has, whatever they say (P1); one that is known keeps its date."""
+        mine = self.copy.find(node, resource_id)
+        for entry in [entry for entry in found if entry["operation"] == "migrate_to"]:
+            known = mine.operations.values() if mine is not None else ()
+            before = [old for old in known if old.get("transition-key") == entry["transition-key"]]
+            there = self.copy.find(entry.get("migrate_target", ""), resource_id)
+            if there is not None and any(old.get("op-status") == "-1" for old in before):
+                before = list(there.operations.values())
+            entry["last-rc-change"] = str(max(map(changed_s, (entry, *before))))
+        return found
+
     def forgot_to_watch(self) -> bool:
         """Whether a change of role has ended a recurring operation of what runs on, and no transition has begun it
         anew. The policy engine does not when an instance is demoted and promoted again in one go (on-fail=demote)."""
@@ -428,7 +441,7 @@ class StatusKeeper:
         resources = {}
         new_failures: list[OperationResult] = []
         for result in sorted(results, key=lambda r: r.call_id):
-            found = entries(result, node)
+            found = self._after_its_target(node, result.resource.id, entries(result, node))
             if found and is_failure(result) and not self._is_known(node, result, found[0]):
                 if self._was_cleared(node, result):
                     continue

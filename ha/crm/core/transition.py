@@ -138,7 +138,7 @@ class Transition:
         """End the transition, but nothing that is under way."""
         assert self.running is not None and self.may_run_on, "there is something to wait for"
         names = ", ".join(sorted({order.request.operation_key for order in self.outstanding.values()}))
-        self.context.note("info", f"transition {self.running} ends; still under way: {names or 'a fence'}")
+        self.context.note("info", f"transition {self.running} ends; still under way: {names or 'no agent of a resource'}")
         self._hand_over_to_status()
         self.context.send(
             "tengine",
