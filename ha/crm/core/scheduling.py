@@ -87,7 +87,7 @@ class Scheduling:
     @property
     def idle(self) -> bool:
         at_rest = self.crmd.fsm.state == "S_IDLE" and not self.needed and not self.crmd.transition.running_on
-        return at_rest and not self.crmd.takeover_grace.waiting
+        return at_rest and self.crmd.ground.settled() and not self.crmd.takeover_grace.waiting
 
     # Asking ----------------------------------------------------------------------------------------------------------
 

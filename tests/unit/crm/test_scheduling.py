@@ -96,3 +96,11 @@ def test_other_news_do_not_wait_for_a_stream_of_changes() -> None:
     leader.machine.scheduling.news("a resource has failed")
     leader.carry_out(leader.machine.step(Fired("ground/ask"), leader.now))
     assert leader.asked[-1] == leader.now
+
+
+def test_a_dc_is_not_idle_while_what_it_has_done_is_on_its_way_into_the_cib() -> None:
+    """Who has waited for it reads there what came of his order."""
+    leader = Leader()
+    assert leader.machine.scheduling.idle
+    leader.machine.ground.write("modify", scope="status", xml="<status/>")
+    assert not leader.machine.scheduling.idle
