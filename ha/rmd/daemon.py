@@ -50,8 +50,8 @@ READY_TIMEOUT_S = 30
 
 
 def main_cli(arguments: Sequence[str] | None = None) -> int:
-    options = parser().parse_args(arguments)
     try:
+        options = parser().parse_args(arguments)
         root = Root.choose(options.root)
         os.environ["HA_ROOT"] = root.prefix
         if options.stop:
@@ -70,6 +70,8 @@ def main_cli(arguments: Sequence[str] | None = None) -> int:
     except ConfigError as error:
         print(f"rmd: configuration: {error}", file=sys.stderr)
         return EXIT_CONFIG
+    except BrokenPipeError:
+        return 128 + signal.SIGPIPE  # whoever read us has seen enough
     except OSError as error:
         print(f"rmd: {error.filename or 'system'}: {error.strerror}", file=sys.stderr)
         return EXIT_FAILED
