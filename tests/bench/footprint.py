@@ -3,7 +3,8 @@
 
 Starts a playground with one resource, lets it come to rest and prints a line per process of its DC, and the sums.
 PSS shares each page among those who map it; "anonymous" is the part that no file stands behind, "private" what this
-process alone has. Wake-ups are voluntary context switches. Budgets: design section 11.
+process alone has. Wake-ups are voluntary context switches. "+1" and "+2" are a fork server and its spare
+runner. Budgets: design section 11.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
+from ha.cli.playground.power import family
 from tests.real import cluster
 
 BUDGET_MB = 80
@@ -84,6 +86,9 @@ def main() -> int:
         dc = c.run(node, "crmadmin", "-D").stdout.split()[-1]
         pause(REST_S)
         workers = c.workers(dc)
+        for worker in ("lrmd", "stonithd"):
+            below = [pid for pid in family(workers[worker]) if pid != workers[worker]]
+            workers |= {f"{worker} +{number}": pid for number, pid in enumerate(below, 1)}
         before = {worker: look(pid) for worker, pid in workers.items()}
         pause(options.seconds)
         report(before, {worker: look(pid) for worker, pid in workers.items()}, options.seconds)

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from ha.ipc.links import WORKERS
+from ha.runner.server import SPARE_TITLE
 
 HOUSE = Path(__file__).resolve().parents[2]
 LAB = Path(os.environ.get("HA_LAB", HOUSE.parent / "shared" / "lab"))
@@ -27,6 +28,8 @@ TOOLS = (
     "rmd", "ha", "attrd_updater", "cibadmin", "cl_status", "crm_attribute", "crm_failcount", "crm_master", "crm_mon",
     "crm_node", "crm_resource", "crm_standby", "crm_verify", "crmadmin", "pacemakerd", "stonith_admin",
 )  # fmt: skip
+TITLES = (*(f"ha-{worker} {{}}" for worker in WORKERS), "ha-runners {} lrmd", "ha-runners {} stonithd", SPARE_TITLE)
+"""Of all processes of a node at rest."""
 
 FENCE_AGENT = """#!/bin/bash
 # A fence agent of the lab: asks the harness outside to switch a host off, and confirms when that was done.
@@ -93,7 +96,7 @@ class Ours:
 
     name = "ours"
     # As the kernel knows them: it keeps 15 characters of "ha-heartbeat n1".
-    daemons = tuple(f"ha-{worker} n{number}"[:15] for worker in WORKERS for number in range(1, 9))
+    daemons = tuple(dict.fromkeys(title.format(f"n{number}")[:15] for title in TITLES for number in range(1, 9)))
     log = "/var/log/heartbeat/ha-log"
 
     def __init__(self, lab: Any, profile: str = "default", fencing: str = "no", directives: Sequence[str] = ()) -> None:

@@ -342,11 +342,10 @@ def test_bad_datagrams_are_refused_and_the_next_is_heard(program: Program) -> No
 
 def test_descriptors_that_come_along_are_closed_which_is_what_a_barrier_waits_for(program: Program) -> None:
     read, write = os.pipe()
-    before = len(os.listdir("/proc/self/fd"))
+    os.set_blocking(read, False)
     socket.send_fds(program.said, [b"BARRIER=1"], [write])
     os.close(write)
     program.turn()
-    assert len(os.listdir("/proc/self/fd")) == before - 1
     assert os.read(read, 1) == b""
     os.close(read)
 
