@@ -239,6 +239,8 @@ class RootSupervisor(Supervisor):
         events.notify(events.SupervisorRunningEvent())
         self._load_all()
         image.freeze()
+        if self._head_start_until is not None:
+            self.give_head_start()  # a fresh interpreter has spent it on loading
         if self._former is not None:
             self._replace_former(self._former)
         for group in self.groups():

@@ -32,8 +32,11 @@ GENERATIONS_VARIABLE = "HA_RMD_GENERATIONS"
 EXIT_FAILED = 70
 """sysexits.h, EX_SOFTWARE."""
 
-MAX_GENERATIONS = 16
-"""Each leaves its frames and objects to the next: after so many a fresh interpreter begins."""
+MAX_GENERATIONS = 100
+"""Each leaves its frames and objects to the next: after so many without a reload a fresh interpreter begins. On a busy
+machine that takes longer than deadtime."""
+FRAMES_LEFT = 25
+"""By each, at most."""
 
 MAX_SHORT_LIVES_OF_IMAGE = 3
 """So many rmds in a row may die young, and the next is still made of the same image; then the image is suspected."""
@@ -94,6 +97,7 @@ def _take_the_log_for_output(root: Root) -> None:
 def _forget_the_former(call: Succession) -> None:
     """Leave what an exec would have left: default signals, no descriptors but 0 to 2, nothing that still acts."""
     _LEGACY.append((call, dict(asyncore.socket_map), list(events.callbacks)))
+    sys.setrecursionlimit(sys.getrecursionlimit() + FRAMES_LEFT)
     gc.freeze()
     gc.enable()
     for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGCHLD, signal.SIGUSR1, signal.SIGUSR2, signal.SIGPIPE):
