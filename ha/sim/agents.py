@@ -212,9 +212,8 @@ class Agents:
             case "migrate_from":
                 return FAILED if state == "stopped" else OK
             case "monitor":
-                if state in ("stopped", "starting"):
-                    return NOT_RUNNING
-                return RUNNING_PROMOTED if state == "promoted" else OK
+                # Of what is half started "not running" would be a lie: by the OCF API it means cleanly stopped.
+                return {"stopped": NOT_RUNNING, "starting": FAILED, "promoted": RUNNING_PROMOTED}.get(state, OK)
         return OK
 
     def _log_end(self, call: AgentCall, outcome: AgentOutcome) -> None:

@@ -27,6 +27,7 @@ FOUND = (
     770,  # a new attrd's question for the tables overtook what its predecessor had multicast
     3850,  # a cut-off node took a stop that had failed for the end of its service, and kept its watchdog quiet (P1)
     3000122,  # the source of a migration had a late clock: an old stop on the target seemed to have come after it (P1)
+    3000279,  # a migration was killed for an urgent stop when its guest had gone over, and nobody looked there (P1)
 )
 
 

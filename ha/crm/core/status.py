@@ -290,6 +290,9 @@ class StatusKeeper:
         if node not in self.copy.nodes:
             return False
         name = result.resource.id
+        if self.target_of(node, name) and (result.operation == "stop" or _is_called_off(result)):
+            self.doubt_targets(node, [name])  # the guest may have gone over, and nothing else would tell (P1)
+            self.crmd.scheduling.news(f"the migration of {name} was cut short")
         if result.deleted:
             if self.copy.find(node, name) is None and result.operation in ("stop", "notify"):
                 return False
@@ -515,6 +518,10 @@ class StatusKeeper:
                 self.crmd.ground.write("delete-all", xpath=write.xpath)
             else:
                 self.crmd.ground.write("modify", scope="status", xml=write.xml)
+
+
+def _is_called_off(result: OperationResult) -> bool:
+    return (result.operation, result.status) == ("migrate_to", "cancelled")
 
 
 def _as_taken(order: RunOperation, operations: Mapping[str, Mapping[str, str]]) -> RunOperation:
