@@ -10,6 +10,7 @@ import socket
 from msgspec import Struct
 
 from ha.apphbd.io.pulse import Pulse
+from ha.apphbd.io.realtime import slow_down
 from ha.apphbd.msg import Beat, Goodbye
 from ha.ipc import codec
 from ha.machine import Instant
@@ -80,6 +81,8 @@ class Beater:
                 at_ms=now,
             )
         )
+        if not self._is_ready:
+            slow_down()
         if taken:
             self._is_ready = True
             self._retry_ms = RETRY_MS

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from ha.apphbd.io.realtime import HURRIED
 from tests.real.rmd_node import Node, alive, children_of, stat_of, title_of
 from tests.real.waiting import wait_for
 
@@ -24,6 +25,17 @@ def test_a_killed_worker_is_back_and_nobody_else_is_touched() -> None:
         os.kill(before["one"], signal.SIGKILL)
         assert node.await_replacement("one", before["one"])
         assert {name: node.pid(name) for name in ("apphbd", "two")} == {n: before[n] for n in ("apphbd", "two")}
+
+
+def test_a_worker_that_is_missed_goes_first_until_it_is_ready() -> None:
+    with Node({"one": {"command": "tests.real.workers:telling_its_policy"}}).start() as node:
+        if not os.sched_getparam(node.pid("apphbd")).sched_priority:
+            pytest.skip("no right to real-time priority")
+        first = node.pid("one")
+        os.kill(first, signal.SIGKILL)
+        second = node.await_replacement("one", first)
+        wait_for(lambda: f"policy {HURRIED}" in node.log("one"), "it has begun in a hurry")
+        assert os.sched_getparam(second).sched_priority == 0
 
 
 def test_a_frozen_worker_is_killed_and_replaced_with_evidence() -> None:

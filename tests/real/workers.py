@@ -29,6 +29,12 @@ def beating(root: Root) -> int:
     return _beat(root, os.environ["SUPERVISOR_PROCESS_NAME"])
 
 
+def telling_its_policy(root: Root) -> int:
+    """Says how it is scheduled before it beats."""
+    print(f"policy {os.sched_getscheduler(0)}", flush=True)
+    return beating(root)
+
+
 def crashing(root: Root) -> int:
     """Beats once and dies."""
     _send(_beat_of(os.environ["SUPERVISOR_PROCESS_NAME"]))

@@ -315,7 +315,7 @@ class Loop:
             now = boot_time_ms()
             self._starting[message.pid] = now + START_MS
             if self._gather_until is not None:
-                self._gather_until = min(self._gather_until, now + GATHER_FIRST_MS)
+                self._gather_until = now  # the line is listened to from this turn on
 
     def _beat_heard(self, beat: Beat | Goodbye) -> None:
         self._starting.pop(beat.pid, None)

@@ -6,12 +6,16 @@ Source: sched(7), mlock(2). Measured: with both, a 100 ms tick under 40 busy pro
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import gc
 import os
 
 PRIORITY = 2
 """Of SCHED_RR: above ccm, which has the lowest, and so above everything that is not real-time."""
+
+HURRIED = os.SCHED_FIFO | os.SCHED_RESET_ON_FORK
+"""No process of a node has this policy but while it starts."""
 
 MCL_CURRENT = 1
 MCL_FUTURE = 2
@@ -39,3 +43,18 @@ def become_ordinary() -> None:
     if os.sched_getscheduler(0) & ~os.SCHED_RESET_ON_FORK != os.SCHED_OTHER:
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
     ctypes.CDLL(None).munlockall()
+
+
+def hurry(apphbd_pid: int) -> None:
+    """For a worker that is missed, until its first beat: nothing ordinary holds it up. Only below an apphbd that has
+    real-time priority, and so would find it hung. What it forks, and its threads, are ordinary."""
+    with contextlib.suppress(PermissionError, ProcessLookupError):
+        if apphbd_pid and os.sched_getparam(apphbd_pid).sched_priority == PRIORITY:
+            os.sched_setscheduler(0, HURRIED, os.sched_param(PRIORITY - 1))
+
+
+def slow_down(pid: int = 0) -> None:
+    """Ends `hurry`, unless the process has taken a priority of its own meanwhile. Only root could clear the flag."""
+    with contextlib.suppress(ProcessLookupError):
+        if os.sched_getscheduler(pid) == HURRIED:
+            os.sched_setscheduler(pid, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))

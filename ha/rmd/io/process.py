@@ -21,6 +21,7 @@ from supervisor.process import Subprocess
 from supervisor.states import RUNNING_STATES, ProcessStates
 
 from ha.apphbd.io.pulse import make_page
+from ha.apphbd.io.realtime import hurry, slow_down
 from ha.apphbd.io.rmd import CHANNEL_VARIABLE
 from ha.apphbd.msg import BEATS_VARIABLE, PULSE_VARIABLE
 from ha.machine import Instant
@@ -194,6 +195,8 @@ class Worker(Subprocess):
         return result
 
     def _spawn_as_child(self, filename: str, argv: list[str]) -> None:
+        if self.was_ready and self.watched and not self.recovery.rtprio and (apphbd := self.supervisor.worker(APPHBD)):
+            hurry(apphbd.pid)
         child.begin(executes=self.function is None)
         if self.function is not None:
             self._become_worker()
@@ -351,6 +354,7 @@ class Worker(Subprocess):
             self.notify.became_ready()
         self.ready_ms = self.supervisor.now() - self.forked_at
         if self.watched:
+            slow_down(self.pid)  # one that runs in `ha.shell` has not waited for that
             self.restarts.became_ready(self.ready_ms, self.deadline_ms)
         self.delay = 0
         self.backoff = 0
