@@ -28,6 +28,7 @@ FOUND = (
     3850,  # a cut-off node took a stop that had failed for the end of its service, and kept its watchdog quiet (P1)
     3000122,  # the source of a migration had a late clock: an old stop on the target seemed to have come after it (P1)
     3000279,  # a migration was killed for an urgent stop when its guest had gone over, and nobody looked there (P1)
+    3001053,  # what a node was allowed to leave running was managed again before it had gone (P1)
 )
 
 

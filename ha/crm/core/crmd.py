@@ -474,11 +474,8 @@ class Crmd:
             self.scheduling.news(f"{node} is back")
 
     def node_left(self, node: str) -> None:
-        configuration, status = self.ground.configuration, self.status
-        status.recall(node)
-        in_maintenance = status.is_in_maintenance(node)
-        left_behind = status.active_on(node) if in_maintenance else status.unmanaged_on(node, configuration)
-        if left_behind:
+        self.status.recall(node)
+        if left_behind := self.status.left_behind(node):
             changed = self.status.set_awaited(node, f"it left {', '.join(left_behind)} running", expected="down")
         else:
             changed = self.status.set_left(node)

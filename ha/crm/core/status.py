@@ -45,7 +45,6 @@ GONE = {"in_ccm": "false", "crmd": "offline", "join": "down", "expected": "down"
 LEFT = {**GONE, "crm-debug-origin": "left"}
 """People are told by it that nothing is wrong with the node."""
 
-
 ON_THEIR_WAY = 2
 """Writes at a time. Each costs every node some milliseconds, more with each resource that the node has."""
 
@@ -154,7 +153,7 @@ class StatusKeeper:
         """Whether anything changed. Whoever comes or goes is worth an alert."""
         record = self.copy.nodes[node]
         for name in ("awaited", "awaited_ms", "left_running"):
-            if record.attributes.get(name):
+            if record.attributes.get(name) and (record.is_awaited or "awaited" in attributes):  # else see `let_go`
                 attributes = {name: "", **attributes}
         was_in = record.in_cluster
         changed = self.copy.set_state(node, attributes)
@@ -222,6 +221,22 @@ class StatusKeeper:
             keys = [(name.partition(":")[0], which) for which in (task, "")]
             unmanaged = unmanaged.union(*(each.blocked_by.get(key, ()) for each in by for key in keys))
         return tuple(name for name in self.active_on(node) if name.partition(":")[0] in unmanaged)
+
+    def let_go(self, node: str) -> None:
+        """The node is told to leave. What it need not stop may be managed again before it has gone (P1)."""
+        names = " ".join(self._not_to_be_stopped(node))
+        if names != self.copy.nodes[node].attributes.get("left_running", ""):
+            self._nodes_changed |= self.copy.set_state(node, {"left_running": names})
+
+    def left_behind(self, node: str) -> tuple[str, ...]:
+        """What runs on a node that has left in good order."""
+        names = {*self._not_to_be_stopped(node), *self.copy.nodes[node].attributes.get("left_running", "").split()}
+        return tuple(name for name in self.active_on(node) if name in names)
+
+    def _not_to_be_stopped(self, node: str) -> tuple[str, ...]:
+        if self.is_in_maintenance(node):
+            return self.active_on(node)
+        return self.unmanaged_on(node, self.crmd.ground.configuration)
 
     def set_lost(self, node: str) -> bool:
         """Lost without a word: `expected` stays, so that the policy engine fences it if it can."""

@@ -138,7 +138,7 @@ class Transition:
         """End the transition, but nothing that is under way."""
         assert self.running is not None and self.may_run_on, "there is something to wait for"
         names = ", ".join(sorted({order.request.operation_key for order in self.outstanding.values()}))
-        self.context.note("info", f"transition {self.running} ends; still under way: {names or 'no agent of a resource'}")
+        self.context.note("info", f"transition {self.running} ends; still under way: {names or 'no operation'}")
         self._hand_over_to_status()
         self.context.send(
             "tengine",
@@ -232,6 +232,7 @@ class Transition:
             if self._is_probed(request.node):
                 self._answer(request, False, "it is not known yet what runs there")
                 return
+            self.crmd.status.let_go(request.node)
             in_maintenance = self.crmd.status.is_in_maintenance(request.node)
             self._give(request, Leave(self.crmd.status.active_on(request.node), in_maintenance))
         elif request.task == "clear_failcount":
