@@ -37,6 +37,18 @@ ExecutionStatus = Literal[
     "no secrets",
 ]
 
+ARRIVES_FROM = "arrives_from"
+"""Meta attribute of a probe or stop: the node from which the resource may come at any moment, by a live migration.
+Until the next operation it counts as active, whatever the agent says (P1)."""
+
+FINDS_INACTIVE = frozenset({("stop", 0), ("monitor", 5), ("monitor", 7)})
+"""Operations and their OCF codes: stopped, not installed, not running."""
+
+OF_ONE_OPERATION = frozenset(
+    {"op_target_rc", "timeout", "interval", "name", "on_fail", "start_delay", "record_pending", ARRIVES_FROM}
+)
+"""Meta attributes that an order does not take over from another one."""
+
 
 class RunOperation(Message, frozen=True, kw_only=True):
     """From the crmd: run an agent's action, once (interval_ms 0) or repeatedly.
@@ -85,6 +97,14 @@ class OperationResult(Message, frozen=True, kw_only=True):
     promoted: bool = False
     """Of a reload: the instance was promoted, and is still."""
 
+    @property
+    def leaves_inactive(self) -> bool:
+        """Whether the resource is known not to run after it. A recurring monitor that finds nothing tells of a failure,
+        which only a stop ends (P1)."""
+        if self.interval_ms or ARRIVES_FROM in self.meta or self.status not in ("done", "not installed"):
+            return False
+        return (self.operation, self.rc) in FINDS_INACTIVE
+
 
 class CancelOperation(Message, frozen=True, kw_only=True):
     """From the crmd: end a recurring operation. Answered by Cancelled, also when there is none."""
@@ -114,6 +134,11 @@ class Forgotten(Message, frozen=True, kw_only=True):
     user_data: str = ""
 
 
+class WithdrawBeginnings(Message, frozen=True, kw_only=True):
+    """From the crmd, before it tells a DC the history: starts, promotions and migrations that still wait end as
+    cancelled. They were decided on grounds that may be gone, and would begin when nobody reckons with it (P1)."""
+
+
 class GetHistory(Message, frozen=True, kw_only=True):
     """From the crmd after Connected: answer with History, everything known, also of operations still running."""
 
@@ -123,6 +148,20 @@ class History(Message, frozen=True, kw_only=True):
     running: list[RunOperation]
     doubtful: list[str] = []
     """Resources that may have been active when they were forgotten, and of which nothing was learnt since."""
+
+    def active(self) -> set[str]:
+        """Resources whose last operation may have left them running. Fence devices run nowhere."""
+        last = {
+            result.resource.id: result
+            for result in sorted(self.results, key=lambda result: result.call_id)
+            if result.resource.agent_class != "stonith"
+            and not (result.interval_ms and (result.operation, result.rc) in FINDS_INACTIVE)
+        }
+        return {name for name, result in last.items() if not result.leaves_inactive}
+
+    @property
+    def leaves_nothing_active(self) -> bool:
+        return not self.doubtful and not self.active()
 
 
 class RunAlert(Message, frozen=True, kw_only=True):

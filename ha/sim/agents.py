@@ -6,7 +6,8 @@ time and has its effect at the end, so a start in progress counts as "may be act
 as "still active" until its last (P1). Misbehaviour is ordered by rules, matched first to last.
 
 A live migration is pushed, as a hypervisor does it: half way through a migrate_to the resource leaves its node and is
-on the target in the same instant, whatever becomes of the agent after that.
+on the target in the same instant, whatever becomes of the agent after that. A stop on the target breaks off a
+migration that has reached it; a probe there sees nothing until the resource has come.
 
 Source of the result codes: OCF resource agent API 1.1.
 """
@@ -33,6 +34,8 @@ State = Literal["stopped", "starting", "started", "promoted", "stopping"]
 DURATION_MS = {"start": 40, "stop": 30, "monitor": 10, "promote": 20, "demote": 20, "migrate_to": 200}
 """What a well-behaved agent takes; other actions take OTHER_MS."""
 OTHER_MS = 10
+CONNECT_MS = 100
+"""From the beginning of a migrate_to until the target's hypervisor knows of it."""
 
 
 class AgentCall(Struct, frozen=True):
@@ -91,6 +94,8 @@ class Agents:
         self.world = node.world
         self.states: dict[str, State] = {}
         self.running: dict[int, tuple[AgentCall, Ticket]] = {}
+        self.incoming: dict[str, AgentCall] = {}
+        """Migrations to this node, by resource."""
         self._serial = 0
 
     def state(self, resource_id: str) -> State:
@@ -126,21 +131,38 @@ class Agents:
             del self.running[serial]
             finish(self._end(call, rule, timed_out, duration_ms))
 
+        def then(delay_us: int, act: Callable[[], None]) -> None:
+            self.running[serial] = (call, self.world.agenda.after(delay_us, act))
+
+        half_us = duration_ms * MS // 2
+        connect_us = min(half_us, CONNECT_MS * MS)
+
+        def connect() -> None:
+            self._connect(call)
+            then(half_us - connect_us, hand_over)
+
         def hand_over() -> None:
             self._hand_over(call)
-            self.running[serial] = (call, self.world.agenda.after(duration_ms * MS // 2, end))
+            then(half_us, end)
 
-        migrates = call.operation == "migrate_to" and (rule is None or rule.kind == "slow")
-        ticket = self.world.agenda.after(duration_ms * MS // 2, hand_over) if migrates else None
-        self.running[serial] = (call, ticket or self.world.agenda.after(duration_ms * MS, end))
+        if call.operation == "migrate_to" and (rule is None or rule.kind == "slow"):
+            then(connect_us, connect)
+        else:
+            then(duration_ms * MS, end)
         return serial
 
-    def _hand_over(self, call: AgentCall) -> None:
-        """Unless the target cannot be reached."""
+    def _connect(self, call: AgentCall) -> None:
+        """Unless the target cannot be reached. Later cuts do not matter: it may have a network of their own."""
         target = self.world.nodes.get(call.target)
         source, network = self.node.name, self.world.network
         cut = network.is_cut(source, call.target, "") or network.is_cut(call.target, source, "")
-        if self.state(call.resource_id) == "started" and target and target.powered and not (target.paused or cut):
+        if target and target.powered and not (target.paused or cut):
+            target.agents.incoming[call.resource_id] = call
+
+    def _hand_over(self, call: AgentCall) -> None:
+        target = self.world.nodes.get(call.target)
+        is_connected = target is not None and target.agents.incoming.get(call.resource_id) is call
+        if target and is_connected and not target.paused and self.state(call.resource_id) == "started":
             self.states.pop(call.resource_id)
             target.agents.states[call.resource_id] = "started"
             self._log(call.resource_id, f"goes to {call.target}")
@@ -156,6 +178,7 @@ class Agents:
             ticket.cancel()
         self.running.clear()
         self.states.clear()
+        self.incoming.clear()
 
     def _misbehaviour(self, call: AgentCall) -> Misbehaviour | None:
         for rule in self.world.misbehaviours:
@@ -198,6 +221,7 @@ class Agents:
             case "start":
                 self.states[call.resource_id] = "promoted" if state == "promoted" else "started"
             case "stop":
+                self.incoming.pop(call.resource_id, None)
                 self.states.pop(call.resource_id, None)
             case "promote":
                 if state not in ("started", "promoted"):

@@ -234,6 +234,10 @@ class Process:
         at_us = max(self.node.clock.reaches(effect.deadline), self.world.agenda.now_us)
         self._timers[effect.timer] = self.world.agenda.at(at_us, lambda: self._ring(effect.timer))
 
+    def armed(self) -> list[str]:
+        """Its timers."""
+        return list(self._timers)
+
     def _ring(self, timer: str) -> None:
         self._timers[timer] = None  # it rang, and the machine has not heard it yet
         self.post(Fired(timer))

@@ -15,11 +15,13 @@ from collections.abc import Callable
 from random import Random
 from typing import TypeVar
 
+from lxml import etree
 from msgspec import Struct
 
 from ha.attrd.msg import Attributes, QueryAttributes, UpdateAttribute
 from ha.cib.msg import Operation, Write, Written
 from ha.machine import Message
+from ha.sim import turmoil
 from ha.sim.administrators import ADMINISTRATORS, EXTRA, MECHANICS, WITH_FENCING, as_it_was, strike_at_migration
 from ha.sim.cluster import Cluster, NotIdle, OperatorError
 from ha.sim.configuration import to_xml
@@ -90,6 +92,9 @@ PROMOTING_SEEDS = 6_000_000
 """Those from here on have REPLICA, too: a resource that runs on all nodes, and is promoted on one."""
 REPLICA = "replica"
 
+TURMOIL_SEEDS = 7_000_000
+"""From here on anything but a disaster may come together, and is aimed: see `ha.sim.turmoil`."""
+
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 W = TypeVar("W")
@@ -141,13 +146,19 @@ class Plan(Struct, frozen=True):
 
     promotions: bool = False
 
+    turmoil: bool = False
+
     @property
     def troublemakers(self) -> tuple[Troublemaker, ...]:
+        if self.turmoil:
+            return self._of_its_kind() + MECHANICS + TIE_BREAKERS[self.tie_breaker]
         return self._of_its_kind() + MECHANICS * 3 * self.mechanics
 
     def _of_its_kind(self) -> tuple[Troublemaker, ...]:
         if self.administrators:
-            base = EVERYTHING + WITH_FENCING if self.fencing else HARMLESS
+            base = EVERYTHING + WITH_FENCING if self.fencing else SELF_FENCING if self.watchdog_ms else HARMLESS
+            if self.turmoil:
+                return base + OPERATORS + ADMINISTRATORS
             return base + OPERATORS + ADMINISTRATORS * 2 + (strike_at_migration,) * 10 * self.migrations
         if self.operators:
             return (EVERYTHING if self.fencing else HARMLESS) + OPERATORS * 2
@@ -173,6 +184,8 @@ class Plan(Struct, frozen=True):
 
 def plan(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= TURMOIL_SEEDS:
+        return _turmoil(chance)
     nodes = chance.choice((2, 3, 3, 3, 4, MAX_NODES))
     fencing = chance.random() < 0.7
     operators = BUSY_SEEDS <= seed < BURNING_SEEDS
@@ -204,6 +217,28 @@ def plan(seed: int) -> Plan:
         older=chance.randrange(1, nodes + 1) if chance.random() < OLDER_SHARE else 0,
         tie_breaker=chance.choice(TIE_BREAKER_CHOICES) if nodes % 2 == 0 and seed % 7 in TIE_BREAKER_SEEDS else "",
         detector="adaptive" if seed % 11 in ADAPTIVE_SEEDS else "fixed",
+    )
+
+
+def _turmoil(chance: Random) -> Plan:
+    """Small clusters mostly: they have the same bugs for less."""
+    nodes = chance.choice((2, 2, 3, 3, 3, 3, 3, 3, 4, MAX_NODES))
+    fencing = chance.random() < 0.4
+    return Plan(
+        nodes=nodes,
+        fencing=fencing,
+        profile="all",
+        faults=chance.randrange(MIN_FAULTS, MAX_FAULTS + 1),
+        drift_ppm=(0,) * nodes,
+        older=chance.randrange(1, nodes + 1) if chance.random() < OLDER_SHARE else 0,
+        tie_breaker="register" if nodes % 2 == 0 and chance.random() < 0.3 else "",
+        watchdog_ms=WATCHDOG_MS if not fencing and nodes > 2 and chance.random() < 0.25 else 0,
+        watchdogs_fence=chance.random() < 0.5,
+        promotions=chance.random() < 0.3,
+        operators=True,
+        administrators=True,
+        migrations=True,
+        turmoil=True,
     )
 
 
@@ -285,15 +320,21 @@ class Swarm:
         watch = self._watcher(NoRestarts)
         watch.armed = self.plan.profile == "workers" and not (self.plan.newcomers or self.plan.operators)
         struck = chance.randrange(self.plan.faults) if self.plan.disaster else -1
+        troublemakers, pause_us = self.plan.troublemakers, FAULT_PAUSE_US
+        if self.plan.turmoil:
+            troublemakers, pause_us = turmoil.few_of(troublemakers, chance), turmoil.PAUSE_US
+        ambush = turmoil.Ambush(trouble, troublemakers, self.plan.faults if self.plan.turmoil else 0)
+        self.world.watch(ambush)
         for number in range(self.plan.faults):
             if number == struck:
                 self._lost = lose_most(self.cluster, chance)
                 self.acknowledged.clear()  # what only they had is lost
-            chance.choice(self.plan.troublemakers)(trouble)
+            chance.choice(troublemakers)(trouble)
             self._set_attribute(number)
             if chance.random() < 0.5:
                 self._write_mark(chance)
-            self.world.run_until_us(self.world.agenda.now_us + chance.randrange(*FAULT_PAUSE_US))
+            self.world.run_until_us(self.world.agenda.now_us + chance.randrange(*pause_us))
+        ambush.left = 0
 
     def _heal(self) -> None:
         world = self.world
@@ -369,7 +410,11 @@ class Swarm:
     # What must be so -------------------------------------------------------------------------------------------------
 
     def _wrong(self, resources: bool) -> list[str]:
-        return [*self._wrong_membership(), *self._wrong_dc(), *(self._wrong_places() if resources else ())]
+        return [
+            *self._wrong_membership(),
+            *self._wrong_dc(),
+            *(self._wrong_places() + self._unwatched() if resources else ()),
+        ]
 
     def _wrong_membership(self) -> list[str]:
         views = self._watcher(AgreedViews)
@@ -400,7 +445,7 @@ class Swarm:
         if REPLICA in places:  # of its instances the promoted one counts
             nodes = self.world.nodes
             places[REPLICA] = [name for name in places[REPLICA] if nodes[name].agents.may_be_promoted(REPLICA)]
-        left_over = [f"{name} runs still on {places[name]}" for name in places if name == EXTRA]
+        left_over = [f"{EXTRA} runs still on {node}" for node in places.get(EXTRA, ()) if not self._is_disowned(node)]
         homeless = set()
         if len(self.counted()) == 1:  # the others were deleted: what must be apart from something has no place
             homeless = {line.split()[3] for line in self.configuration if " -inf: " in line}
@@ -408,6 +453,23 @@ class Swarm:
             f"{resource} is on {places.get(resource, [])}"
             for resource in self.resources
             if len(places.get(resource, [])) != (resource not in homeless)
+        ]
+
+    def _is_disowned(self, node: str) -> bool:
+        """Deleted and refreshed, a resource is the cluster's no more: so one is taken out that is to run on."""
+        root = etree.fromstring(self.cluster.query(node).xml.encode())
+        entry = root.find(f"status/node_state[@uname='{node}']//lrm_resource[@id='{EXTRA}']")
+        return entry is not None and len(entry) == 0
+
+    def _unwatched(self) -> list[str]:
+        """What runs has its recurring monitor. One that is just at work is seen with the next look."""
+        return [
+            f"{resource} is not monitored on {node.name}"
+            for node in self.world.nodes.values()
+            if (lrmd := node.processes.get("lrmd")) is not None
+            for resource in self.resources
+            if node.agents.may_be_active(resource)
+            and not any(timer.startswith("recur ") and timer.endswith(f" {resource}") for timer in lrmd.armed())
         ]
 
     def counted(self) -> tuple[str, ...]:

@@ -63,6 +63,7 @@ class Run(Struct):
     ready: list[Synapse]
     unfenced: dict[str, set[int]]
     unstopped: dict[str, set[int]]
+    probed: frozenset[str]
     held: list[Synapse] = []
     queue: list[tuple[int, int]] = []
     running: int = 0
@@ -333,7 +334,12 @@ def _prepare(order: StartTransition, graph: Graph) -> Run:
         ready=[synapse for synapse in graph.synapses if not synapse.inputs],
         unfenced=unfenced,
         unstopped=unstopped,
+        probed=frozenset(action.node for action in graph.actions.values() if _is_probe(action)),
     )
+
+
+def _is_probe(action: Action) -> bool:
+    return action.kind == "rsc_op" and action.operation_key.endswith("_monitor_0")
 
 
 def _forbidden(run: Run, action: Action) -> bool:
@@ -397,4 +403,5 @@ def _request(run: Run, action: Action) -> RequestAction:
         resource=dict(action.resource),
         attributes=dict(action.attributes),
         meta=dict(action.meta),
+        node_is_probed=action.node in run.probed,
     )

@@ -48,6 +48,8 @@ class RequestAction(Message, frozen=True, kw_only=True):
     resource: dict[str, str] = {}
     attributes: dict[str, str] = {}
     meta: dict[str, str] = {}
+    node_is_probed: bool = False
+    """The graph has a probe on `node`: it was made without knowing all that runs there."""
 
 
 class ActionDone(Message, frozen=True, kw_only=True):

@@ -10,6 +10,7 @@ cold_start      how long the first nodes wait for the others
 takeover_grace  when a node that fell out counts as lost (P1)
 scheduling      when the policy engine is asked
 transition      orders of a running transition, and their results
+migrations      where a resource that moves live may be (P1)
 fencing         who is shot, and when that is believed
 clean_ups       histories to be forgotten
 alerts          whom to tell of what happened

@@ -28,6 +28,7 @@ from ha.crm.core.fencing import Fencing
 from ha.crm.core.fsm import Fsm
 from ha.crm.core.ground import Ground
 from ha.crm.core.join import Join
+from ha.crm.core.migrations import Migrations
 from ha.crm.core.orders import Orders
 from ha.crm.core.requests import Requests
 from ha.crm.core.scheduling import Scheduling
@@ -94,6 +95,7 @@ class Crmd:
         self.cold_start = ColdStart(self)
         self.scheduling = Scheduling(self)
         self.transition = Transition(self)
+        self.migrations = Migrations(self)
         self.fencing = Fencing(self)
         self.clean_ups = CleanUps(self)
         self.orders = Orders(self)
@@ -213,8 +215,6 @@ class Crmd:
             self.ground.linked()
         elif module == "lrmd":
             self.orders.linked()
-            if self.join.owes_history:
-                self.join.ask_history()
         elif module == "stonithd":
             self.fencing.linked()
             self.lease.stonithd_linked()
@@ -474,6 +474,7 @@ class Crmd:
             self.scheduling.news(f"{node} is back")
 
     def node_left(self, node: str) -> None:
+        self.migrations.source_is_down(node)
         self.status.recall(node)
         if left_behind := self.status.left_behind(node):
             changed = self.status.set_awaited(node, f"it left {', '.join(left_behind)} running", expected="down")
@@ -516,6 +517,7 @@ class Crmd:
     def node_fenced(self, node: str) -> None:
         """Not news for a running transition: it ordered the fence, or the change of quorum tells."""
         self.takeover_grace.confirmed_down(node)
+        self.migrations.source_is_down(node)
         self.status.set_fenced(node)
         self.status.flush()
         self.context.send("attrd", ClearNode(node=node))
@@ -558,7 +560,7 @@ class Crmd:
             self.failures.count(node, result)
         if failed and (new or expected):
             self.scheduling.news(f"{result.resource.id} {result.operation} on {node} gave {result.rc}")
-        elif new and (result.deleted or not expected):
+        elif new and (result.deleted or result.status == "cancelled" or not expected):
             self.scheduling.news(f"unforeseen result of {result.resource.id} {result.operation} on {node}")
 
     def clear_failures(self, resource_id: str, node: str) -> None:

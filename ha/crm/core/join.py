@@ -17,7 +17,7 @@ from msgspec import Struct
 from ha.attrd.msg import UpdateAttribute
 from ha.crm.core.context import Context
 from ha.crm.msg import JoinAck, JoinConfirm, JoinRequest
-from ha.lrm.msg import GetHistory, History
+from ha.lrm.msg import GetHistory, History, WithdrawBeginnings
 from ha.machine import Instant
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 from ha.pe.model.values import compare_versions
@@ -63,8 +63,10 @@ class Join:
         self.context.disarm("join/wait")
 
     def only_these_stayed(self, nodes: set[str]) -> None:
-        """Who went and came back joins anew."""
-        for node in [node for node in self.candidates if node not in nodes]:
+        """Who went and came back joins anew. So does the source of a migration: one that has not begun must not, for
+        its target may be another by now (P1)."""
+        sources = {each.source for each in self.crmd.migrations.on_their_way()}
+        for node in [node for node in self.candidates if node not in nodes or node in sources]:
             self.drop(node)
 
     def drop(self, node: str) -> None:
@@ -161,6 +163,7 @@ class Join:
         self.ask_history()
 
     def ask_history(self) -> None:
+        self.context.send("lrmd", WithdrawBeginnings())
         self.context.send("lrmd", GetHistory())
 
     def history(self, message: History) -> None:

@@ -93,7 +93,9 @@ class Orders:
                 "lrmd",
                 GetMetadata(request_id=request, agent_class=agent_class, agent_type=agent_type, provider=provider),
             )
-        if self.crmd.election.leader:
+        if self.crmd.join.owes_history:
+            self.crmd.join.ask_history()
+        elif self.crmd.election.leader:
             self.context.send("lrmd", GetHistory())
 
     def new_view(self) -> None:
@@ -118,8 +120,8 @@ class Orders:
         if self.told.get(_place(result)) != _content(result):
             self.crmd.alerts.operation_ended(result)
         self.told[_place(result)] = _content(result)
-        if result.status == "cancelled" and not was_given:
-            return
+        if result.status == "cancelled" and not was_given and result.operation != "migrate_to":
+            return  # but the target of a migration waits for its end
         self.reported += 1
         report = Report(
             incarnation=self.context.incarnation,

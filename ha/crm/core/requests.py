@@ -151,7 +151,7 @@ class Requests:
         copy = self.crmd.status.copy
         if request.node and request.node not in copy.nodes:
             return Done(request_id=request.request_id, rc=RC_NO_OBJECT, reason=f"there is no node {request.node}")
-        touched = 0
+        touched, moving = 0, set()
         for node in [request.node] if request.node else sorted(copy.nodes):
             if not self.crmd.join.is_confirmed(node) and not copy.nodes[node].is_down:
                 continue  # P1: what a lost node may still run is not forgotten before it is confirmed down
@@ -159,11 +159,15 @@ class Requests:
             for name in names:
                 if request.only_failed and not self._has_failed(node, name, request):
                     continue
+                if self.crmd.migrations.concern(node, name):
+                    moving.add(name)
+                    continue
                 touched += 1
                 self._forget(node, name)
         self.crmd.failures.clear(request.resource_id, request.node, request.operation, request.interval_ms)
         self.crmd.scheduling.news(f"clean-up of {request.resource_id or 'all resources'}")
-        return Done(request_id=request.request_id, reason=f"{touched} histories forgotten")
+        but = f", but not between the nodes of a live migration: {', '.join(sorted(moving))}" if moving else ""
+        return Done(request_id=request.request_id, reason=f"{touched} histories forgotten{but}")
 
     def _has_failed(self, node: str, resource_id: str, request: Cleanup) -> bool:
         operations = self.crmd.status.copy.nodes[node].resources[resource_id].operations

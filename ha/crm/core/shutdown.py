@@ -18,7 +18,7 @@ from ha.crm.core.context import Context
 from ha.crm.model.status import SHUTDOWN
 from ha.crm.msg import Leave, OrderDone, OrderSeen
 from ha.heartbeat.msg import NothingRuns
-from ha.lrm.msg import GetHistory, History, OperationResult
+from ha.lrm.msg import GetHistory, History
 from ha.rmd.msg import LeftCluster
 
 if TYPE_CHECKING:
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
 REPEAT_MS = 1_000
 HARMLESS = ("monitor", "notify", "meta-data", "validate-all")
 """Operations under way that do not change what is active."""
-ACTIVE_AFTER = ("start", "promote", "demote", "monitor", "migrate_to", "migrate_from", "reload", "reload-agent")
 
 
 class Shutdown:
@@ -100,7 +99,7 @@ class Shutdown:
             self._judge(*self.leave_order, message)
         elif self.looking and not self.crmd.election.leader and not message.running:
             self.looking = False
-            if not message.doubtful and not active_resources(message.results):
+            if message.leaves_nothing_active:
                 self.leave("there is no DC, and no resource is active here")
 
     def ordered(self, key: str, what: Leave) -> None:
@@ -119,8 +118,9 @@ class Shutdown:
         if not leader or any(order.operation not in HARMLESS for order in history.running):
             return  # asked again with the next repetition
         self.leave_order = None
-        known = active_resources(history.results) if what.active is None else set(what.active)
-        unknown = [r for r in history.results if r.resource.id in active_resources(history.results) - known]
+        active = history.active()
+        news = set() if what.active is None else active - set(what.active)
+        unknown = [result for result in history.results if result.resource.id in news]
         if unknown:
             names = ", ".join(sorted({result.resource.id for result in unknown}))
             self.context.note("error", f"{leader} says that all resources are gone from here, but {names} is active")
@@ -128,8 +128,7 @@ class Shutdown:
                 self.crmd.orders.result(result)
             self.context.tell(leader, OrderDone(transition_key=key, ok=False, reason=f"{names} is active there"))
             return
-        active = tuple(sorted(active_resources(history.results)))
-        self.keep = KeepAttributes(resources=active, all=what.in_maintenance) if active else None
+        self.keep = KeepAttributes(resources=tuple(sorted(active)), all=what.in_maintenance) if active else None
         self.context.tell(leader, OrderSeen(transition_key=key))
         # If we are the DC, the rest of the transition (starts elsewhere) is carried out first.
         self.may_leave = True
@@ -166,19 +165,3 @@ class Shutdown:
             if self.nothing_runs:
                 self.crmd.lease.give_back()
             self.context.send("rmd", LeftCluster(nothing_runs=self.nothing_runs))
-
-
-def active_resources(results: list[OperationResult]) -> set[str]:
-    """Resources whose last operation leaves them running, by call id. Fence devices run nowhere."""
-    state: dict[str, bool] = {}
-    for result in sorted(results, key=lambda r: r.call_id):
-        if result.resource.agent_class == "stonith":
-            continue
-        if result.interval_ms and result.rc in (5, 7):
-            continue  # a failure of what was started: only a stop ends it, as for the DC and the LRM (P1)
-        if result.operation == "stop":
-            # One that failed has taken the place of the start in the history: nothing else says that it runs (P1).
-            state[result.resource.id] = result.rc != 0
-        elif result.operation in ACTIVE_AFTER:
-            state[result.resource.id] = not (result.operation == "monitor" and result.rc in (5, 7))
-    return {name for name, active in state.items() if active}

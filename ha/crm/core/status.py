@@ -27,7 +27,6 @@ from ha.crm.model.history import (
     is_failure,
     leaves_active,
     lock_after,
-    migration_target,
     parse_transition_key,
     pending_entry,
 )
@@ -48,7 +47,7 @@ LEFT = {**GONE, "crm-debug-origin": "left"}
 ON_THEIR_WAY = 2
 """Writes at a time. Each costs every node some milliseconds, more with each resource that the node has."""
 
-LEAVES_THE_LAST_RESULT = frozenset({"monitor", "stop", "demote", "reload", "reload-agent"})
+LEAVES_THE_LAST_RESULT = frozenset({"monitor", "stop", "demote", "migrate_from", "reload", "reload-agent"})
 """Operations under way that do not hide the last result from the policy engine (P1): until a stop has succeeded the
 resource is where it was started, whatever a probe that waits behind the stop will find, and until a demotion has, it is
 promoted there."""
@@ -194,22 +193,6 @@ class StatusKeeper:
             for entry in each.operations.values()
         )
 
-    def moving_to(self, node: str) -> str:
-        """A resource whose live migration to the node is under way; "" if there is none. Nothing on the node tells of
-        it yet, and with the node gone it would run there unseen (P1)."""
-        for source in self.context.members():
-            record = self.copy.nodes.get(source)
-            for name in record.resources if record is not None else ():
-                if self.target_of(source, name) == node:
-                    return name
-        return ""
-
-    def target_of(self, node: str, resource_id: str) -> str:
-        """Where a resource is going to that is just leaving the node alive; "" if it is not."""
-        mine = self.copy.find(node, resource_id)
-        operations = mine.operations.values() if mine is not None else ()
-        return migration_target(entry for entry in operations if entry.get("op-status") == "-1")
-
     def is_active(self, node: str, resource_id: str) -> bool:
         mine = self.copy.find(node, resource_id)
         return mine is not None and leaves_active(mine.operations.values())
@@ -224,7 +207,7 @@ class StatusKeeper:
 
     def let_go(self, node: str) -> None:
         """The node is told to leave. What it need not stop may be managed again before it has gone (P1)."""
-        names = " ".join(self._not_to_be_stopped(node))
+        names = " ".join(self.active_on(node))
         if names != self.copy.nodes[node].attributes.get("left_running", ""):
             self._nodes_changed |= self.copy.set_state(node, {"left_running": names})
 
@@ -250,7 +233,6 @@ class StatusKeeper:
     def set_fenced(self, node: str) -> bool:
         """Confirmed down: nothing runs there any more."""
         self.copy.node(node, self.node_id(node))
-        self.doubt_targets(node)
         changed = self._set_state(node, GONE)
         changed = self.copy.drop_history(node) or changed
         return self._drop_transient(node) or changed
@@ -305,16 +287,13 @@ class StatusKeeper:
         if node not in self.copy.nodes:
             return False
         name = result.resource.id
-        if self.target_of(node, name) and (result.operation == "stop" or _is_called_off(result)):
-            self.doubt_targets(node, [name])  # the guest may have gone over, and nothing else would tell (P1)
-            self.crmd.scheduling.news(f"the migration of {name} was cut short")
         if result.deleted:
             if self.copy.find(node, name) is None and result.operation in ("stop", "notify"):
                 return False
             self.copy.leave_open(node, result.resource)  # forgotten is not stopped (P1): a probe will tell
             return True
         changed = False
-        found = self._after_its_target(node, name, entries(result, node, traits))
+        found = entries(result, node, traits)
         if found and not is_failure(result) and result.operation == "stop":
             changed = self._drop_recurring(node, name)
         if result.operation in CHANGES_ROLE:
@@ -325,32 +304,16 @@ class StatusKeeper:
             self.copy.set_lock(node, name, "0")  # the order tells nothing of it when the option is off by now
         elif lock := lock_after(result):
             self.copy.set_lock(node, name, lock)
-        self._drop_orders(node, result)
-        return changed
+        return self._drop_orders(node, result) or changed
 
     def forget_history(self, node: str, resource_id: str) -> None:
         """To be probed again. The entry of what may run there stays in the CIB, empty, until the node has told how it
         is: whoever is DC when it is lost before that knows by it."""
-        self.doubt_targets(node, [resource_id])
         record = self.copy.nodes[node].resources.get(resource_id)
         if record is not None and (not record.operations or leaves_active(record.operations.values())):
             self.copy.drop_operations(node, resource_id)
         else:
             self.copy.drop_resource(node, resource_id)
-
-    def doubt_targets(self, node: str, names: Iterable[str] | None = None) -> None:
-        """The node does not tell any more how the live migrations went that it had begun: where they went to is asked.
-        `names`: of these resources, None means all."""
-        known = self.copy.nodes[node].resources
-        for name in list(known) if names is None else [name for name in names if name in known]:
-            target = migration_target(known[name].operations.values())
-            if target not in self.copy.nodes:
-                continue
-            there = self.copy.nodes[target].resources.get(name)
-            if there is None or not leaves_active(there.operations.values()):
-                self.copy.leave_open(target, known[name].resource)
-                if target not in self.context.members():
-                    self.recall(target)
 
     def recall(self, node: str) -> None:
         """The node was lost before it could tell: what ran there may run there still (P1)."""
@@ -374,9 +337,10 @@ class StatusKeeper:
         last = record.newest if record.resources else 0
         self.copy.put(node, order.resource, [pending_entry(order, node, last + 1, self.context.unix_s())])
 
-    def _drop_orders(self, node: str, result: OperationResult) -> None:
-        """What its result has not taken the place of. And what an earlier transition ordered before a stop: the node
-        has given that back, and tells nobody when the view has changed since."""
+    def _drop_orders(self, node: str, result: OperationResult) -> bool:
+        """What its result has not taken the place of, and what an earlier transition ordered before a stop: the node
+        has given that back. Returns whether there was any."""
+        dropped = False
         name, ended = result.resource.id, parse_transition_key(result.user_data)
         has_stopped = result.operation == "stop" and not is_failure(result)
         mine = self.copy.nodes[node].resources.get(name)
@@ -391,7 +355,8 @@ class StatusKeeper:
                 and ordered.transition_id < ended.transition_id
             )
             if entry.get("transition-key") == result.user_data or (has_stopped and is_earlier):
-                self.copy.drop_operation(node, name, number)
+                dropped = self.copy.drop_operation(node, name, number)
+        return dropped
 
     def _after_its_kin(self, node: str, resource_id: str, found: list[dict[str, str]]) -> list[dict[str, str]]:
         """A recurring operation's failure and its success have one call id: the later last-rc-change tells which is
@@ -407,19 +372,6 @@ class StatusKeeper:
             ]
             if kin and changed_s(entry) <= max(kin):
                 entry["last-rc-change"] = str(max(kin) + 1)
-        return found
-
-    def _after_its_target(self, node: str, resource_id: str, found: list[dict[str, str]]) -> list[dict[str, str]]:
-        """The policy engine tells by two nodes' clocks whether a migration has come after its target's last stop. One
-        whose order is in the status still has, whatever they say (P1); one that is known keeps its date."""
-        mine = self.copy.find(node, resource_id)
-        for entry in [entry for entry in found if entry["operation"] == "migrate_to"]:
-            known = mine.operations.values() if mine is not None else ()
-            before = [old for old in known if old.get("transition-key") == entry["transition-key"]]
-            there = self.copy.find(entry.get("migrate_target", ""), resource_id)
-            if there is not None and any(old.get("op-status") == "-1" for old in before):
-                before = list(there.operations.values())
-            entry["last-rc-change"] = str(max(map(changed_s, (entry, *before))))
         return found
 
     def forgot_to_watch(self) -> bool:
@@ -459,7 +411,7 @@ class StatusKeeper:
         resources = {}
         new_failures: list[OperationResult] = []
         for result in sorted(results, key=lambda r: r.call_id):
-            found = self._after_its_target(node, result.resource.id, entries(result, node))
+            found = entries(result, node)
             if found and is_failure(result) and not self._is_known(node, result, found[0]):
                 if self._was_cleared(node, result):
                     continue
@@ -479,7 +431,6 @@ class StatusKeeper:
                 continue
             history[entry["id"]] = entry
         known = self.copy.nodes[node].resources
-        self.doubt_targets(node, [n for n in known if not migration_target(wanted.get(n, {}).values())])
         for name in [n for n in known if n not in wanted]:
             if not known[name].is_locked or leaves_active(known[name].operations.values()):
                 self.forget_history(node, name)
@@ -533,10 +484,6 @@ class StatusKeeper:
                 self.crmd.ground.write("delete-all", xpath=write.xpath)
             else:
                 self.crmd.ground.write("modify", scope="status", xml=write.xml)
-
-
-def _is_called_off(result: OperationResult) -> bool:
-    return (result.operation, result.status) == ("migrate_to", "cancelled")
 
 
 def _as_taken(order: RunOperation, operations: Mapping[str, Mapping[str, str]]) -> RunOperation:

@@ -176,7 +176,7 @@ class TakeoverGrace:
         left_ms = until - self.context.now
         left_running = self._left_running(node, loss)
         if left_ms <= 0:
-            self.crmd.status.doubt_targets(node)
+            self.crmd.migrations.source_is_down(node)
             self._over(node, f"takeover grace of {grace_ms} ms is over", left_running)
             return
         self.waiting[node] = until

@@ -18,10 +18,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 import msgspec
-from lxml import etree
 from msgspec.structs import replace
 
+from ha.ccm.msg import ViewId
 from ha.crm.core.context import Context
+from ha.crm.core.migrations import announcement
 from ha.crm.model.history import has_ended, is_failure, operation_key
 from ha.crm.msg import JoinConfirm, Leave, Order, OrderDone, OrderSeen
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, Resource, RunOperation
@@ -35,7 +36,7 @@ STOPS = frozenset({"stop", "demote"})
 NO_LIMIT = 1 << 30
 """A batch-limit for who has to stop everything in time."""
 MAKE_ACTIVE = frozenset({"start", "promote", "migrate_to"})
-"""A migrate_from needs no record: the migrate_to before it tells where the resource may be."""
+"""A migrate_from needs no record: its node expects the resource already."""
 PATIENCE_MS = 500
 """Most operations end sooner, and a decision that knows their results is the better one."""
 UNDISTURBED = frozenset({"start", "stop", "monitor", "migrate_to"})
@@ -44,19 +45,23 @@ which is not cut in two for anything less than the loss of a node."""
 DRAIN_MS = 120_000
 """After the loss of the tengine its orders are awaited this long at most before anything new is decided."""
 
+What = RunOperation | CancelOperation | ForgetResource | Leave
+
 
 class Outstanding(msgspec.Struct):
     """`seen`: the node has the order. `orphan`: the tengine that wanted it is gone. `recorded`: the status tells of it.
-    `held`: it is given when that is committed, by the writes that it `awaits`; None while it has to be written yet."""
+    `held`: it is given when that is committed, by the writes that it `awaits`; None while it has to be written yet.
+    `then`: the migrate_to that it announces."""
 
     request: RequestAction
-    what: RunOperation | CancelOperation | ForgetResource | Leave
+    what: What
     node: str
     seen: bool = False
     orphan: bool = False
     recorded: bool = False
     held: bool = False
     awaits: frozenset[str] | None = None
+    then: RequestAction | None = None
 
 
 class Transition:
@@ -64,7 +69,6 @@ class Transition:
         self.crmd = crmd
         self.context: Context = crmd.context
         self.number = 0
-        self.graph = ""
         self.running: int | None = None
         self.aborting = False
         self.outstanding: dict[str, Outstanding] = {}
@@ -94,7 +98,6 @@ class Transition:
         assert not self.busy, f"transition {self.running} still runs"
         assert "tengine" in self.context.linked, "nobody to carry it out"
         self.number += 1
-        self.graph = graph
         self.running, self.aborting = self.number, False
         self.context.disarm("transition/patience")
         self.context.send(
@@ -192,20 +195,57 @@ class Transition:
             self._event(request)
         elif request.router and request.router != request.node:
             self._answer(request, False, "remote nodes are not supported")
-        elif request.task == "migrate_to" and self._goes_elsewhere(request):
-            self._answer(request, False, "it is on its way to another node")  # the end of that is news
+        elif request.task == "migrate_to":
+            self._migrate(request)
         elif request.task == "cancel":
             self._give(request, _cancel(request))
         elif request.task == "delete":
-            self._give(request, ForgetResource(resource_id=request.resource["id"], user_data=request.transition_key))
+            self._delete(request)
         else:
-            self._give(request, self._run(request))
+            self._give(request, self._run(self.crmd.migrations.still_expecting(request)))
 
-    def _goes_elsewhere(self, request: RequestAction) -> bool:
-        """The record of a second migration would take the place of the first one's, and with it the knowledge where the
-        resource will be (P1)."""
-        target = self.crmd.status.target_of(request.node, request.resource["id"])
-        return target not in ("", request.meta.get("migrate_target"))
+    def _migrate(self, request: RequestAction) -> None:
+        """See `migrations`. One that is on its way is not ordered a second time, but awaited by its own key."""
+        begun = self.crmd.migrations.on_their_way(request.resource["id"], source=request.node)
+        if not begun:
+            probe = announcement(request)
+            self._give(probe, self._run(probe), then=request)
+        elif begun[0].target == request.meta.get("migrate_target"):
+            request = replace(request, transition_key=begun[0].transition_key)
+            self._give(request, self._run(request))
+        else:
+            self._answer(request, False, "it is on its way to another node")  # the end of that is news
+
+    def _announced(self, request: RequestAction, in_view: ViewId | None) -> None:
+        """The target of this migrate_to has answered."""
+        is_as_decided = request.transition_id == self.running and in_view == self.context.view_id
+        is_known = self.crmd.status.is_active(request.node, request.resource["id"])
+        if is_as_decided and is_known and self.crmd.migrations.may_begin(request):
+            self._give(request, self._run(request))
+        else:
+            self._answer(request, False, "the cluster has changed while its target was probed")
+
+    def _delete(self, request: RequestAction) -> None:
+        if self.crmd.migrations.concern(request.node, request.resource["id"]):
+            self._answer(request, False, "it is migrating")
+        else:
+            self._give(request, ForgetResource(resource_id=request.resource["id"], user_data=request.transition_key))
+
+    def _let_leave(self, request: RequestAction) -> None:
+        node, status = request.node, self.crmd.status
+        coming = [
+            each for each in self.crmd.migrations.on_their_way(target=node) if each.source in self.context.members()
+        ]
+        if coming:
+            name = coming[0].resource_id
+            self.context.note("notice", f"{node} may leave when {name} has arrived, and has stopped there")
+            self._answer(request, False, f"{name} is on its way there")  # the end of the migration is news
+        elif request.node_is_probed or status.awaits_probe(node):
+            # The policy engine lets a shutdown wait for stops only; after a refresh the LRM knows no better (P1).
+            self._answer(request, False, "it is not known yet what runs there")
+        else:
+            status.let_go(node)
+            self._give(request, Leave(status.active_on(node), status.is_in_maintenance(node)))
 
     def _as_known(self, request: RequestAction) -> RequestAction:
         """By the name under which the node has the resource: an instance that was started when its clone was
@@ -224,17 +264,7 @@ class Transition:
         elif request.task == "stonith":
             self.crmd.fencing.requested(request)
         elif request.task in ("do_shutdown", "shutdown"):
-            if coming := self.crmd.status.moving_to(request.node):
-                text = f"{request.node} may leave when {coming} has arrived, and has stopped there"
-                self.context.note("notice", text)
-                self._answer(request, False, f"{coming} is on its way there")
-                return  # the end of the migration is news
-            if self._is_probed(request.node):
-                self._answer(request, False, "it is not known yet what runs there")
-                return
-            self.crmd.status.let_go(request.node)
-            in_maintenance = self.crmd.status.is_in_maintenance(request.node)
-            self._give(request, Leave(self.crmd.status.active_on(request.node), in_maintenance))
+            self._let_leave(request)
         elif request.task == "clear_failcount":
             self.crmd.clear_failures(request.resource.get("id", ""), request.node)
             self._answer(request, True)
@@ -242,21 +272,11 @@ class Transition:
             self.crmd.status.copy.drop_resource(request.node, request.resource["id"])
             self._answer(request, True)
         elif request.task == "delete":
-            self._give(request, ForgetResource(resource_id=request.resource["id"], user_data=request.transition_key))
+            self._delete(request)
         elif request.task == "probe_complete":
             self._answer(request, True)
         else:
             self._answer(request, False, f"unknown event {request.task!r}")
-
-    def _is_probed(self, node: str) -> bool:
-        """Whether the graph was made without knowing all that runs on the node. The policy engine lets a shutdown wait
-        for stops, not for probes; and after a refresh the node's LRM knows no better (P1)."""
-        if self.crmd.status.awaits_probe(node):
-            return True
-        return "_monitor_0" in self.graph and any(
-            action.get("on_node") == node and action.get("operation_key", "").endswith("_monitor_0")
-            for action in etree.fromstring(self.graph.encode()).iterfind("synapse/action_set/rsc_op")
-        )
 
     def _run(self, request: RequestAction) -> RunOperation:
         # The LRM has to tell a failure from what was expected: a new DC learns of old failures from its history.
@@ -274,7 +294,7 @@ class Transition:
             urgent=request.task in STOPS and self.crmd.is_cut_off,
         )
 
-    def _give(self, request: RequestAction, what: RunOperation | CancelOperation | ForgetResource | Leave) -> None:
+    def _give(self, request: RequestAction, what: What, then: RequestAction | None = None) -> None:
         known = self.crmd.status.copy.nodes
         if request.node not in known and request.node not in self.context.nodes:
             self._answer(request, False, f"{request.node} is no node of this cluster")
@@ -288,13 +308,17 @@ class Transition:
                 return
         if not self.outstanding:
             self.context.arm("transition/repeat", ORDER_REPEAT_MS)
-        order = Outstanding(request, what, request.node)
+        order = Outstanding(request, what, request.node, then=then)
         self.outstanding[request.transition_key] = order
-        if isinstance(what, RunOperation) and self._must_be_known_first(what):
-            order.held = True
-            self.held[request.transition_key] = order
-            self._record(order)
+        self._hold(order)
         self._send(order)
+
+    def _hold(self, order: Outstanding) -> None:
+        """Until the status tells of it, if it has to."""
+        if isinstance(order.what, RunOperation) and self._must_be_known_first(order.what):
+            order.held, order.recorded, order.awaits = True, False, None
+            self.held[order.request.transition_key] = order
+            self._record(order)
 
     def _must_be_known_first(self, what: RunOperation) -> bool:
         """Of a migration the policy engine must know after fencing, too: the target may have taken over."""
@@ -393,6 +417,14 @@ class Transition:
         self.running_on = {place: what for place, what in self.running_on.items() if place[0] != node}
         for result in message.results:
             self.result(node, result)
+        running = {what.user_data for what in message.running}
+        for key, order in list(self.outstanding.items()):
+            if order.node != node or key in running:
+                continue
+            if order.request.task == "migrate_to":
+                self._end(order, False, f"{node} has joined anew before it began")
+            else:
+                self._hold(order)  # the node's history has taken the place of its record
         self.repeat_orders(node)
 
     def repeat_orders(self, node: str) -> None:
@@ -427,7 +459,11 @@ class Transition:
         if not self.outstanding:
             self.context.disarm("transition/repeat")
             self.context.disarm("transition/drain")
-        if not order.orphan:
+        if order.orphan:
+            return
+        if ok and order.then is not None and isinstance(order.what, RunOperation):
+            self._announced(order.then, order.what.view)
+        else:
             self._answer(order.request, ok, reason)
 
     def _answer(self, request: RequestAction, ok: bool, reason: str = "") -> None:

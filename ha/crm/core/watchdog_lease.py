@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from ha.apphbd.msg import LEASE_MS
 from ha.ccm.msg import ViewId
 from ha.crm.core.context import Context
-from ha.crm.core.shutdown import HARMLESS, active_resources
+from ha.crm.core.shutdown import HARMLESS
 from ha.crm.model.self_fencing import least_wait_ms, wait_of
 from ha.crm.model.takeover import HUNG_WORKER_MS
 from ha.lrm.msg import GetHistory, History, RunOperation
@@ -162,7 +162,7 @@ class WatchdogLease:
             return
         given = [each.what for each in self.crmd.orders.given.values() if isinstance(each.what, RunOperation)]
         changing = any(order.operation not in HARMLESS for order in (*message.running, *given))
-        if not changing and not message.doubtful and not active_resources(message.results):
+        if not changing and message.leaves_nothing_active:
             self._renew_from(asked_at)
 
     def _renew_from(self, since: Instant) -> None:

@@ -17,7 +17,8 @@ from msgspec import Struct
 from ha.cib.model.characters import NOT_XML
 from ha.crm.model import FEATURE_SET
 from ha.crm.msg import AgentTraits
-from ha.lrm.msg import OperationResult, RunOperation
+from ha.lrm.msg import ARRIVES_FROM, FINDS_INACTIVE, OperationResult, RunOperation
+from ha.pe.model.history import ARRIVAL
 
 STATUS_CODES: Mapping[str, int] = {
     "pending": -1,
@@ -106,27 +107,26 @@ def counts_as_failure(result: OperationResult) -> bool:
 
 
 def leaves_active(operations: Iterable[Mapping[str, str]]) -> bool:
-    """Whether the last of a resource's operations in the status leaves it running. One under way may."""
+    """Whether the last of a resource's operations in the status leaves it running. One under way may, and one after
+    which it is expected."""
     last = _last(operations)
-    return last is not None and last not in (("stop", "0"), ("monitor", "5"), ("monitor", "7"))
+    return bool(last) and (_outcome(last) not in FINDS_INACTIVE or last.get("crm-debug-origin") == ARRIVAL)
 
 
 def is_promoted(operations: Iterable[Mapping[str, str]]) -> bool:
     """Whether the last of an active resource's operations leaves it promoted."""
-    return _last(operations) in (("promote", "0"), ("monitor", str(RC_PROMOTED)))
+    return _outcome(_last(operations)) in (("promote", RC_OK), ("monitor", RC_PROMOTED))
 
 
-def _last(operations: Iterable[Mapping[str, str]]) -> tuple[str, str] | None:
-    """The newest that is not repeated, and its result."""
-    newest = max((o for o in operations if o.get("interval", "0") == "0"), key=call_id, default=None)
-    return None if newest is None else (newest.get("operation", ""), newest.get("rc-code", ""))
+def _last(operations: Iterable[Mapping[str, str]]) -> Mapping[str, str]:
+    """The newest that is not repeated, rather than its copy as the last failure; empty if there is none."""
+    once = (entry for entry in operations if entry.get("interval", "0") == "0")
+    return max(once, key=lambda entry: (call_id(entry), entry.get("id", "").endswith("_last_0")), default={})
 
 
-def migration_target(operations: Iterable[Mapping[str, str]]) -> str:
-    """Where a live migration goes that is under way, or that nothing has followed yet; "" if there is none. What an old
-    failure has left does not count."""
-    going = (o for o in operations if o["operation"] == "migrate_to" and not o["id"].endswith("_last_failure_0"))
-    return next((o.get("migrate_target", "") for o in going), "")
+def _outcome(entry: Mapping[str, str]) -> tuple[str, int]:
+    code = entry.get("rc-code", "")
+    return entry.get("operation", ""), int(code) if code.isdecimal() else RC_UNKNOWN
 
 
 def lock_after(result: OperationResult) -> str:
@@ -167,7 +167,10 @@ def entries(result: OperationResult, node: str, traits: AgentTraits | None = Non
     else:
         ids = [f"{name}_last_0"]
     common = _attributes(result, node, traits)
-    return [{"id": each, **common} for each in ids]
+    found = [{"id": each, **common} for each in ids]
+    if ARRIVES_FROM in result.meta:
+        found[-1]["crm-debug-origin"] = ARRIVAL
+    return found
 
 
 def pending_entry(order: RunOperation, node: str, number: int, now_s: int) -> dict[str, str]:

@@ -28,6 +28,16 @@ class StatusWrite(NamedTuple):
     xml: str
 
 
+class Migration(NamedTuple):
+    """A migrate_to that was ordered and has not ended; `entry_id` is that of its lrm_rsc_op."""
+
+    resource_id: str
+    source: str
+    target: str
+    transition_key: str
+    entry_id: str
+
+
 PATHS_AT_ONCE = 16
 PATHS_LENGTH = 4_000
 """What one write deletes at most; the cib takes no longer XPath."""
@@ -123,6 +133,8 @@ class Status:
         self.nodes: dict[str, NodeRecord] = {}
         self._changed: dict[str, dict[str, set[str]]] = {}
         self._deleted: dict[str, None] = {}
+        self._migrating: set[tuple[str, str]] = set()
+        """Nodes and resources among which all migrations are: every probe and stop asks for them."""
 
     @classmethod
     def read(cls, section: etree._Element | None) -> Status:
@@ -143,7 +155,20 @@ class Status:
             pairs = state.iterfind(f"transient_attributes//nvpair[@name='{MAINTENANCE}']")
             record.maintenance = {pair.get("id", "") for pair in pairs if boolean(pair.get("value"))}
             status.nodes[uname] = record
+            if b"migrate_to" in record.unread:
+                status._migrating.update((uname, name) for name in record.resources)
         return status
+
+    def migrations(self) -> list[Migration]:
+        found = [
+            Migration(name, node, entry.get("migrate_target", ""), entry.get("transition-key", ""), number)
+            for node, name in sorted(self._migrating)
+            if (mine := self.find(node, name)) is not None
+            for number, entry in mine.operations.items()
+            if (entry.get("operation"), entry.get("op-status")) == ("migrate_to", "-1")
+        ]
+        self._migrating = {(each.source, each.resource_id) for each in found}
+        return found
 
     def node(self, uname: str, node_id: str) -> NodeRecord:
         """The record of a node, made when there is none."""
@@ -170,6 +195,8 @@ class Status:
             number = attributes["id"]
             if mine.operations.get(number) != attributes:
                 mine.operations[number] = attributes
+                if attributes.get("operation") == "migrate_to":
+                    self._migrating.add((uname, resource.id))
                 record.newest = max(record.newest, call_id(attributes))
                 self._changed.setdefault(uname, {}).setdefault(resource.id, set()).add(number)
                 changed = True

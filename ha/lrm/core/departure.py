@@ -16,7 +16,7 @@ from ha.lrm.core.slots import DEFAULT_TIMEOUT_MS, Slots
 from ha.lrm.model import codes
 from ha.lrm.model.execution import KeepRecord
 from ha.lrm.model.records import DOUBT_PREFIX, encode
-from ha.lrm.msg import ForgetResource, OperationResult, RunOperation
+from ha.lrm.msg import OF_ONE_OPERATION, ForgetResource, OperationResult, RunOperation
 from ha.machine import Effect, Execute, Instant, Local, Note, Send
 from ha.rmd.msg import ResourcesStopped
 
@@ -32,11 +32,6 @@ CHANGES_STATE = frozenset(
 OURS = "0:0:0:00000000-0000-0000-0000-000000000000"
 """The transition key of the LRM's own orders: of no transition, and 0 is what they are to end with. Without a key the
 scheduler would take their results for failures."""
-
-OF_ONE_OPERATION = frozenset(
-    {"op_target_rc", "timeout", "interval", "name", "on_fail", "start_delay", "record_pending"}
-)
-"""Meta attributes that a stop does not take over from the operation before it."""
 
 
 class Departure:
@@ -137,16 +132,7 @@ def may_be_active(queue: ResourceQueue) -> bool:
     if queue.running is not None and queue.running.recurring is None:
         return True
     latest = _latest(queue)
-    if latest is None:
-        return True
-    if latest.status != "done":
-        return True
-    match latest.operation:
-        case "stop":
-            return latest.rc != codes.SUCCESS
-        case "monitor":
-            return latest.rc not in {codes.NOT_RUNNING, codes.ERR_INSTALLED}
-    return True
+    return latest is None or not latest.leaves_inactive
 
 
 def _latest(queue: ResourceQueue) -> OperationResult | None:

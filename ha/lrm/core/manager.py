@@ -36,6 +36,7 @@ from ha.lrm.msg import (
     Metadata,
     RunAlert,
     RunOperation,
+    WithdrawBeginnings,
 )
 from ha.machine import (
     Client,
@@ -154,6 +155,7 @@ class ResourceManager:
             RunOperation: lambda: slots.run(message, now),  # type: ignore[arg-type]
             CancelOperation: lambda: slots.cancel(message),  # type: ignore[arg-type]
             ForgetResource: lambda: self._running_departure().forget(message, now),  # type: ignore[arg-type]
+            WithdrawBeginnings: lambda: slots.withdraw_beginnings(now),
             GetHistory: lambda: [Send(CRMD, self._history())],
             RunAlert: lambda: self._running_alerts().run(message, now),  # type: ignore[arg-type]
         }

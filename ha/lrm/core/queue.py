@@ -17,7 +17,7 @@ from msgspec import Struct, field
 
 from ha.lrm.model import codes
 from ha.lrm.model.records import RecurringRecord, ResourceRecord
-from ha.lrm.msg import OperationResult, Resource, RunOperation
+from ha.lrm.msg import ARRIVES_FROM, OperationResult, Resource, RunOperation
 
 MAX_RECENT_RESULTS = 8
 """Results kept for orders that are repeated. The crmd repeats what it has no answer to, never older ones."""
@@ -31,6 +31,7 @@ RUN_ONCE = frozenset({"start", "stop", "migrate_to", "migrate_from"})
 """Operations that a second orderer need not have run again: what is under way does what it wants. A second migrate_to
 would even fail, for the resource has gone, and have it restarted."""
 
+BEGINNINGS = frozenset({"start", "promote", "migrate_to", "migrate_from"})
 ENDS_WITH = frozenset({"stop", "demote"})
 BEGIN_WITH = frozenset({"start", "migrate_from"})
 RELOADS = frozenset({"reload", "reload-agent"})
@@ -127,17 +128,30 @@ class ResourceQueue(Struct, eq=False):
         if self.running is not None and self.running.recurring is recurring:
             self.running.discard = True
 
+    def tasks(self) -> list[Task]:
+        """All that have not ended, in their order."""
+        return [*([self.running] if self.running else []), *self.waiting]
+
+    def beginnings(self) -> list[Task]:
+        """What would make it active, here or elsewhere, and has not begun."""
+        return [task for task in self.waiting if task.job == "" and task.order.operation in BEGINNINGS]
+
+    @property
+    def is_ending(self) -> bool:
+        """Whether it was last told to stop, whatever came of that, or is to be forgotten."""
+        told = [self.last.operation] if self.last is not None else []
+        told += [task.order.operation for task in self.tasks() if task.order.operation not in KEEPS_RECURRING]
+        return bool(self.forgetters) or told[-1:] == ["stop"]
+
     def is_pending(self, recurring: Recurring) -> bool:
         """Whether a run of it is waiting or under way."""
-        tasks = [*self.waiting, *([self.running] if self.running else [])]
-        return any(task.recurring is recurring for task in tasks)
+        return any(task.recurring is recurring for task in self.tasks())
 
     def find_pending(self, order: RunOperation) -> Task | None:
         """The task of the same order, sent before and not ended yet."""
         if not order.user_data:
             return None
-        tasks = [*([self.running] if self.running else []), *self.waiting]
-        return next((task for task in tasks if same_order(task.order, order) and not task.discard), None)
+        return next((task for task in self.tasks() if same_order(task.order, order) and not task.discard), None)
 
     def take_over(self, order: RunOperation) -> bool:
         """Whether an equal operation is the last that was ordered and has not ended: its result is now the order's.
@@ -219,8 +233,7 @@ class ResourceQueue(Struct, eq=False):
 
     def unreported(self) -> list[RunOperation]:
         """Orders without a result yet: waiting, under way, or repeated ones before their first end."""
-        tasks = [*([self.running] if self.running else []), *self.waiting]
-        orders = [task.order for task in tasks if task.recurring is None and not task.discard]
+        orders = [task.order for task in self.tasks() if task.recurring is None and not task.discard]
         return orders + [known.order for _, known in sorted(self.recurring.items()) if known.last is None]
 
     def record(self) -> ResourceRecord:
@@ -266,7 +279,7 @@ def equal_work(one: RunOperation, other: RunOperation) -> bool:
 def _peers(order: RunOperation) -> tuple[str, ...]:
     """Between which nodes a resource migrates."""
     if not order.operation.startswith("migrate_"):
-        return ()
+        return (order.meta.get(ARRIVES_FROM, ""),)
     return tuple(order.meta.get(name, "") for name in ("migrate_source", "migrate_target"))
 
 

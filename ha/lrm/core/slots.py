@@ -58,7 +58,8 @@ IN_THE_WAY = "the resource has to be stopped at once"
 HAS_MIGRATED = "the resource has migrated already"
 """A DC that is new, or has just changed its mind, did not know it. The agent would call it a failure."""
 
-BEGINNINGS = frozenset({"start", "promote", "migrate_to", "migrate_from"})
+IS_ENDING = "the resource is being stopped or forgotten"
+WITHDRAWN = "the DC decides anew"
 OVERTAKEN = "a stop was ordered before it began"
 
 Kind = Literal["stops", "monitors", "orders"]
@@ -106,8 +107,7 @@ class Slots:
             if queue.find_pending(order) is not None or self._is_first_run_due(queue, order):
                 return effects
             if order.operation == "stop":
-                overtaken = [task for task in queue.waiting if task.job == "" and task.order.operation in BEGINNINGS]
-                effects += self._give_back(queue, overtaken, OVERTAKEN)
+                effects += self._give_back(queue, queue.beginnings(), OVERTAKEN)
             if queue.take_over(order):
                 note = Note("info", f"{_name(order)} is under way already; its end answers this order too")
                 self._reconsider(queue)  # what is urgent now needs no slot
@@ -115,6 +115,8 @@ class Slots:
             if order.operation == "migrate_to" and queue.running is None and queue.has_migrated:
                 queue.has_migrated = False  # should the scheduler insist, the agent has the last word
                 refusal = stale = HAS_MIGRATED
+            elif order.operation == "migrate_to" and queue.is_ending:
+                refusal = stale = IS_ENDING
         refusal = refusal or self._check_limits(order, queue)
         if refusal:
             note = Note("warning", f"{_name(order)} refused: {refusal}")
@@ -145,6 +147,13 @@ class Slots:
             queue.waiting = deque(task for task in queue.waiting if task.job != "")
             self._reconsider(queue)
         return effects
+
+    def withdraw_beginnings(self, now: Instant) -> list[Effect]:
+        effects: list[Effect] = []
+        for _, queue in sorted(self.queues.items()):
+            if waiting := queue.beginnings():
+                effects += self._give_back(queue, waiting, WITHDRAWN)
+        return effects + self.pump(now)
 
     def make_way(self, queue: ResourceQueue) -> list[Effect]:
         """For a stop that cannot wait: what runs is killed, as at its timeout; what waits is given back."""

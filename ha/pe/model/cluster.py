@@ -59,15 +59,15 @@ class Cluster:
     elements have a name."""
 
     __slots__ = (
-        "_by_history", "_by_id", "_node_by_id", "_node_by_name", "actions", "cancel_removed_actions", "colocations",
-        "concurrent_fencing", "curtailed", "dc", "document", "failed", "fence_action", "fence_remote_without_quorum",
-        "fencing_enabled", "have_fencing", "have_remote_nodes", "health_colours", "histories", "in_maintenance",
-        "kind_of", "locations", "lrm_index", "next_action_id", "no_quorum_policy", "node_pending_ms", "nodes", "now",
-        "on_fail_block", "op_defaults", "options", "orderings", "parameter_checks", "placement_strategy",
-        "priority_fencing_ms", "probe_resources", "quorate", "recheck_by", "reporter", "resources", "restart_marks",
-        "rsc_defaults", "sanitized", "shutdown_lock", "shutdown_lock_ms", "singletons", "start_failure_fatal",
-        "startup_fencing", "stop_all", "stop_needed", "stop_removed_resources", "symmetric", "tags", "templates",
-        "tickets", "turns", "unfencing", "unsettled", "wants_tables",
+        "_by_history", "_by_id", "_node_by_id", "_node_by_name", "actions", "arrivals", "cancel_removed_actions",
+        "colocations", "concurrent_fencing", "curtailed", "dc", "document", "failed", "fence_action",
+        "fence_remote_without_quorum", "fencing_enabled", "have_fencing", "have_remote_nodes", "health_colours",
+        "histories", "in_maintenance", "kind_of", "locations", "lrm_index", "next_action_id", "no_quorum_policy",
+        "node_pending_ms", "nodes", "now", "on_fail_block", "op_defaults", "options", "orderings", "parameter_checks",
+        "placement_strategy", "priority_fencing_ms", "probe_resources", "quorate", "recheck_by", "reporter",
+        "resources", "restart_marks", "rsc_defaults", "sanitized", "shutdown_lock", "shutdown_lock_ms", "singletons",
+        "start_failure_fatal", "startup_fencing", "stop_all", "stop_needed", "stop_removed_resources", "symmetric",
+        "tags", "templates", "tickets", "turns", "unfencing", "unsettled", "wants_tables",
     )  # fmt: skip
 
     def __init__(
@@ -100,6 +100,8 @@ class Cluster:
         """Sentences about resources that get fewer instances than they ask for."""
         self.parameter_checks: list[ParameterCheck] = []
         self.stop_needed: list[Resource] = []
+        self.arrivals: list[tuple[Resource, Node]] = []
+        """Where a live migration that is over may have left a resource, and nobody has looked since."""
         self.recheck_by: int | None = None
         self.unsettled: dict[str, None] = {}
         """Outermost resources that every decision must look at, whatever has changed: their failures expire, or put a
@@ -123,6 +125,11 @@ class Cluster:
         self.fence_action = "reboot"
         self.placement_strategy = "default"
         self.priority_fencing_ms = self.node_pending_ms = self.shutdown_lock_ms = 0
+
+    @property
+    def stops_everything(self) -> bool:
+        """Whether others may start what runs here when the takeover grace is over (P1)."""
+        return not (self.quorate or self.fencing_enabled or self.no_quorum_policy in ("ignore", "freeze"))
 
     def instances_within(self, limit: int, resource_id: str, wanted: int) -> int:
         """As many instances as the resource wants, or `limit`."""

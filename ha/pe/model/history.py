@@ -49,6 +49,10 @@ class Execution(IntEnum):
     NO_SECRETS = 11
 
 
+ARRIVAL = "arrival"
+"""The crm-debug-origin of a probe or stop after which the resource may have come by a live migration."""
+
+
 class Recorded:
     """One operation as the text of the history has it: an entry with `id`, under the resource's name `owner`.
 
@@ -78,16 +82,21 @@ class ResourceHistory:
 
     `agent` is the (type, class, provider) that did it, `span` what `core.status.history_facts.span_of` found.
     `finds_nothing`: there is nothing but a plain probe, which found the resource not running.
+    `arrival`: the operation since which the node expects the resource.
     """
 
-    __slots__ = ("agent", "element", "finds_nothing", "id", "operations", "span")
+    __slots__ = ("agent", "arrival", "element", "finds_nothing", "id", "operations", "span")
 
     def __init__(self, element: Element, operations: list[Recorded], finds_nothing: bool) -> None:
         self.element = element
         self.id = element.get("id")
         self.agent = (element.get("type"), element.get("class"), element.get("provider"))
         self.operations = operations
-        self.finds_nothing = finds_nothing
+        self.arrival: Recorded | None = None
+        for recorded in operations:
+            if recorded.element.get("crm-debug-origin") == ARRIVAL:
+                self.arrival = recorded
+        self.finds_nothing = finds_nothing and self.arrival is None
         self.span: tuple[int, int] | None = None
 
 

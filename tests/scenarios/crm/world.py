@@ -19,7 +19,7 @@ from ha.attrd.model import failure
 from ha.ccm.msg import ChangeNodes, ConfirmedDown, Member, MembershipEvent, NodesChanged, View, ViewId
 from ha.cib import msg as cib
 from ha.crm import msg as crm
-from ha.crm.core import Crmd, build, shutdown
+from ha.crm.core import Crmd, build
 from ha.crm.model import FEATURE_SET
 from ha.heartbeat.msg import ModuleStatus, NothingRuns
 from ha.ipc import codec
@@ -334,7 +334,9 @@ class World:
 
     def _heartbeat(self, node: Node, message: Message) -> None:
         assert isinstance(message, NothingRuns)
-        active = [table for table in node.lrm.values() if shutdown.active_resources(list(table.values()))]
+        active = [
+            table for table in node.lrm.values() if lrm.History(results=list(table.values()), running=[]).active()
+        ]
         assert not active, f"it is not true: {active}"
         node.nothing_runs = True
 
@@ -565,6 +567,8 @@ class World:
 
     def _lrmd(self, node: Node, message: Message) -> None:
         match message:
+            case lrm.WithdrawBeginnings():
+                pass  # nothing waits here
             case lrm.GetHistory():
                 results = [r for table in node.lrm.values() for r in table.values()]
                 self.give(node.name, "lrmd", lrm.History(results=results, running=list(node.running.values())))

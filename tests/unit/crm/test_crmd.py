@@ -12,7 +12,6 @@ from ha.crm.core import Crmd, build
 from ha.crm.core.context import Context, Settings
 from ha.crm.core.fsm import MAY_BECOME, Fsm
 from ha.crm.core.join import Candidate
-from ha.crm.core.shutdown import active_resources
 from ha.crm.model import FEATURE_SET
 from ha.heartbeat.msg import Deliver, ModuleStatus
 from ha.lrm.msg import AgentChanged, GetMetadata, History, Metadata, OperationResult, Resource, RunOperation
@@ -206,8 +205,9 @@ def test_which_resources_are_active_by_their_last_operation() -> None:
             status="done",
         )
 
-    assert active_resources(
-        [
+    assert History(
+        running=[],
+        results=[
             of("A", "start", 0, 1),
             of("B", "start", 0, 2),
             of("B", "stop", 0, 3),
@@ -220,8 +220,8 @@ def test_which_resources_are_active_by_their_last_operation() -> None:
             of("G", "monitor", 5, 10),
             of("H", "stop", 1, 11),  # the LRM keeps the last operation only
             of("I", "migrate_to", 1, 12),
-        ]
-    ) == {"A", "D", "F", "H", "I"}
+        ],
+    ).active() == {"A", "D", "F", "H", "I"}
 
 
 def test_the_view_does_not_go_back() -> None:

@@ -24,9 +24,9 @@ def test_a_migration_that_was_given_back_for_a_stop_is_on_its_way_no_more() -> N
     where = {"migrate_source": "n2", "migrate_target": "n3"}
     order = RunOperation(resource=VM, operation="migrate_to", timeout_ms=1, user_data="2:2:0:dc", meta=where)
     status.record_order("n2", order)
-    assert status.target_of("n2", "vm") == "n3"
+    assert [each.target for each in status.copy.migrations()] == ["n3"]
     status.record("n2", ended("stop", 7, "3:3:0:dc"))
-    assert status.target_of("n2", "vm") == ""
+    assert not status.copy.migrations()
 
 
 def test_a_lock_ends_with_the_start_also_when_the_option_is_off_by_then() -> None:

@@ -17,6 +17,9 @@ from ha.pe.model.roles import Role
 
 def schedule_probes(cluster: Cluster) -> None:
     """Creates the probes of all resources on all usable nodes, if there are to be any."""
+    for resource, node in cluster.arrivals:
+        if not node.unclean and not _is_seen_to(resource, node):
+            _probe_before_start(resource, node)
     if not cluster.probe_resources:
         return
     for node in cluster.nodes:
@@ -26,6 +29,11 @@ def schedule_probes(cluster: Cluster) -> None:
             continue
         if not node.unclean and node.probes_allowed:
             probe_each(cluster.resources, node)
+
+
+def _is_seen_to(resource: Resource, target: Node) -> bool:
+    """Whether a migrate_from or a stop will tell how it is on the target of a migration."""
+    return resource.managed and target in resource.active
 
 
 def probe_each(resources: list[Resource], node: Node) -> bool:
@@ -47,6 +55,11 @@ def probe_on_node(resource: Resource, node: Node) -> bool:
         return False
     if node.is_guest and not _guest_stays(resource, node):
         return False
+    _probe_before_start(resource, node)
+    return True
+
+
+def _probe_before_start(resource: Resource, node: Node) -> None:
     probe = _probe_action(resource, node)
     top = resource.top if resource.top.is_clone else resource
     flags = ORDERED
@@ -55,7 +68,6 @@ def probe_on_node(resource: Resource, node: Node) -> bool:
     cluster = resource.cluster
     new_ordering(cluster, flags, first=probe, then_resource=top, then_key=top.key("start"))
     new_ordering(cluster, ORDERED, first=probe, then_resource=top, then_key=resource.key("reload-agent"))
-    return True
 
 
 def _may_run_agent(resource: Resource, node: Node) -> bool:

@@ -53,6 +53,8 @@ def _check_history(resource: Resource, node: Node, history: ResourceHistory) -> 
         return
     for recorded in history.operations[max(start, 0) :]:
         operation, task, interval = recorded.element, recorded.task, recorded.interval_ms
+        if recorded is history.arrival:
+            continue  # it has the parameters of the migration's source
         if interval > 0 and (resource.maintenance or node.maintenance):
             schedule_cancel(resource, operation.get("call-id"), task, interval, node, "maintenance mode")
         elif interval > 0 or task.lower() in ("monitor", "start", "promote", "migrate_from"):

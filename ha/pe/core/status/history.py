@@ -14,9 +14,10 @@ from ha.pe.core.actions.operations import (
 from ha.pe.core.configuration.resources import contains_remote_connection, target_role, unpack_resource
 from ha.pe.core.configuration.sections import create_node, link_remote_node
 from ha.pe.core.placement.node_scores import add_node_score, ban_everywhere
+from ha.pe.core.status.arrivals import read_arrival
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.core.status.history_facts import histories_of, span_of
-from ha.pe.core.status.history_results import Findings, read_operation
+from ha.pe.core.status.history_results import Findings, read_operation, set_active
 from ha.pe.core.status.running import add_running
 from ha.pe.model.action import OPTIONAL, OnFail, operation_key
 from ha.pe.model.cluster import Cluster
@@ -64,11 +65,23 @@ def _read_resource_history(cluster: Cluster, node: Node, history: ResourceHistor
     findings = Findings()
     for operation in operations:
         read_operation(resource, node, operation, findings)
+    if resource.orig_role <= Role.STOPPED:
+        _read_doubt(resource, node, history, findings)
     _note_recurring(resource, node, history)
     _conclude(resource, node, findings.on_fail)
     _limit_role(resource)
     resource.orig_role = max(resource.orig_role, saved_role)
     return resource
+
+
+def _read_doubt(resource: Resource, node: Node, history: ResourceHistory, findings: Findings) -> None:
+    """No result says that it is active there, and yet it may be (P1). Ours, not Pacemaker's."""
+    if node.out_of_reach:
+        if history.arrival is not None or (history.operations and resource.orig_role is Role.UNKNOWN):
+            set_active(resource)
+    elif history.arrival is not None and node.online and read_arrival(resource, node, history.arrival):
+        set_active(resource)
+        findings.on_fail = max(findings.on_fail, OnFail.RESTART)
 
 
 def _limit_role(resource: Resource) -> None:

@@ -304,7 +304,7 @@ def _note_pending(entry: Entry, last_failure: Element | None) -> None:
         set_active(resource)
     elif entry.task == "promote":
         resource.orig_role = Role.PROMOTED
-    elif entry.task == "migrate_to" and (entry.node.unclean or entry.node.out_of_reach):
+    elif entry.task == "migrate_to" and entry.node.unclean:
         # The target may have got it, and must be cleaned up.
         target = resource.cluster.node(entry.element.get("migrate_target"))
         if target is not None:

@@ -7,6 +7,7 @@ A migration leaves a migrate_to on the source and a migrate_from on the target, 
 from __future__ import annotations
 
 from ha.pe.core.status import history_order
+from ha.pe.core.status.arrivals import is_expected_on
 from ha.pe.core.status.failcounts import lrm_entries
 from ha.pe.core.status.running import add_running
 from ha.pe.model.element import Element
@@ -88,7 +89,8 @@ def read_migration_source(entry: Entry) -> None:
         return
     source, target = ends
     source_changed = _state_change_after(resource, source, entry.element)
-    migrate_from = _find(resource, "migrate_from", target, source, None)
+    is_expected = is_expected_on(resource, target)  # then all that the target has done came before
+    migrate_from = None if is_expected else _find(resource, "migrate_from", target, source, None)
     exit_code, status = OK, int(Execution.PENDING)
     if migrate_from is not None:
         if source_changed:
@@ -96,7 +98,7 @@ def read_migration_source(entry: Entry) -> None:
         exit_code = integer(migrate_from.get("rc-code")) or 0
         found = integer(migrate_from.get("op-status"))
         status = status if found is None else found
-    target_changed = _newer_state(resource, target, entry.element, migrate_from)
+    target_changed = not is_expected and _newer_state(resource, target, entry.element, migrate_from)
     if source_changed and target_changed:
         return
     if exit_code == OK and status == Execution.DONE:

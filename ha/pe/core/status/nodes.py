@@ -77,9 +77,8 @@ def _read_node_state(cluster: Cluster, element: Element) -> None:
     _read_wishes(node)
     node.unclean = False
     node.seen = True
-    stays = cluster.quorate or cluster.fencing_enabled or cluster.no_quorum_policy in ("ignore", "freeze")
     node.out_of_reach = bool(element.get("awaited"))
-    if node.out_of_reach and stays:
+    if node.out_of_reach and not cluster.stops_everything:
         # Ours, not Pacemaker's. Who has to stop everything cannot wait for it. It answers no probe.
         node.awaited = node.maintenance = True
         node.probes_allowed = False
