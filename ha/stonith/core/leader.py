@@ -241,11 +241,11 @@ class Leader:
 
     def _try_next(self, request: Request, now: Instant) -> list[Effect]:
         assert request.plan is not None
-        stale = self._stale_reason(request, now)
+        device, action, matters = request.plan.levels[request.level][request.step]
+        stale = self._stale_reason(request, now) if matters else ""
         if stale:
             request.failures.append(stale)
             return self._finish(request, False, now)
-        device, action, matters = request.plan.levels[request.level][request.step]
         is_last = request.level + 1 >= len(request.plan.levels)
         if request.candidates and matters and not is_last and now >= request.step_until_ms:
             self._put_off(request)
@@ -265,7 +265,7 @@ class Leader:
             action=action,
             target=request.target,
             timeout_ms=max(1, self._attempt_ms(request, device, action, left_ms)),
-            view=request.view,
+            view=request.view if matters else None,  # the power comes back in the view that its cut has made
             confirms=self._confirms(request),
             cause=request.cause,
         )

@@ -42,6 +42,8 @@ class Orders:
         self._hands = hands
         self._self_fencing = self_fencing
         self._outcomes: OrderedDict[str, DeviceRan] = OrderedDict()
+        self._adopted: dict[str, RunDevice | None] = {}
+        """Keys of an earlier stonithd's fences that are awaited, with the order if it has come again."""
         self._joined: dict[tuple[str, str, str, str, bool], dict[str, str]] = {}
         """By device, action, target and its life, and whether a person wants it: orders of other leaders that the fence
         under way answers too, with who gave them. The next DC asks again for the fence of the one before."""
@@ -61,9 +63,16 @@ class Orders:
             kind="fence", key=ticket.key, device=Device(ticket.device, ""), action=ticket.action, target=ticket.target,
             timeout_ms=ADOPTED_TIMEOUT_MS, requester=ticket.requester, on_end=_nothing,
         )  # fmt: skip
-        task.on_end = lambda result, at: self._ended(task.key, task.requester, result, at, task.job)
+        task.on_end = lambda result, at: self._adopted_ended(task, result, at)
+        self._adopted[ticket.key] = None
         text = f"{ticket.action} of {ticket.target} by {ticket.device} of an earlier stonithd is taken up"
         return [Note("notice", text), *self._hands().adopt(job, task, now)]
+
+    def _adopted_ended(self, task: Task, result: FenceAgentResult, now: Instant) -> list[Effect]:
+        """One that had never begun is begun now, if it was asked for again meanwhile."""
+        effects = self._ended(task.key, task.requester, result, now, task.job)
+        order = self._adopted.pop(task.key, None)
+        return effects + self.run(order, task.requester, now) if order and result.fate == "revoked" else effects
 
     # An order --------------------------------------------------------------------------------------------------------
 
@@ -74,6 +83,8 @@ class Orders:
         under_way = self._hands().find(order.key) or self._self_fencing.find(order.key)
         if under_way is not None:
             under_way.requester = requester
+            if order.key in self._adopted:
+                self._adopted[order.key] = order
             return []
         refusal = self._refusal(order)
         if refusal:

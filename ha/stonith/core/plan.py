@@ -7,8 +7,8 @@ an agent that knows no reboot. The target is fenced once everything is off, what
 guards a disk or a port stays off: the target still runs all that it ran (P1).
 
 `on` of a member is unfencing: it is there and wants to use what a device guards, so that every device whose meta-data
-calls `on` automatic must let it, and no power switch has anything to do. Where such an agent works on the node itself
-(on_target), no other node can do it.
+calls `on` automatic, or that `provides` it, must let it, and no power switch has anything to do. Where such an agent
+works on the node itself (on_target), no other node can do it.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class Plan(Struct, frozen=True):
 
 def make_plan(registry: Registry, target: str, action: FenceAction, members: tuple[str, ...] = ()) -> Plan:
     if action == "on" and target in members:
-        guards = [device for device in registry.able(target, action) if registry.traits(device.agent).unfences]
+        guards = [device for device in registry.able(target, action) if _guards(registry, device)]
         if guards:
             return Plan((_steps(registry, guards, action),))
     topology = registry.configuration.levels_of(target)
@@ -57,12 +57,18 @@ def _steps(registry: Registry, devices: list[Device], action: FenceAction) -> tu
     if action != "reboot" or (len(devices) == 1 and _can_reboot(registry, devices[0])):
         return tuple((device.id, action, True) for device in devices)
     off: list[Step] = [(device.id, "off", True) for device in devices]
-    switches = [each for each in devices if each.agent != FENCE_WATCHDOG and not registry.traits(each.agent).unfences]
+    switches = [each for each in devices if each.agent != FENCE_WATCHDOG and not _guards(registry, each)]
     return (*off, *((device.id, "on", False) for device in switches))
+
+
+def _guards(registry: Registry, device: Device) -> bool:
+    return device.provides_unfencing or registry.traits(device.agent).unfences
 
 
 def _can_reboot(registry: Registry, device: Device) -> bool:
     traits = registry.traits(device.agent)
+    if _guards(registry, device) and device.action_name("reboot") == "reboot":
+        return False  # it would let the target in again
     return not traits.known or device.action_name("reboot") in traits.actions
 
 

@@ -112,7 +112,7 @@ def _devices(configuration: etree._Element, bans: dict[str, frozenset[str]]) -> 
         kind = next((source.get("class") for source in sources if source.get("class")), "")
         agent = next((source.get("type") for source in sources if source.get("type")), "")
         device_id = primitive.get("id", "")
-        if kind != "stonith" or not agent or not device_id or _is_stopped(configuration, primitive, sources):
+        if kind != "stonith" or not agent or not device_id or _meta(configuration, sources, "target-role") == "stopped":
             continue
         parameters: dict[str, str] = {}
         for source in sources:
@@ -121,17 +121,16 @@ def _devices(configuration: etree._Element, bans: dict[str, frozenset[str]]) -> 
         banned = bans.get(device_id, ABSENT)
         for ancestor in primitive.iterancestors("group", "clone"):
             banned |= bans.get(ancestor.get("id", ""), ABSENT)
-        devices[device_id] = Device(device_id, agent, parameters, banned)
+        unfences = _meta(configuration, sources, "provides") == "unfencing"
+        devices[device_id] = Device(device_id, agent, parameters, banned, provides_unfencing=unfences)
     return dict(sorted(devices.items()))
 
 
-def _is_stopped(configuration: etree._Element, primitive: etree._Element, sources: list[etree._Element]) -> bool:
-    """The innermost target-role decides."""
-    for source in [*sources, *primitive.iterancestors("group", "clone")]:
-        role = _attributes(configuration, source, "meta_attributes").get("target-role", "")
-        if role:
-            return role.lower() == "stopped"
-    return False
+def _meta(configuration: etree._Element, sources: list[etree._Element], name: str) -> str:
+    """Of a primitive and its template, in lower case. The innermost value decides."""
+    holders = [*sources, *sources[0].iterancestors("group", "clone")]
+    values = (_attributes(configuration, holder, "meta_attributes").get(name, "") for holder in holders)
+    return next(filter(None, values), "").lower()
 
 
 def _attributes(configuration: etree._Element, holder: etree._Element, kind: str) -> dict[str, str]:

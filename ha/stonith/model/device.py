@@ -53,6 +53,8 @@ class Device(Struct, frozen=True):
     banned: frozenset[str] = frozenset()
     only: frozenset[str] | None = None
     """When set, no other nodes may use it (an opt-in rule)."""
+    provides_unfencing: bool = False
+    """Meta attribute provides=unfencing: it guards a disk or a port, whatever its agent's meta-data says."""
 
     def may_run_on(self, node: str) -> bool:
         return node not in self.banned and (self.only is None or node in self.only)

@@ -112,3 +112,13 @@ def test_a_device_of_two_levels_is_tried_for_each() -> None:
     world.nodes["n1"].fences("n2", timeout_ms=60_000)
     world.advance(70_000)
     assert [told.ok for told in world.nodes["n1"].fenced()] == [True]
+
+
+def test_the_power_comes_back_although_its_cut_has_changed_the_view() -> None:
+    resources = "".join(primitive(device, pcmk_host_list="n3") for device in ("pdu1", "pdu2"))
+    world = World(resources, topology='<fencing-level id="l" index="1" target="n3" devices="pdu1,pdu2"/>')
+    world.nodes["n1"].fences("n3")
+    world.advance(150)
+    world.lose("n3")
+    world.advance(60_000)
+    assert world.called() == ["n1: pdu1 off n3", "n1: pdu2 off n3", "n1: pdu1 on n3", "n1: pdu2 on n3"]

@@ -173,3 +173,14 @@ def test_actions_of_a_device_run_one_at_a_time() -> None:
     assert len(world.called()) == 2
     world.advance(150)
     assert len(node.fenced()) == 2
+
+
+def test_a_fence_that_the_stonithd_before_had_not_begun_is_begun_at_once() -> None:
+    world = World(POWER)
+    world.lose("n3")
+    world.nodes["n1"].fences("n3")
+    world.calls[-1].result = FenceAgentResult(ok=False, fate="revoked")
+    world.restart("n1")
+    world.nodes["n1"].fences("n3")
+    world.advance(1_000)
+    assert [told.ok for told in world.nodes["n1"].fenced()] == [True]

@@ -80,3 +80,14 @@ def test_a_reboot_does_not_let_the_target_in_again(metadata: FenceMetadata, topo
     world.advance(1_000)
     assert {call.split()[2] for call in world.called()} == {"off"}
     assert [told.ok for told in world.nodes["n1"].fenced()] == [True]
+
+
+def test_a_device_that_provides_unfencing_guards_whatever_its_agent_says() -> None:
+    provides = '<meta_attributes id="m"><nvpair id="m-p" name="provides" value="unfencing"/></meta_attributes>'
+    world = World(GUARDS.replace("</primitive>", f"{provides}</primitive>"))
+    world.nodes["n1"].fences("n2", "on")
+    world.advance(1_000)
+    world.lose("n3")
+    world.nodes["n1"].fences("n3", key="f2")
+    world.advance(1_000)
+    assert world.called() == ["n1: keys on n2", "n1: port on n2", "n1: keys off n3"]
