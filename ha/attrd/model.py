@@ -112,12 +112,17 @@ def pairs_path(node: str, names: Iterable[str]) -> str:
     return f"{set_path(node)}/instance_attributes/nvpair[{wanted}]"
 
 
+def as_id(name: str) -> str:
+    """As Pacemaker makes one of it: several names have the same."""
+    return re.sub(r"[^A-Za-z0-9_.-]", ".", name)
+
+
 def to_xml(node_id: str, pairs: Iterable[tuple[str, str, str]]) -> str:
     """A node_state holding (set id or "", name, value) each, to be merged into the node's own."""
     sets: dict[str, list[str]] = {}
     for set_id, name, value in pairs:
         set_id = set_id or f"status-{node_id}"
-        pair_id = re.sub(r"[^A-Za-z0-9_.-]", ".", f"{set_id}-{name}")
+        pair_id = as_id(f"{set_id}-{name}")
         pair = f"<nvpair id={quoteattr(pair_id)} name={quoteattr(name)} value={_quote(value)}/>"
         sets.setdefault(set_id, []).append(pair)
     inner = "".join(

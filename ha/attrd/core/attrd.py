@@ -366,6 +366,9 @@ class Attrd:
         value = model.expand(change.name, change.value, self.table.value(key))
         if known is not None and known.cause == change.request_id:
             value = known.value  # an owner that has died since had counted it
+        if objection := self.table.objection(key, value):
+            self._finish(change.request_id, {asker}, INVALID_PARAMETER, objection)
+            return
         entry = Entry(
             node=change.node,
             name=change.name,

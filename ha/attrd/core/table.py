@@ -7,10 +7,16 @@ from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace
 
+from ha.attrd.model import as_id, is_of_agents
 from ha.attrd.msg import ENTRIES_LIMIT, Entry, Stamp
 
 Key = tuple[str, str]
 """Node and name."""
+
+LENGTH_LIMIT = 4 * 1024 * 1024
+"""Of all values together: the table has to fit into one message, and into the CIB."""
+SHORT_LENGTH = 64
+"""Such values are taken beyond that: failures are still counted, and nodes can still leave."""
 
 
 class AttributeTable:
@@ -19,6 +25,9 @@ class AttributeTable:
         self.cleared: dict[str, Stamp] = {}
         self._writer = writer
         self._counter = 0
+        self._names: dict[Key, str] = {}
+        """Of the attributes that have a value, by node and their id in the CIB."""
+        self._length = 0
 
     def stamp(self) -> Stamp:
         """A new one, greater than any seen."""
@@ -31,6 +40,30 @@ class AttributeTable:
 
     def full(self) -> bool:
         return len(self.entries) >= ENTRIES_LIMIT
+
+    def objection(self, key: Key, value: str | None) -> str:
+        """Why its owner must not give the attribute this value; "" if it may."""
+        node, name = key
+        twin = self._names.get((node, as_id(name)), name)
+        if value is not None and twin != name and is_of_agents(name):
+            return f"{name} would take the place of {twin} in the CIB: both have the id {as_id(name)}"
+        more = len(value or "") - len(self.value(key) or "")
+        if more > 0 and len(value or "") > SHORT_LENGTH and self._length + more > LENGTH_LIMIT:
+            return f"the values of all attributes would have more than {LENGTH_LIMIT} characters"
+        return ""
+
+    def _put(self, key: Key, entry: Entry | None) -> None:
+        place = key[0], as_id(key[1])
+        self._length -= len(self.value(key) or "")
+        if self._names.get(place) == key[1]:
+            del self._names[place]
+        if entry is None:
+            del self.entries[key]
+            return
+        self.entries[key] = entry
+        if entry.value is not None:
+            self._names[place] = entry.name
+            self._length += len(entry.value)
 
     def merge(self, entries: Iterable[Entry], cleared: Mapping[str, Stamp]) -> set[Key]:
         """Take in what is newer; which attributes have changed."""
@@ -46,7 +79,7 @@ class AttributeTable:
             gone = self.cleared.get(entry.node)
             if (gone is not None and gone >= entry.stamp) or (known is None and self.full()):
                 continue
-            self.entries[key] = entry
+            self._put(key, entry)
             changed.add(key)
         return changed
 
@@ -58,7 +91,7 @@ class AttributeTable:
         self.cleared[node] = stamp
         gone = {key for key, entry in self.entries.items() if key[0] == node and entry.stamp <= stamp}
         for key in gone:
-            del self.entries[key]
+            self._put(key, None)
         return gone
 
     def take_back(self, entries: Iterable[Entry]) -> list[Entry]:

@@ -44,7 +44,7 @@ def apply_write(document: Document, write: Write, schema: Schema, user: User = W
     else:
         may_see = permissions.found_by(write.xpath).__contains__ if write.xpath else permissions.may_see
         transaction = perform(document, write, may_see)
-    refusal = permissions.refusal_of_changes() if permissions is not None else None
+    refusal = _unpermitted(permissions, transaction) if permissions is not None else None
     refusal = refusal or schema.check_changes(transaction)
     is_on = document.root.get("validate-with") != "none"
     if refusal is None and is_on and transaction.touches_configuration and transaction.touches_references:
@@ -56,6 +56,15 @@ def apply_write(document: Document, write: Write, schema: Schema, user: User = W
         transaction.rollback()
         raise refusal
     return transaction
+
+
+def _unpermitted(permissions: Permissions, transaction: Transaction) -> Refusal | None:
+    """The version rises with every change. To raise it further is a change of the whole."""
+    before, after = transaction.before, transaction.document.version
+    is_by_hand = (
+        after.epoch > before.epoch + transaction.touches_configuration or after.num_updates > before.num_updates + 1
+    )
+    return permissions.refusal_of_changes() or (permissions.refusal_of_whole() if is_by_hand else None)
 
 
 def _excess(before: Snapshot, after: Snapshot) -> Refusal | None:

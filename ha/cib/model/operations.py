@@ -304,6 +304,8 @@ def _matches(
     id alone: whether it has some value is not told."""
     attributes = attributes_of(wanted)
     for element in place.iterdescendants(wanted.tag):
+        if not isinstance(wanted.tag, str) and element.text != wanted.text:
+            continue  # another comment
         compared = attributes if may_see(element) else {"id": attributes.get("id")}
         if all(element.get(name) == value for name, value in compared.items()):
             yield element

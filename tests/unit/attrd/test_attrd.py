@@ -8,6 +8,7 @@ import pytest
 from ha.attrd import model
 from ha.attrd.core.attrd import ASK_LIMIT_MS, GATHER_LIMIT_MS, INVALID_PARAMETER, SETTLE_MS, TIMED_OUT
 from ha.attrd.core.cib_writer import ARRIVAL_MS
+from ha.attrd.core.table import LENGTH_LIMIT
 from ha.attrd.msg import ClearFailures, ClearNode, CountFailure, KeepAttributes, Refresh, UpdateAttribute
 from ha.cib.msg import Write, Written
 from ha.machine import Client, Message, Note, Received, Remote
@@ -432,3 +433,18 @@ def test_a_name_that_xml_cannot_hold_keeps_no_other_from_the_cib(name: str, set_
     world.ask("n1", update("after", "pingd", "1"), 2_000)
     assert world.written("n1") == {"pingd": "1"}
     assert answer is not None and answer.rc == INVALID_PARAMETER
+
+
+def test_an_attribute_does_not_take_the_place_of_another_with_the_same_id() -> None:
+    world = cluster("n1")
+    wishes = [("a:b", "1"), ("a.b", "2"), ("a:b", None), ("a.b", "3")]
+    answers = [world.ask("n1", update(f"r{number}", *wish)) for number, wish in enumerate(wishes)]
+    assert [answer and answer.rc for answer in answers] == [0, INVALID_PARAMETER, 0, 0]
+    assert world.written("n1") == {"a.b": "3"}
+
+
+def test_long_values_have_a_limit_together_and_short_ones_are_still_taken() -> None:
+    world = cluster("n1")
+    values = ["x" * model.VALUE_LIMIT] * (LENGTH_LIMIT // model.VALUE_LIMIT + 1) + ["1"]
+    answers = [world.ask("n1", update(f"r{n}", f"a{n}", value, private=True)) for n, value in enumerate(values)]
+    assert [answer and answer.rc for answer in answers[-3:]] == [0, INVALID_PARAMETER, 0]

@@ -271,3 +271,10 @@ def test_an_xpath_tests_nothing_hidden_on_its_way(guess: str) -> None:
 @pytest.mark.parametrize("tag", ["", "{"])
 def test_an_object_type_that_is_no_tag_selects_nothing(tag: str) -> None:
     assert seen(cib(f'kind="read" object-type="{tag}"')) == ""
+
+
+@pytest.mark.parametrize("epoch", [2, 1_000])
+def test_to_raise_the_epoch_by_hand_is_a_change_of_the_whole(epoch: int) -> None:
+    raised = f'<cib epoch="{epoch}"/>'
+    assert attempt(cib('kind="read" xpath="/cib"'), "modify", xml=raised) == Rc.PRIVILEGE
+    assert attempt(cib('kind="write" xpath="/cib"'), "modify", xml=raised) == Rc.OK

@@ -278,3 +278,10 @@ def test_where_acls_are_on_a_user_without_rights_is_refused() -> None:
         apply_write(cib, write("bump"), load(), User("joe"))
     assert caught.value.rc == Rc.PRIVILEGE
     apply_write(cib, write("bump"), load())
+
+
+def test_a_comment_in_what_is_to_be_deleted_deletes_no_other_comment() -> None:
+    document = Document.empty()
+    perform(document, Write(request_id="1", operation="modify", xml="<resources><!--ours--></resources>"))
+    remark = Write(request_id="2", operation="delete", scope="resources", xml="<resources><!--why--></resources>")
+    assert perform(document, remark).is_empty
