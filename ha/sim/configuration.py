@@ -9,6 +9,7 @@
     location p c role=Promoted 100: n2
     colocation c inf: web ip
     order o ip web
+    order p c web first-action=promote then-action=start
     rsc_defaults resource-stickiness=100
     node n2 standby=on
 
@@ -78,6 +79,10 @@ def _nvpairs(parent: etree._Element, kind: str, owner: str, words: list[str]) ->
         etree.SubElement(pairs, "nvpair", id=f"{identity}-{name}", name=name, value=value)
 
 
+def _options(words: list[str]) -> dict[str, str]:
+    return dict(word.split("=", 1) for word in words)
+
+
 def _clauses(words: list[str]) -> list[tuple[str, list[str]]]:
     """Words up to the first keyword belong to "", the others to the keyword before them."""
     clauses: list[tuple[str, list[str]]] = [("", [])]
@@ -123,7 +128,7 @@ def _operations(primitive: etree._Element, identity: str, all_values: list[list[
         return
     operations = etree.SubElement(primitive, "operations")
     for values in all_values:
-        options = dict(value.split("=", 1) for value in values[1:])
+        options = _options(values[1:])
         options.setdefault("interval", "0")
         name = values[0]
         etree.SubElement(operations, "op", {"id": f"{identity}-{name}-{options['interval']}", "name": name, **options})
@@ -161,25 +166,26 @@ def _score(word: str) -> str:
 
 def _location(configuration: etree._Element, words: list[str]) -> None:
     identity, resource, *more, score, node = words
-    options = dict(word.split("=", 1) for word in more)
     etree.SubElement(
         _section(configuration, "constraints"), "rsc_location",
-        {"id": identity, "rsc": resource, "score": _score(score), "node": node, **options},
+        {"id": identity, "rsc": resource, "score": _score(score), "node": node, **_options(more)},
     )  # fmt: skip
 
 
 def _colocation(configuration: etree._Element, words: list[str]) -> None:
-    identity, score, resource, with_resource = words
+    identity, score, resource, with_resource, *more = words
     etree.SubElement(
         _section(configuration, "constraints"), "rsc_colocation",
-        {"id": identity, "score": _score(score), "rsc": resource, "with-rsc": with_resource},
+        {"id": identity, "score": _score(score), "rsc": resource, "with-rsc": with_resource, **_options(more)},
     )  # fmt: skip
 
 
 def _order(configuration: etree._Element, words: list[str]) -> None:
-    identity, first, then = words
+    identity, first, then, *more = words
     etree.SubElement(
-        _section(configuration, "constraints"), "rsc_order", {"id": identity, "first": first, "then": then}
+        _section(configuration, "constraints"),
+        "rsc_order",
+        {"id": identity, "first": first, "then": then, **_options(more)},
     )
 
 

@@ -360,7 +360,7 @@ def _skew(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
 
 
 @verb(r"agent (?P<resource>[\w.-]+) (?P<kind>fails|hangs|lies)"
-      r" on (?P<operation>start|stop|monitor|promote|demote|notify)"
+      r" on (?P<operation>start|stop|monitor|promote|demote|notify|migrate_to|migrate_from)"
       r"(?: on (?P<node>n\d+))?(?: with rc (?P<rc>\d+))?(?P<once> once)?")  # fmt: skip
 def _agent(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.cluster.misbehave(
@@ -375,7 +375,7 @@ def _agent(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     )
 
 
-@verb(r"agent (?P<resource>[\w.-]+) takes (?P<extra>\d+) s longer to (?P<operation>start|stop|monitor|migrate_to)")
+@verb(r"agent (?P<resource>[\w.-]+) takes (?P<extra>\d+) s longer to (?P<operation>\w+)")
 def _slow_agent(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     rule = Misbehaviour("slow", match["resource"], match["operation"], extra_ms=int(match["extra"]) * 1000)
     scenario.cluster.misbehave(rule)

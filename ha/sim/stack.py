@@ -183,6 +183,7 @@ def swarm_configuration(plan: Plan) -> list[str]:
         "order after site web",
         *([f"primitive {LIVE} ocf:heartbeat:Dummy meta allow-migrate=true op monitor interval=10s"] * plan.migrations),
         *(_replicated(plan, stop) if plan.promotions else ()),
+        *plan.variations,
     ]
 
 

@@ -20,6 +20,7 @@ from msgspec import Struct
 
 from ha.attrd.msg import Attributes, QueryAttributes, UpdateAttribute
 from ha.cib.msg import Operation, Write, Written
+from ha.crm.model.status import GRACE, SHUTDOWN
 from ha.machine import Message
 from ha.sim import turmoil
 from ha.sim.administrators import ADMINISTRATORS, EXTRA, MECHANICS, WITH_FENCING, as_it_was, strike_at_migration
@@ -44,6 +45,7 @@ from ha.sim.faults import (
 from ha.sim.programs import Program
 from ha.sim.promises import AgreedViews, NoRestarts, OneQuorum
 from ha.sim.world import Violation, World
+from ha.stonith.msg import ConfirmFenced, Fenced
 
 SETTLE_LIMIT_MS = 180_000
 """A healthy cluster that does not settle in that time never will: a liveness failure."""
@@ -148,6 +150,12 @@ class Plan(Struct, frozen=True):
 
     turmoil: bool = False
 
+    casualty: bool = False
+    """A node is lost and stays so: the others have to come to rest without it."""
+
+    variations: tuple[str, ...] = ()
+    """More lines of configuration."""
+
     @property
     def troublemakers(self) -> tuple[Troublemaker, ...]:
         if self.turmoil:
@@ -223,7 +231,8 @@ def plan(seed: int) -> Plan:
 def _turmoil(chance: Random) -> Plan:
     """Small clusters mostly: they have the same bugs for less."""
     nodes = chance.choice((2, 2, 3, 3, 3, 3, 3, 3, 4, MAX_NODES))
-    fencing = chance.random() < 0.4
+    fencing, promotions = chance.random() < 0.4, chance.random() < 0.4
+    variations = turmoil.variations(chance, promotions=promotions)
     return Plan(
         nodes=nodes,
         fencing=fencing,
@@ -234,7 +243,9 @@ def _turmoil(chance: Random) -> Plan:
         tie_breaker="register" if nodes % 2 == 0 and chance.random() < 0.3 else "",
         watchdog_ms=WATCHDOG_MS if not fencing and nodes > 2 and chance.random() < 0.25 else 0,
         watchdogs_fence=chance.random() < 0.5,
-        promotions=chance.random() < 0.3,
+        promotions=promotions,
+        variations=variations,
+        casualty=nodes > 2 and turmoil.WAITS_FOR_NODES not in variations and chance.random() < 0.5,
         operators=True,
         administrators=True,
         migrations=True,
@@ -275,6 +286,8 @@ class Swarm:
         self.acknowledged: dict[str, str] = {}
         self._marks = 0
         self._lost: list[str] = []
+        self._casualty = ""
+        self._is_one_leaving = False
 
     def run(self) -> Result:
         try:
@@ -322,9 +335,12 @@ class Swarm:
         struck = chance.randrange(self.plan.faults) if self.plan.disaster else -1
         troublemakers, pause_us = self.plan.troublemakers, FAULT_PAUSE_US
         if self.plan.turmoil:
-            troublemakers, pause_us = turmoil.few_of(troublemakers, chance), turmoil.PAUSE_US
+            troublemakers = turmoil.few_of(troublemakers, chance, promotions=self.plan.promotions)
+            pause_us = turmoil.PAUSE_US
         ambush = turmoil.Ambush(trouble, troublemakers, self.plan.faults if self.plan.turmoil else 0)
-        self.world.watch(ambush)
+        self.world.watch(ambush, turmoil.NoSpinning())
+        if self.plan.casualty:
+            trouble.later(0, self.plan.faults * 1_000, self._lose_for_good)
         for number in range(self.plan.faults):
             if number == struck:
                 self._lost = lose_most(self.cluster, chance)
@@ -335,6 +351,22 @@ class Swarm:
                 self._write_mark(chance)
             self.world.run_until_us(self.world.agenda.now_us + chance.randrange(*pause_us))
         ambush.left = 0
+
+    def _lose_for_good(self) -> None:
+        self._casualty = self.trouble.node().name
+        self.world.hold_off(self._casualty)
+        self.world.nodes[self._casualty].power_off("broken for good")
+
+    def _confirm_casualty(self) -> None:
+        """Only if the status asks for it: else the others have to go on by themselves."""
+        first = self.counted()[0]
+        state = self._node_state(first, self._casualty)
+        if state is not None and state.get("awaited", "") not in ("", GRACE):
+            request = ConfirmFenced(request_id=self.cluster.request_id(), target=self._casualty)
+            self.cluster.ask(first, "stonithd", request, Fenced)
+
+    def _node_state(self, at: str, of: str) -> etree._Element | None:
+        return etree.fromstring(self.cluster.query(at).xml.encode()).find(f"status/node_state[@uname='{of}']")
 
     def _heal(self) -> None:
         world = self.world
@@ -358,6 +390,8 @@ class Swarm:
         if self.configuration:
             self._settle(resources=False)
             self._take_nodes_back()
+        if self._casualty:
+            self._confirm_casualty()
         self._settle()
 
     def _switch_on(self) -> None:
@@ -369,7 +403,8 @@ class Swarm:
 
     def _take_nodes_back(self) -> None:
         """No node stays in standby, or in maintenance."""
-        first, *_ = counted = self.counted()
+        first, *_ = counted = (*self.counted(), *filter(None, [self._casualty]))
+        self._is_one_leaving = self.cluster.query(first, f"//nvpair[@name='{SHUTDOWN}']").rc == 0
         words = [f"node {name} standby=off" + " maintenance=off" * self.plan.operators for name in counted]
         words += ["property maintenance-mode=false"] * self.plan.administrators
         written = self.cluster.configure(first, to_xml(words, self.cluster.node_ids(first)))
@@ -383,6 +418,7 @@ class Swarm:
 
     def _take_changes_back(self, node: str) -> None:
         def write(operation: Operation, xpath: str, xml: str) -> None:
+            self._outwait_leaves()
             request = Write(
                 request_id=self.cluster.request_id(), operation=operation, xpath=xpath, xml=xml, allow_create=True
             )
@@ -392,6 +428,11 @@ class Swarm:
         as_it_was(self.resources, write)
         self._settle(resources=False)
         self.cluster.clean_up("", node, only_failed=True)
+
+    def _outwait_leaves(self) -> None:
+        """A change may let a node go whose leave was blocked: that is not to happen in the middle of the next one."""
+        if self._is_one_leaving:
+            self._settle(resources=False)
 
     def _settle(self, *, resources: bool = True) -> None:
         """Until the cluster is as it should be, or it is clear that it will not be."""
@@ -457,8 +498,8 @@ class Swarm:
 
     def _is_disowned(self, node: str) -> bool:
         """Deleted and refreshed, a resource is the cluster's no more: so one is taken out that is to run on."""
-        root = etree.fromstring(self.cluster.query(node).xml.encode())
-        entry = root.find(f"status/node_state[@uname='{node}']//lrm_resource[@id='{EXTRA}']")
+        state = self._node_state(node, node)
+        entry = None if state is None else state.find(f".//lrm_resource[@id='{EXTRA}']")
         return entry is not None and len(entry) == 0
 
     def _unwatched(self) -> list[str]:
@@ -475,7 +516,7 @@ class Swarm:
     def counted(self) -> tuple[str, ...]:
         """The nodes that the cluster has now: those of the newest node list that anybody holds a view by."""
         if not self.plan.newcomers:
-            return tuple(self.world.nodes)
+            return tuple(name for name in self.world.nodes if name != self._casualty)
         views = [view for view in self._watcher(OneQuorum).held.values() if view is not None]
         newest = max(views, key=lambda view: view.node_list, default=None)
         return tuple(self.world.nodes)[: self.plan.nodes] if newest is None else tuple(sorted(newest.votes))
@@ -526,7 +567,7 @@ class Swarm:
 
     def _check_replicas(self) -> None:
         """P3: when all is at rest, every node has the same CIB."""
-        if "cib" not in next(iter(self.world.nodes.values())).processes:
+        if "cib" not in self.world.nodes[self.counted()[0]].processes:
             return
         whole = {name: self.cluster.query(name).xml for name in self.counted()}
         if len(set(whole.values())) > 1:

@@ -6,21 +6,73 @@ An even mix of all faults seldom has the same three meet. Prior art: Groce et al
 
 from __future__ import annotations
 
+from collections import deque
 from random import Random
 
-from ha.sim.administrators import LIVE, strike_at_migration
+from ha.machine import Effect, Event, Received
+from ha.sim.administrators import LIVE, restart_node, strike_at_migration
 from ha.sim.agenda import MS, SECOND
 from ha.sim.agents import AgentCall, Misbehaviour
-from ha.sim.faults import Trouble, Troublemaker, prefer_elsewhere
+from ha.sim.faults import Trouble, Troublemaker, flap_link, isolate_node, prefer_elsewhere, pull_the_plug
 from ha.sim.node import Node
-from ha.sim.world import Watcher
+from ha.sim.process import Process
+from ha.sim.world import Violation, Watcher
+from ha.te.msg import StartTransition
 
 PAUSE_US = (5 * MS, 2 * SECOND)
 """Between two faults."""
-KINDS = (3, 10)
+KINDS = (2, 8)
 """How many troublemakers a seed has, at least and at most."""
 AMBUSH_SHARE = 0.15
 """Of the operations that change something."""
+SPIN_TRANSITIONS, SPIN_US = 40, 4 * SECOND
+"""More than any troublemakers give reason for."""
+
+WAITS_FOR_NODES = "property shutdown-lock=true"
+VARIATIONS = (
+    "property no-quorum-policy=freeze",
+    "property no-quorum-policy=demote",
+    WAITS_FOR_NODES,
+    "property start-failure-is-fatal=false",
+    "property migration-limit=1",
+    "rsc_defaults resource-stickiness=100 failure-timeout=5s",
+    "rsc_defaults multiple-active=stop_unexpected",
+    f"order disk site {LIVE}",
+    f"order guest {LIVE} db",
+    f"colocation beside 500: db {LIVE}",
+)
+"""Of the configuration. None leaves a resource without a place when all is well."""
+WITH_REPLICAS = (
+    "order leads replicas site first-action=promote then-action=start",
+    "colocation follows inf: site replicas with-rsc-role=Promoted",
+)
+
+
+def variations(chance: Random, *, promotions: bool) -> tuple[str, ...]:
+    """A few, and no option or section twice."""
+    drawn = chance.sample(VARIATIONS + WITH_REPLICAS * 3 * promotions, chance.randrange(5))
+    return tuple({"defaults" if "rsc_defaults" in line else line.partition("=")[0]: line for line in drawn}.values())
+
+
+def change_parameter(trouble: Trouble) -> None:
+    """The resource has to be restarted."""
+    resource_id = trouble.chance.choice(("web", "db", LIVE))
+    trouble.tell(f"primitive {resource_id} ocf:heartbeat:Dummy params fake={trouble.chance.randrange(3)}")
+
+
+def slow_roles(trouble: Trouble) -> None:
+    """Promotions, demotions and their notifications take time, or fail."""
+    chance = trouble.chance
+    rule = Misbehaviour("slow", "", chance.choice(("promote", "demote", "notify")), count=chance.randint(1, 3))
+    rule.extra_ms = chance.randrange(100, 1_900)
+    if chance.random() < 0.3:
+        rule.kind, rule.count = "fails", 1
+    trouble.cluster.misbehave(rule)
+
+
+def move_promoted(trouble: Trouble) -> None:
+    node = trouble.chance.choice(list(trouble.cluster.world.nodes))
+    trouble.tell(f"location lead-{node} replicas role=Promoted {trouble.chance.randrange(1, 1_000)}: {node}")
 
 
 def move_slowly(trouble: Trouble) -> None:
@@ -34,10 +86,18 @@ def move_slowly(trouble: Trouble) -> None:
     trouble.tell(f"location wish-{LIVE} {LIVE} 1000: {chance.choice(list(trouble.cluster.world.nodes))}")
 
 
-def few_of(troublemakers: tuple[Troublemaker, ...], chance: Random) -> tuple[Troublemaker, ...]:
-    """Some of them, and one that keeps resources moving."""
-    mover = chance.choice((move_slowly, move_slowly, strike_at_migration, prefer_elsewhere))
-    return (*chance.sample(troublemakers, chance.randint(*KINDS)), mover, mover)
+def few_of(troublemakers: tuple[Troublemaker, ...], chance: Random, *, promotions: bool) -> tuple[Troublemaker, ...]:
+    """Some of them, one that takes nodes away, and two that keep resources moving."""
+    movers: tuple[Troublemaker, ...] = (
+        move_slowly,
+        move_slowly,
+        strike_at_migration,
+        prefer_elsewhere,
+        change_parameter,
+    )
+    movers += (move_promoted, move_promoted, slow_roles) * 2 * promotions
+    taker = chance.choice((isolate_node, isolate_node, flap_link, pull_the_plug, restart_node))
+    return (*chance.sample(troublemakers, chance.randint(*KINDS)), taker, *chance.sample(movers, 2))
 
 
 class Ambush(Watcher):
@@ -56,3 +116,16 @@ class Ambush(Watcher):
         if self.left:
             self.left -= 1
             self.trouble.chance.choice(self.troublemakers)(self.trouble)
+
+
+class NoSpinning(Watcher):
+    """A DC that decides again and again without a pause comes to rest in the end, too; but it floods logs and disks."""
+
+    def __init__(self) -> None:
+        self._begun_us: deque[int] = deque(maxlen=SPIN_TRANSITIONS)
+
+    def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None:
+        if process.name == "tengine" and isinstance(event, Received) and isinstance(event.message, StartTransition):
+            self._begun_us.append(process.world.agenda.now_us)
+            if len(self._begun_us) == SPIN_TRANSITIONS and self._begun_us[-1] - self._begun_us[0] < SPIN_US:
+                raise Violation("liveness", f"{SPIN_TRANSITIONS} transitions in {SPIN_US // SECOND} s")

@@ -560,7 +560,7 @@ class Crmd:
             self.failures.count(node, result)
         if failed and (new or expected):
             self.scheduling.news(f"{result.resource.id} {result.operation} on {node} gave {result.rc}")
-        elif new and (result.deleted or result.status == "cancelled" or not expected):
+        elif new and (result.deleted or not expected):
             self.scheduling.news(f"unforeseen result of {result.resource.id} {result.operation} on {node}")
 
     def clear_failures(self, resource_id: str, node: str) -> None:

@@ -20,6 +20,7 @@ from msgspec.structs import replace
 from ha.crm.model.history import RC_NOT_RUNNING, parse_transition_key
 from ha.crm.model.status import Migration
 from ha.lrm.msg import ARRIVES_FROM, OF_ONE_OPERATION
+from ha.pe.model.history import ANNOUNCED
 from ha.te.msg import RequestAction
 
 if TYPE_CHECKING:
@@ -42,12 +43,14 @@ class Migrations:
         """Whether the resource is on its way from the node, or to it: then its history there is not to be forgotten."""
         return any(node in (each.source, each.target) for each in self.on_their_way(resource_id))
 
-    def still_expecting(self, request: RequestAction) -> RequestAction:
-        """What a probe or stop finds does not last while the resource is on its way there."""
+    def marks(self, request: RequestAction) -> dict[str, str]:
+        """Meta attributes for its order. What a probe or stop finds does not last while the resource is on its way."""
+        if request.task in ("migrate_to", "migrate_from"):
+            return {ANNOUNCED: "true"}
         if request.task not in ("monitor", "stop") or request.meta.get("interval", "0") != "0":
-            return request
+            return {}
         coming = self.on_their_way(request.resource["id"], target=request.node)
-        return replace(request, meta={**request.meta, ARRIVES_FROM: coming[0].source}) if coming else request
+        return {ARRIVES_FROM: coming[0].source} if coming else {}
 
     def may_begin(self, request: RequestAction) -> bool:
         """Whether the target of a migrate_to is with us, and expects the resource."""

@@ -316,12 +316,13 @@ class StatusKeeper:
             self.copy.drop_resource(node, resource_id)
 
     def recall(self, node: str) -> None:
-        """The node was lost before it could tell: what ran there may run there still (P1)."""
+        """The node was lost before it could tell: what ran there may run there still, in any role (P1). The policy
+        engine knows that by a probe which is not answered."""
         for record in list(self.copy.nodes[node].resources.values()):
             if not record.operations:
                 key = str(TransitionKey(0, 0, RC_OK, self.crmd.te_uuid))
-                start = RunOperation(resource=record.resource, operation="start", timeout_ms=0, user_data=key)
-                self.record_order(node, start)
+                probe = RunOperation(resource=record.resource, operation="monitor", timeout_ms=0, user_data=key)
+                self.record_order(node, probe)
 
     def record_under_way(self, node: str, order: RunOperation) -> None:
         """An operation that the next decision does not wait for. What is not recorded is ordered again if need be."""

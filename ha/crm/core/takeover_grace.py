@@ -146,12 +146,14 @@ class TakeoverGrace:
 
     def _grace_of(self, node: str, loss: Loss) -> int:
         """The lost node has not heard of what is configured since: its stops take as long as before, also when another
-        was DC then. What an operator sets himself counts at once."""
+        was DC then. What an operator sets himself counts at once. A node that was being probed stops nothing before
+        it has the answers."""
         if self.crmd.ground.configuration.takeover_grace_ms is not None:
             return self.grace_ms()
         if not loss.grace_ms:
             before = self.crmd.status.copy.nodes[node].attributes.get("awaited_ms", "")
-            loss.grace_ms = max(self.grace_ms(loss), int(before) if before.isdecimal() else 0)
+            probe_ms = self.crmd.ground.configuration.probe_ms if self.crmd.status.awaits_probe(node) else 0
+            loss.grace_ms = max(self.grace_ms(loss) + probe_ms, int(before) if before.isdecimal() else 0)
         return loss.grace_ms
 
     def _why_never(self, node: str, loss: Loss) -> str:

@@ -21,6 +21,7 @@ import msgspec
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
+from ha.crm.core import freeze
 from ha.crm.core.context import Context
 from ha.crm.core.migrations import announcement
 from ha.crm.model.history import has_ended, is_failure, operation_key
@@ -69,6 +70,7 @@ class Transition:
         self.crmd = crmd
         self.context: Context = crmd.context
         self.number = 0
+        self._not_ours: frozenset[str] = frozenset()
         self.running: int | None = None
         self.aborting = False
         self.outstanding: dict[str, Outstanding] = {}
@@ -98,6 +100,7 @@ class Transition:
         assert not self.busy, f"transition {self.running} still runs"
         assert "tengine" in self.context.linked, "nobody to carry it out"
         self.number += 1
+        self._not_ours = freeze.in_doubt(self.crmd)
         self.running, self.aborting = self.number, False
         self.context.disarm("transition/patience")
         self.context.send(
@@ -197,12 +200,14 @@ class Transition:
             self._answer(request, False, "remote nodes are not supported")
         elif request.task == "migrate_to":
             self._migrate(request)
+        elif request.task == "start" and request.resource["id"] in self._not_ours:
+            self._answer(request, False, "without quorum: it may be active on a node that is lost")
         elif request.task == "cancel":
             self._give(request, _cancel(request))
         elif request.task == "delete":
             self._delete(request)
         else:
-            self._give(request, self._run(self.crmd.migrations.still_expecting(request)))
+            self._give(request, self._run(request))
 
     def _migrate(self, request: RequestAction) -> None:
         """See `migrations`. One that is on its way is not ordered a second time, but awaited by its own key."""
@@ -280,7 +285,7 @@ class Transition:
 
     def _run(self, request: RequestAction) -> RunOperation:
         # The LRM has to tell a failure from what was expected: a new DC learns of old failures from its history.
-        meta = {**request.meta, "op_target_rc": str(request.target_rc)}
+        meta = {**request.meta, **self.crmd.migrations.marks(request), "op_target_rc": str(request.target_rc)}
         return RunOperation(
             resource=_resource(request),
             operation=request.task,

@@ -13,7 +13,7 @@ from msgspec import Struct
 from ha.cib.model.options import cluster_options
 from ha.crm.model.priorities import priorities
 from ha.crm.model.resource_tree import spell_out
-from ha.crm.model.stop_chain import longest_stop_chain_ms
+from ha.crm.model.stop_chain import longest_probe_ms, longest_stop_chain_ms
 from ha.crm.model.unmanaged import blocked_by, left_running
 from ha.pe.model.heeded import attributes_named
 from ha.pe.model.options import option_value
@@ -43,6 +43,7 @@ class Configuration(Struct, frozen=True):
     shutdown_escalation_ms: int = DEFAULT_SHUTDOWN_ESCALATION_MS
     batch_limit: int = 0
     stop_chain_ms: int = 0
+    probe_ms: int = 0
     watchdog_wait_ms: int = 0
     """stonith-watchdog-timeout; negative: twice the watchdog's timeout; 0: nodes do not fence themselves."""
     options: Mapping[str, str] = {}
@@ -69,9 +70,13 @@ class Configuration(Struct, frozen=True):
     def stops_without_quorum(self) -> bool:
         return self.options.get("no-quorum-policy", "stop").lower() not in ("ignore", "freeze")
 
+    @property
+    def freezes(self) -> bool:
+        return self.options.get("no-quorum-policy", "").lower() == "freeze"
+
     def why_it_stops_nothing(self, node: str) -> str:
         """Why a node that is cut off would not stop what it runs; "" if it does."""
-        if self.options.get("no-quorum-policy", "").lower() == "freeze":
+        if self.freezes:
             return "no-quorum-policy=freeze"
         return "maintenance" if self.is_in_maintenance(node) else ""
 
@@ -93,6 +98,7 @@ class _Structure(NamedTuple):
     """What resources and constraints come to. See Configuration."""
 
     stop_chain_ms: int
+    probe_ms: int
     asks_for: frozenset[str]
     left_running: frozenset[str]
     blocked_by: Mapping[tuple[str, str], frozenset[str]]
@@ -102,16 +108,18 @@ class _Structure(NamedTuple):
 def _structure_of(configuration: etree._Element) -> _Structure:
     """Most changes are of other sections, and these are dear to read."""
     sections = [section for section in configuration if section.tag not in OTHER_SECTIONS]
-    return _structure(b"".join(etree.tostring(section, with_tail=False) for section in sections))
+    cut_off = max(1, len(configuration.findall("nodes/node")) // 2)
+    return _structure(b"".join(etree.tostring(section, with_tail=False) for section in sections), cut_off)
 
 
 @lru_cache(maxsize=1)
-def _structure(sections: bytes) -> _Structure:
+def _structure(sections: bytes, cut_off: int) -> _Structure:
     parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True)
     configuration = etree.fromstring(b"<configuration>%s</configuration>" % sections, parser)
     spell_out(configuration)
     return _Structure(
-        longest_stop_chain_ms(configuration),
+        longest_stop_chain_ms(configuration, cut_off),
+        longest_probe_ms(configuration),
         frozenset(attributes_named(configuration)),
         left_running(configuration),
         blocked_by(configuration),
@@ -135,6 +143,7 @@ def read_configuration(configuration: etree._Element) -> Configuration:
         batch_limit=max(0, integer(options.get("batch-limit", "0")) or 0),
         watchdog_wait_ms=flag.watchdog_wait_ms(),
         stop_chain_ms=structure.stop_chain_ms,
+        probe_ms=structure.probe_ms,
         options=options,
         node_ids={
             node.get("uname", ""): node.get("id", "")

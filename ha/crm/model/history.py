@@ -18,7 +18,7 @@ from ha.cib.model.characters import NOT_XML
 from ha.crm.model import FEATURE_SET
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import ARRIVES_FROM, FINDS_INACTIVE, OperationResult, RunOperation
-from ha.pe.model.history import ARRIVAL
+from ha.pe.model.history import ANNOUNCED, ARRIVAL
 
 STATUS_CODES: Mapping[str, int] = {
     "pending": -1,
@@ -111,6 +111,14 @@ def leaves_active(operations: Iterable[Mapping[str, str]]) -> bool:
     which it is expected."""
     last = _last(operations)
     return bool(last) and (_outcome(last) not in FINDS_INACTIVE or last.get("crm-debug-origin") == ARRIVAL)
+
+
+def is_held(operations: Iterable[Mapping[str, str]]) -> bool:
+    """Whether the last of them shows that an active resource is this node's: it was begun here, or found running."""
+    operation, rc = _outcome(_last(operations))
+    if operation == "monitor":
+        return DEGRADED.get(rc, rc) in (RC_OK, RC_PROMOTED)
+    return operation in ("start", "promote", "demote") or (operation, rc) == ("migrate_from", RC_OK)
 
 
 def is_promoted(operations: Iterable[Mapping[str, str]]) -> bool:
@@ -240,7 +248,8 @@ def _attributes(result: OperationResult, node: str, traits: AgentTraits | None) 
 def _migration(operation: str, meta: Mapping[str, str]) -> dict[str, str]:
     if operation not in ("migrate_to", "migrate_from"):
         return {}
-    return {name: meta[name] for name in ("migrate_source", "migrate_target") if name in meta}
+    ends = {name: meta[name] for name in ("migrate_source", "migrate_target") if name in meta}
+    return {**ends, "crm-debug-origin": ANNOUNCED} if ANNOUNCED in meta else ends
 
 
 def digested(parameters: Mapping[str, str], meta: Mapping[str, str], interval_ms: int) -> dict[str, str]:

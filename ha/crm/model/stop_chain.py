@@ -19,12 +19,23 @@ from ha.pe.model.values import boolean, integer, milliseconds
 DEFAULT_STOP_TIMEOUT_MS = 20_000  # Pacemaker's default-action-timeout
 
 
-def longest_stop_chain_ms(configuration: etree._Element) -> int:
-    """Milliseconds; 0 when nothing is configured. References are spelled out already."""
+def longest_stop_chain_ms(configuration: etree._Element, cut_off: int = 1) -> int:
+    """Milliseconds; 0 when nothing is configured. References are spelled out already. `cut_off`: how many nodes may be
+    cut off together."""
     default_ms = _set_timeout_ms(configuration.find("op_defaults"), DEFAULT_STOP_TIMEOUT_MS)
     known = templates(configuration)
-    weights = {top.get("id", ""): _weight_ms(top, known, default_ms) for top in outermost(configuration)}
+    weights = {
+        top.get("id", ""): _weight_ms(top, known, default_ms) * _in_a_row(top, cut_off)
+        for top in outermost(configuration)
+    }
     return _longest_path(weights, _orders(configuration, homes(configuration)))
+
+
+def longest_probe_ms(configuration: etree._Element) -> int:
+    """What may come before the stops, where a node has to find out first what it runs."""
+    default_ms = _set_timeout_ms(configuration.find("op_defaults"), DEFAULT_STOP_TIMEOUT_MS)
+    known = templates(configuration)
+    return max((_timeout_ms(each, "monitor", known, default_ms) for each in configuration.iter("primitive")), default=0)
 
 
 def _set_timeout_ms(holder: etree._Element | None, otherwise_ms: int) -> int:
@@ -47,9 +58,14 @@ def _weight_ms(resource: etree._Element, known: dict[str, etree._Element], defau
     if _may_be_on(resource, "notify"):
         tasks += ["notify"] * (4 if demotes else 2)  # before and after each step
     total += sum(_timeout_ms(p, task, known, default_ms) for p in resource.iter("primitive") for task in tasks)
-    if _may_be_on(resource, "ordered"):  # a node's instances stop one after another
-        total *= max([1, *(integer(value) or 1 for value in _told(resource, "clone-node-max"))])
     return total
+
+
+def _in_a_row(resource: etree._Element, cut_off: int) -> int:
+    """The instances of an ordered clone stop one after another."""
+    if resource.tag not in ("clone", "master") or not _may_be_on(resource, "ordered"):
+        return 1
+    return cut_off * max([1, *(integer(value) or 1 for value in _told(resource, "clone-node-max"))])
 
 
 def _may_be_on(clone: etree._Element, name: str) -> bool:

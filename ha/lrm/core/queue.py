@@ -27,9 +27,9 @@ KEEPS_RECURRING = TELLS_NO_STATE | {"monitor"}
 """Operations that leave the resource's state alone. Any other ends the recurring ones: a monitor of the old state
 must not report a failure of the new one. The scheduler orders them anew. (Pacemaker's controller does likewise.)"""
 
-RUN_ONCE = frozenset({"start", "stop", "migrate_to", "migrate_from"})
+RUN_ONCE = frozenset({"monitor", "start", "stop", "migrate_to", "migrate_from"})
 """Operations that a second orderer need not have run again: what is under way does what it wants. A second migrate_to
-would even fail, for the resource has gone, and have it restarted."""
+would even fail, for the resource has gone, and have it restarted; and slow probes would pile up."""
 
 BEGINNINGS = frozenset({"start", "promote", "migrate_to", "migrate_from"})
 ENDS_WITH = frozenset({"stop", "demote"})
@@ -161,6 +161,8 @@ class ResourceQueue(Struct, eq=False):
         last = next((task for task in reversed(self.waiting) if task.recurring is None), self.running)
         if last is None or last.discard or order.operation not in RUN_ONCE or not equal_work(last.order, order):
             return False
+        if order.interval_ms or (order.operation == "monitor" and last is self.running and self.forgetters):
+            return False  # a recurring operation begins anew, and so does a probe whose result will be forgotten
         last.order = order
         return True
 

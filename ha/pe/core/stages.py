@@ -48,6 +48,9 @@ def apply_node_criteria(cluster: Cluster) -> None:
     apply_locations(cluster)
     for resource in cluster.resources:
         _apply_stickiness(resource)
+    if cluster.is_frozen and not cluster.fencing_enabled and any(node.awaited for node in cluster.nodes):
+        for resource in cluster.resources:
+            _apply_freeze(resource)
     for node in cluster.nodes:
         failed_there = has_fail_counts(node)
         for resource in cluster.resources:
@@ -68,6 +71,17 @@ def _apply_stickiness(resource: Resource) -> None:
         # It was started by hand where it may not run; do not hold it there.
         return
     add_node_score(resource, node, resource.stickiness, "resource-stickiness")
+
+
+def _apply_freeze(resource: Resource) -> None:
+    """Without fencing the other side knows only where it ran at the cut, and waits for that node alone (P1). Ours, not
+    Pacemaker's."""
+    for child in resource.children:
+        _apply_freeze(child)
+    if resource.is_primitive and resource.unique and resource.active:
+        for node in resource.cluster.nodes:
+            if node not in resource.active:
+                add_node_score(resource, node, MINUS_INFINITY, "no-quorum-policy=freeze")
 
 
 def _apply_failure_threshold(resource: Resource, node: Node) -> None:

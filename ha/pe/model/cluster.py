@@ -65,9 +65,10 @@ class Cluster:
         "histories", "in_maintenance", "kind_of", "locations", "lrm_index", "next_action_id", "no_quorum_policy",
         "node_pending_ms", "nodes", "now", "on_fail_block", "op_defaults", "options", "orderings", "parameter_checks",
         "placement_strategy", "priority_fencing_ms", "probe_resources", "quorate", "recheck_by", "reporter",
-        "resources", "restart_marks", "rsc_defaults", "sanitized", "shutdown_lock", "shutdown_lock_ms", "singletons",
-        "start_failure_fatal", "startup_fencing", "stop_all", "stop_needed", "stop_removed_resources", "symmetric",
-        "tags", "templates", "tickets", "turns", "unfencing", "unsettled", "wants_tables",
+        "resources", "restart_marks", "roles_in_doubt", "rsc_defaults", "sanitized", "shutdown_lock",
+        "shutdown_lock_ms", "singletons", "start_failure_fatal", "startup_fencing", "stop_all", "stop_needed",
+        "stop_removed_resources", "symmetric", "tags", "templates", "tickets", "turns", "unfencing", "unsettled",
+        "wants_tables",
     )  # fmt: skip
 
     def __init__(
@@ -102,6 +103,8 @@ class Cluster:
         self.stop_needed: list[Resource] = []
         self.arrivals: list[tuple[Resource, Node]] = []
         """Where a live migration that is over may have left a resource, and nobody has looked since."""
+        self.roles_in_doubt: set[str] = set()
+        """Clones of which a node that is awaited may have a promoted instance, unknown or failed as it is (P1)."""
         self.recheck_by: int | None = None
         self.unsettled: dict[str, None] = {}
         """Outermost resources that every decision must look at, whatever has changed: their failures expire, or put a
@@ -125,6 +128,10 @@ class Cluster:
         self.fence_action = "reboot"
         self.placement_strategy = "default"
         self.priority_fencing_ms = self.node_pending_ms = self.shutdown_lock_ms = 0
+
+    @property
+    def is_frozen(self) -> bool:
+        return not self.quorate and self.no_quorum_policy == "freeze"
 
     @property
     def stops_everything(self) -> bool:

@@ -51,6 +51,8 @@ class Execution(IntEnum):
 
 ARRIVAL = "arrival"
 """The crm-debug-origin of a probe or stop after which the resource may have come by a live migration."""
+ANNOUNCED = "announced"
+"""That of a migrate_to or migrate_from whose target was told first, and the meta attribute that their orders have."""
 
 
 class Recorded:

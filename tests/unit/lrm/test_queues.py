@@ -7,6 +7,7 @@ import itertools
 from collections.abc import Callable
 
 import pytest
+from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
 from ha.lrm.core.queue import ResourceQueue
@@ -14,6 +15,7 @@ from ha.lrm.core.slots import MAX_STOPS
 from ha.lrm.model.execution import AgentResult, RunAgent
 from ha.lrm.model.records import ResourceRecord
 from ha.lrm.msg import (
+    ARRIVES_FROM,
     Cancelled,
     CancelOperation,
     ForgetResource,
@@ -22,6 +24,7 @@ from ha.lrm.msg import (
     History,
     OperationResult,
     RunOperation,
+    WithdrawBeginnings,
 )
 from ha.machine import Client, Message, Received, Remote, Wall
 from tests.unit.lrm.world import WALL_OFFSET_MS, Behaviour, Killed, World, lasting, order, sequence, told
@@ -561,3 +564,21 @@ def test_a_monitor_that_waits_for_a_migration_finds_no_failure() -> None:
     world.advance(60_000)
     assert world.ran() == ["vm migrate_to"]
     assert [(r.operation, r.status) for r in world.results()] == [("migrate_to", "done"), ("monitor", "cancelled")]
+
+
+def test_a_start_that_waits_is_given_back_before_a_dc_is_told_the_history() -> None:
+    """The end of the stop would say that it is stopped, just when it starts."""
+    world = World(behave=lasting({"stop": 1_000, "start": 10}))
+    world.crmd_says(order("web", "stop"), order("web", "start"), WithdrawBeginnings())
+    world.advance(2_000)
+    assert [(r.operation, r.status) for r in world.results()] == [("start", "cancelled"), ("stop", "done")]
+
+
+@pytest.mark.parametrize(("meta", "runs"), [({}, 1), ({ARRIVES_FROM: "n2"}, 2)])
+def test_a_probe_under_way_answers_the_next_unless_it_may_have_looked_too_early(
+    meta: dict[str, str], runs: int
+) -> None:
+    world = World(behave=lasting({"monitor": 1_000}))
+    world.crmd_says(replace(order("vm", "monitor", "first"), meta=meta), order("vm", "monitor", "second"))
+    world.advance(5_000)
+    assert (len(world.ran()), world.results()[-1].user_data) == (runs, "second")

@@ -266,12 +266,7 @@ def _set_role(clone: Clone, instance: Resource, promoted: int) -> int:
     if instance.promotion_priority >= 0 and (promoted < clone.promoted_max or not clone.managed):
         entry = _place_to_promote(clone, instance)
     cluster = clone.cluster
-    if (
-        entry is not None
-        and instance.orig_role < Role.PROMOTED
-        and not cluster.quorate
-        and cluster.no_quorum_policy == "freeze"
-    ):
+    if instance.orig_role < Role.PROMOTED and (cluster.is_frozen or clone.id in cluster.roles_in_doubt):
         entry = None
     if entry is None:
         _next_unpromoted(instance)

@@ -8,13 +8,9 @@ argument, is `ha.crm.core.migrations`.
 from __future__ import annotations
 
 from ha.pe.core.status.failcounts import lrm_entries
-from ha.pe.model.history import ARRIVAL, Recorded
+from ha.pe.model.history import Recorded
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
-
-
-def is_expected_on(resource: Resource, node_name: str) -> bool:
-    return any(entry.get("crm-debug-origin") == ARRIVAL for entry in lrm_entries(resource, node_name, resource.id))
 
 
 def read_arrival(resource: Resource, node: Node, last: Recorded) -> bool:

@@ -65,6 +65,8 @@ def _read_resource_history(cluster: Cluster, node: Node, history: ResourceHistor
     findings = Findings()
     for operation in operations:
         read_operation(resource, node, operation, findings)
+    if node.awaited and operations and (resource.orig_role is Role.UNKNOWN or findings.on_fail is not OnFail.IGNORE):
+        cluster.roles_in_doubt.add(resource.top.id)
     if resource.orig_role <= Role.STOPPED:
         _read_doubt(resource, node, history, findings)
     _note_recurring(resource, node, history)

@@ -1,17 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Live migrations in the operation history: finished, under way, failed half-way.
 
-A migration leaves a migrate_to on the source and a migrate_from on the target, each naming both.
+A migration leaves a migrate_to on the source and a migrate_from on the target, each naming both. Which of two nodes'
+entries is the later is told by their clocks, to the second, as in Pacemaker. That is not needed for one that was
+announced (see `arrivals`): then each node's last entry tells how it is there.
 """
 
 from __future__ import annotations
 
 from ha.pe.core.status import history_order
-from ha.pe.core.status.arrivals import is_expected_on
 from ha.pe.core.status.failcounts import lrm_entries
 from ha.pe.core.status.running import add_running
 from ha.pe.model.element import Element
-from ha.pe.model.history import NOT_RUNNING, OK, UNKNOWN_RESULT, Entry, Execution
+from ha.pe.model.history import ANNOUNCED, ARRIVAL, NOT_RUNNING, OK, UNKNOWN_RESULT, Entry, Execution
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
@@ -88,9 +89,11 @@ def read_migration_source(entry: Entry) -> None:
     if ends is None:
         return
     source, target = ends
+    if _is_announced(entry):
+        _read_announced_source(entry, target)
+        return
     source_changed = _state_change_after(resource, source, entry.element)
-    is_expected = is_expected_on(resource, target)  # then all that the target has done came before
-    migrate_from = None if is_expected else _find(resource, "migrate_from", target, source, None)
+    migrate_from = _find(resource, "migrate_from", target, source, None)
     exit_code, status = OK, int(Execution.PENDING)
     if migrate_from is not None:
         if source_changed:
@@ -98,7 +101,7 @@ def read_migration_source(entry: Entry) -> None:
         exit_code = integer(migrate_from.get("rc-code")) or 0
         found = integer(migrate_from.get("op-status"))
         status = status if found is None else found
-    target_changed = not is_expected and _newer_state(resource, target, entry.element, migrate_from)
+    target_changed = _newer_state(resource, target, entry.element, migrate_from)
     if source_changed and target_changed:
         return
     if exit_code == OK and status == Execution.DONE:
@@ -129,6 +132,36 @@ def read_migration_source(entry: Entry) -> None:
         _lose(resource)
 
 
+def _is_announced(entry: Entry) -> bool:
+    return entry.element.get("crm-debug-origin") == ANNOUNCED
+
+
+def _last_on(resource: Resource, node_name: str, history_id: str) -> str:
+    """What a target has done last: ARRIVAL, or an operation that ended with 0, or "other"; "" if nothing is known."""
+    for operation in lrm_entries(resource, node_name, history_id):
+        if operation.get("id") == f"{history_id}_last_0" and operation.get("rc-code") != str(UNKNOWN_RESULT):
+            if operation.get("crm-debug-origin") == ARRIVAL:
+                return ARRIVAL
+            return (operation.get("operation") or "") if operation.get("rc-code") == str(OK) else "other"
+    return ""
+
+
+def _read_announced_source(entry: Entry, target: str) -> None:
+    resource = entry.resource
+    node, last = resource.cluster.node(target), _last_on(resource, target, entry.owner)
+    if last == "migrate_from":
+        resource.orig_role = Role.STOPPED
+        resource.dangling_sources.append(entry.node)
+        return
+    resource.orig_role = Role.STARTED
+    if node is None or not node.online or last not in (ARRIVAL, "monitor", ""):
+        _lose(resource)
+    elif last:
+        add_running(resource, node, failed=False)
+        if entry.node.online:
+            resource.migration_source, resource.migration_target = entry.node, node
+
+
 def _lose(resource: Resource) -> None:
     resource.failed = resource.stop_if_failed = True
     resource.migratable = False
@@ -142,13 +175,20 @@ def read_failed_migration_source(entry: Entry) -> None:
         return
     source, target = ends
     resource.orig_role = Role.STARTED
-    migrate_from = _find(resource, "migrate_from", target, source, OK)
-    if not _unknown_on(resource, target) and not _newer_state(resource, target, entry.element, migrate_from):
+    if _may_have_arrived(entry, source, target):
         node = resource.cluster.node(target)
         if node is not None and node.online:
             add_running(resource, node, failed=False)
-    elif not _state_change_after(resource, source, entry.element):
+    elif not _is_announced(entry) and not _state_change_after(resource, source, entry.element):
         resource.dangling_sources.append(entry.node)
+
+
+def _may_have_arrived(entry: Entry, source: str, target: str) -> bool:
+    resource = entry.resource
+    if _is_announced(entry):
+        return entry.id.endswith("_last_0") and _last_on(resource, target, entry.owner) == ARRIVAL
+    migrate_from = _find(resource, "migrate_from", target, source, OK)
+    return not _unknown_on(resource, target) and not _newer_state(resource, target, entry.element, migrate_from)
 
 
 def read_failed_migration_target(entry: Entry) -> None:
@@ -159,6 +199,8 @@ def read_failed_migration_target(entry: Entry) -> None:
         return
     source, target = ends
     resource.orig_role = Role.STARTED
+    if _is_announced(entry):
+        return
     migrate_to = _find(resource, "migrate_to", source, target, OK)
     if not _unknown_on(resource, source) and not _newer_state(resource, source, migrate_to, entry.element):
         node = resource.cluster.node(source)

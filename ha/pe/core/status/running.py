@@ -51,10 +51,15 @@ def _is_multiply_active(resource: Resource) -> bool:
     return (total if resource.needs_fencing else clean) > 1
 
 
+def _is_cut_off(resource: Resource) -> bool:
+    """Then what runs here is stopped in any case: the others count on it (P1). Ours, not Pacemaker's."""
+    return any(node.is_beyond_the_cut for node in resource.cluster.nodes)
+
+
 def _apply_policy(resource: Resource) -> None:
     if resource.multiply_active is MultiplyActive.STOP:
         replace_by_ban(resource, "multiple-active=stop_only")
-    elif resource.multiply_active is MultiplyActive.BLOCK:
+    elif resource.multiply_active is MultiplyActive.BLOCK and not _is_cut_off(resource):
         resource.managed = False
         resource.blocked = True
         parent = resource.parent
