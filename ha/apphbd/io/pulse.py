@@ -40,6 +40,11 @@ def inherited_page() -> int | None:
     return None if descriptor is None else int(descriptor)
 
 
+def last_beat(descriptor: int) -> Instant:
+    """Of the worker whose page it is, in rmd; 0 before the first."""
+    return memoryview(os.pread(descriptor, mmap.PAGESIZE, 0)).cast("Q")[AT]
+
+
 class Pulse:
     """A worker's side. The descriptor is this object's."""
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from supervisor.states import ProcessStates
 
+from ha.apphbd.io.pulse import last_beat
 from ha.apphbd.msg import (
     Beat,
     ClientEvent,
@@ -123,7 +124,7 @@ class Guard:
             self._watch.ended()
         for pid, silent_ms in self._starvation.overdue(now).items():
             worker = next(worker for worker in self.supervisor.workers() if worker.pid == pid)
-            self._judge(worker, silent_ms)
+            self._judge_again(worker, silent_ms)
         for pid, (name, deadline) in list(self._kills.items()):
             if now >= deadline:
                 del self._kills[pid]
@@ -217,6 +218,13 @@ class Guard:
                 worker.notify.ended_its_watch()
             case "HUP" | "HBUNREG":
                 self.supervisor.options.logger.debug(f"{label}: {report.event}")
+
+    def _judge_again(self, worker: Worker, silent_ms: int) -> None:
+        """It was excused. apphbd looks at the page of one that is hung only now and then: it may beat again by now."""
+        if worker.pulse is not None and self.supervisor.now() - last_beat(worker.pulse) < worker.deadline_ms:
+            self._starvation.forget(worker.pid)
+        else:
+            self._judge(worker, silent_ms)
 
     def _judge(self, worker: Worker, silent_ms: int) -> None:
         """Its deadline has passed."""

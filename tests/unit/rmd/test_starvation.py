@@ -3,7 +3,15 @@
 
 from __future__ import annotations
 
+import os
+from unittest.mock import Mock
+
+import pytest
+
+from ha.apphbd.io.pulse import Pulse, make_page
 from ha.rmd.core.starvation import MOST, Starvation
+from ha.rmd.io import guard
+from ha.rmd.model import Settings
 
 PID, DEADLINE_MS = 7, 1000
 
@@ -45,3 +53,20 @@ def test_who_beats_again_is_forgotten() -> None:
     assert starvation.excuses(PID, 300, deadline_ms=DEADLINE_MS, now=1_000)
     starvation.forget(PID)
     assert starvation.overdue(now=9_000) == {}
+
+
+@pytest.mark.parametrize(("beat_at", "is_killed"), [(1_000, True), (1_450, False)])
+def test_one_that_was_excused_and_beats_again_lives_before_apphbd_has_told(
+    monkeypatch: pytest.MonkeyPatch, beat_at: int, is_killed: bool
+) -> None:
+    for name in ("Channel", "BeatLine", "LeaseKeeper", "evidence"):
+        monkeypatch.setattr(guard, name, Mock(waited_ms=lambda pid: 100))
+    page = make_page("heartbeat")
+    worker = Mock(pid=7, pulse=os.dup(page), deadline_ms=300)
+    Pulse(page, 100, 200, 300).beat(beat_at)
+    watch = guard.Guard(Mock(now=lambda: 1_460, workers=lambda: [worker], worker=lambda name: None), Settings(), Mock())
+    watch._starvation.late(7, 200, 0, 1_200)
+    assert watch._starvation.excuses(7, 100, 300, 1_300)
+    watch.turn()
+    os.close(worker.pulse)
+    assert worker.kill_hung.called == is_killed
