@@ -38,7 +38,7 @@ check: setup ## the fast loop: style, types, layers, unit tests, scenarios (unde
 	$(BIN)/lint-imports --no-cache
 	$(PARALLEL) tests/architecture tests/unit tests/scenarios
 
-test: setup ## all tests, with a swarm of 200 seeds
+test: setup ## all tests, with a swarm of 300 seeds
 	$(PARALLEL) tests/sim tests/architecture tests/unit tests/property tests/fuzz tests/scenarios tests/conformance
 	$(BIN)/python -m pytest -m 'not lab and not slow' tests/real
 

@@ -10,7 +10,9 @@ promises     the checkers of P1 to P4
 cluster      an operator's hands: power off, cut, freeze, configure, wait until idle
 scenario     files in operators' words with their golden trace
 swarm        random faults by seed: safety, then heal and demand convergence
-trace        events and effects as bytes: recordings of real processes, and their replay
+plan         what a seed is about
+faults, administrators, disaster, turmoil      the swarm's troublemakers
+replay       events and effects as bytes: recordings of real processes, and their replay
 
 Rules of this folder: nothing here decides for the cluster; no clock, no thread, no socket; chance comes from
 `World.chance`; a twin says which real thing it stands for and what it leaves out.

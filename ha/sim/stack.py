@@ -24,8 +24,8 @@ from ha.recording import Header, RecordingError
 from ha.sim.adapters import cib, lrm, pe, register, stonith
 from ha.sim.administrators import LIVE
 from ha.sim.network import PING_ADDRESS
+from ha.sim.plan import REPLICA, Plan
 from ha.sim.promises import all_promises
-from ha.sim.swarm import REPLICA, Plan
 from ha.sim.world import Setup, Stack, WorkerKind, World, Wrap
 
 OLDER_FEATURE_SET = "3.1.0"
@@ -183,7 +183,6 @@ def swarm_configuration(plan: Plan) -> list[str]:
         "order after site web",
         *([f"primitive {LIVE} ocf:heartbeat:Dummy meta allow-migrate=true op monitor interval=10s"] * plan.migrations),
         *(_replicated(plan, stop) if plan.promotions else ()),
-        *plan.variations,
     ]
 
 

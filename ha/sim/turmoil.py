@@ -8,12 +8,27 @@ from __future__ import annotations
 
 from collections import deque
 from random import Random
+from typing import Literal
 
 from ha.machine import Effect, Event, Received
-from ha.sim.administrators import LIVE, restart_node, strike_at_migration
+from ha.sim.administrators import LIVE, clean_up, restart_node, strike_at_migration
 from ha.sim.agenda import MS, SECOND
 from ha.sim.agents import AgentCall, Misbehaviour
-from ha.sim.faults import Trouble, Troublemaker, flap_link, isolate_node, prefer_elsewhere, pull_the_plug
+from ha.sim.faults import (
+    Trouble,
+    Troublemaker,
+    break_resource,
+    crash_worker,
+    flap_link,
+    isolate_node,
+    kill_worker,
+    limit_batches,
+    prefer_elsewhere,
+    pull_the_plug,
+    restart_worker,
+    split,
+    turn_clock,
+)
 from ha.sim.node import Node
 from ha.sim.process import Process
 from ha.sim.world import Violation, Watcher
@@ -37,6 +52,10 @@ VARIATIONS = (
     "property migration-limit=1",
     "rsc_defaults resource-stickiness=100 failure-timeout=5s",
     "rsc_defaults multiple-active=stop_unexpected",
+    "property priority-fencing-delay=3s concurrent-fencing=false",
+    f"location unseen {LIVE} resource-discovery=never -inf: n3",
+    *(f"primitive web ocf:heartbeat:Dummy op monitor interval=10s on-fail={what}" for what in ("block", "standby")),
+    *(f"primitive {LIVE} ocf:heartbeat:Dummy op monitor interval=1s on-fail={what}" for what in ("block", "restart")),
     f"order disk site {LIVE}",
     f"order guest {LIVE} db",
     f"colocation beside 500: db {LIVE}",
@@ -45,13 +64,47 @@ VARIATIONS = (
 WITH_REPLICAS = (
     "order leads replicas site first-action=promote then-action=start",
     "colocation follows inf: site replicas with-rsc-role=Promoted",
+    "clone replicas meta ordered=true",
+    "clone replicas meta notify=false interleave=true",
 )
 
 
 def variations(chance: Random, *, promotions: bool) -> tuple[str, ...]:
-    """A few, and no option or section twice."""
-    drawn = chance.sample(VARIATIONS + WITH_REPLICAS * 3 * promotions, chance.randrange(5))
-    return tuple({"defaults" if "rsc_defaults" in line else line.partition("=")[0]: line for line in drawn}.values())
+    return tuple(chance.sample(VARIATIONS + WITH_REPLICAS * 2 * promotions, chance.randrange(6)))
+
+
+def change_policy(trouble: Trouble) -> None:
+    trouble.tell(f"property no-quorum-policy={trouble.chance.choice(('stop', 'freeze', 'demote'))}")
+
+
+def kill_all_workers(trouble: Trouble) -> None:
+    """As when rmd dies, or reloads."""
+    node = trouble.node()
+    for name in [name for name in node.processes if name != "rmd"]:
+        trouble.cluster.kill(node.name, name)
+
+
+def kill_everywhere(trouble: Trouble) -> None:
+    """One worker on all nodes, as a message that it cannot stand would."""
+    name = trouble.chance.choice(("ccm", "cib", "crmd", "attrd", "lrmd", "stonithd", "heartbeat"))
+    for node in trouble.cluster.powered():
+        if name in node.processes:
+            trouble.cluster.kill(node.name, name)
+
+
+def black_out(trouble: Trouble) -> None:
+    """Nearly all nodes lose power at once."""
+    for node in trouble.cluster.powered():
+        if trouble.chance.random() < 0.7:
+            node.power_off("black-out")
+            trouble.later(100, 8_000, node.power_on)
+
+
+def regroup(trouble: Trouble) -> None:
+    """One partition gives way to another, without a moment in which all meet."""
+    trouble.cluster.world.log("network", "operator", "mend all")
+    trouble.cluster.world.network.heal_all()
+    split(trouble)
 
 
 def change_parameter(trouble: Trouble) -> None:
@@ -76,28 +129,48 @@ def move_promoted(trouble: Trouble) -> None:
 
 
 def move_slowly(trouble: Trouble) -> None:
-    """A migration that outlasts a change of view, or that goes wrong at either end."""
+    """A migration that outlasts a change of view, or of mind."""
+    _move(trouble, "slow")
+
+
+def move_badly(trouble: Trouble) -> None:
+    _move(trouble, "fails")
+
+
+def _move(trouble: Trouble, how: Literal["slow", "fails"]) -> None:
     chance = trouble.chance
-    rule = Misbehaviour("slow", LIVE, chance.choice(("migrate_to", "migrate_to", "migrate_from")), count=1)
-    rule.extra_ms = chance.randrange(300, 9_000)
-    if chance.random() < 0.2:
-        rule.kind = "fails"
-    trouble.cluster.misbehave(rule)
+    operation = chance.choice(("migrate_to", "migrate_to", "migrate_from"))
+    trouble.cluster.misbehave(Misbehaviour(how, LIVE, operation, extra_ms=chance.randrange(300, 9_000), count=1))
     trouble.tell(f"location wish-{LIVE} {LIVE} 1000: {chance.choice(list(trouble.cluster.world.nodes))}")
+
+
+TAKERS = (isolate_node, isolate_node, flap_link, pull_the_plug, restart_node, regroup, regroup)
+MOVERS = (move_slowly, move_slowly, move_badly, strike_at_migration, prefer_elsewhere, change_parameter)
+ROLE_MOVERS = (move_promoted, move_promoted, slow_roles) * 2
+MORE = (change_policy, kill_all_workers, kill_everywhere, black_out, break_resource) * 2
+
+GENTLE: tuple[Troublemaker, ...] = (
+    kill_worker, crash_worker, restart_worker, kill_all_workers, kill_everywhere, move_slowly, move_slowly,
+    prefer_elsewhere, clean_up, limit_batches, turn_clock,
+)  # fmt: skip
+"""None of these is a reason to fence a node, or to restart what can move live."""
 
 
 def few_of(troublemakers: tuple[Troublemaker, ...], chance: Random, *, promotions: bool) -> tuple[Troublemaker, ...]:
     """Some of them, one that takes nodes away, and two that keep resources moving."""
-    movers: tuple[Troublemaker, ...] = (
-        move_slowly,
-        move_slowly,
-        strike_at_migration,
-        prefer_elsewhere,
-        change_parameter,
-    )
-    movers += (move_promoted, move_promoted, slow_roles) * 2 * promotions
-    taker = chance.choice((isolate_node, isolate_node, flap_link, pull_the_plug, restart_node))
-    return (*chance.sample(troublemakers, chance.randint(*KINDS)), taker, *chance.sample(movers, 2))
+    some = chance.sample(troublemakers + MORE, chance.randint(*KINDS))
+    return (*some, chance.choice(TAKERS), *chance.sample(MOVERS + ROLE_MOVERS * promotions, 2))
+
+
+class GuestLives(Watcher):
+    """P4, among GENTLE troublemakers."""
+
+    def agent_begins(self, node: Node, call: AgentCall) -> None:
+        if (call.resource_id, call.operation) == (LIVE, "stop") and node.agents.may_be_active(LIVE):
+            raise Violation("P4", f"{LIVE} is stopped on {node.name}, although it can move live")
+
+    def powered_off(self, node: Node) -> None:
+        raise Violation("P4", f"{node.name} is fenced after faults of workers only")
 
 
 class Ambush(Watcher):

@@ -3,8 +3,9 @@
 
 from __future__ import annotations
 
+from ha.sim.plan import Plan
 from ha.sim.stack import make_world
-from ha.sim.swarm import Plan, Result, Swarm
+from ha.sim.swarm import Result, Swarm
 from ha.sim.world import World
 
 

@@ -13,9 +13,10 @@ import pytest
 from ha.recording import Header, RecordingError, read
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
+from ha.sim.plan import plan
 from ha.sim.replay import replay
 from ha.sim.stack import build_recorded, make_world, swarm_configuration
-from ha.sim.swarm import Swarm, plan
+from ha.sim.swarm import Swarm
 from tests.sim.recorded import Recorder
 
 NODES = ["n1", "n2", "n3"]

@@ -17,10 +17,10 @@ from ha.machine import Effect, Everyone, Remote, Send
 from ha.sim.agenda import MS
 from ha.sim.cluster import Cluster
 from ha.sim.disk import Disk
+from ha.sim.plan import CHANGING_SEEDS, plan
 from ha.sim.process import Process
 from ha.sim.promises import AgreedViews
 from ha.sim.stack import make_world
-from ha.sim.swarm import CHANGING_SEEDS, plan
 from ha.sim.world import Watcher
 from tests.sim.ground import ground_run, make_ground
 

@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from ha.sim.plan import TURMOIL_SEEDS
+
 ROOT = Path(__file__).parents[2]
 SEEDS = int(os.environ.get("HA_SIM_SEEDS", "200"))
 
@@ -29,6 +31,16 @@ FOUND = (
     3000122,  # the source of a migration had a late clock: an old stop on the target seemed to have come after it (P1)
     3000279,  # a migration was killed for an urgent stop when its guest had gone over, and nobody looked there (P1)
     3001053,  # what a node was allowed to leave running was managed again before it had gone (P1)
+    3002942,  # a start waited behind a stop, whose end told a new DC that the service was stopped (P1)
+    3003172,  # the source of a migration was cut off, stopped, and came back as DC: nobody knew of the guest (P1)
+    3003178,  # a node left running what waited for another node, and a later DC did not know (P1)
+    3004207,  # the source of a migration booted, and the DC was lost: nobody knew of the guest (P1)
+    7004111,  # a guest that was wanted elsewhere before its source was cleaned up was restarted
+    7007712,  # a newcomer that had not heard of a lost node's watchdog made the others forget it
+    7007941,  # the source of a migration was out of reach, and was told to stop for ever
+    7008364,  # a failure expired before it was acted on, and the dead service counted as running
+    7009597,  # stonithd spoke during an election, and the former DC wrote to the CIB
+    7009949,  # by its node's late clock every failure had expired already, and nothing was recovered
 )
 
 
@@ -38,8 +50,9 @@ def sim(*arguments: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_the_swarm_is_green() -> None:
-    done = sim("swarm", "--seeds", f"1..{SEEDS}", "--jobs", "2")
+@pytest.mark.parametrize(("first", "count"), [(1, SEEDS), (TURMOIL_SEEDS, SEEDS // 2)])
+def test_the_swarm_is_green(first: int, count: int) -> None:
+    done = sim("swarm", "--seeds", f"{first}..{first + count - 1}", "--jobs", "2")
     assert done.returncode == 0, done.stdout[-20_000:] + done.stderr[-5_000:]
 
 

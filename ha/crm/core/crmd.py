@@ -450,7 +450,7 @@ class Crmd:
             self.scheduling.news("the CIB was read anew")
 
     def configuration_read(self) -> None:
-        if self.ground.loaded:
+        if self.election.is_dc and self.ground.loaded:
             self.status.write_cluster()
             self.takeover_grace.review()
 
@@ -565,7 +565,7 @@ class Crmd:
 
     def clear_failures(self, resource_id: str, node: str) -> None:
         self.failures.clear(resource_id, node)
-        self.status.copy.drop_operation(node, resource_id, f"{resource_id}_last_failure_0")
+        self.status.forget_failure(node, resource_id)
 
     # Small switches --------------------------------------------------------------------------------------------------
 

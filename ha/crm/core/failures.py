@@ -51,9 +51,11 @@ class Failures:
             f"{result.resource.id}: {result.operation} on {node} failed (rc {result.rc}, {result.status})"
             + (f": {result.exit_reason}" if result.exit_reason else ""),
         )
+        # failure-timeout counts from now: by the node's clock, or from the beginning of an operation that has hung, it
+        # could be over before anything is done.
         self._ask(CountFailure(
             request_id=_name(node, result), node=node, resource_id=result.resource.id, operation=result.operation,
-            interval_ms=result.interval_ms, at_s=result.last_rc_change_s or self.context.unix_s(), fatal=fatal,
+            interval_ms=result.interval_ms, at_s=self.context.unix_s(), fatal=fatal,
         ))  # fmt: skip
 
     def _wait_again(self) -> None:

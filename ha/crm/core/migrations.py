@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from ha.crm.model.history import RC_NOT_RUNNING, parse_transition_key
+from ha.crm.model.history import RC_NOT_RUNNING, has_migrated, parse_transition_key
 from ha.crm.model.status import Migration
 from ha.lrm.msg import ARRIVES_FROM, OF_ONE_OPERATION
 from ha.pe.model.history import ANNOUNCED
@@ -30,6 +30,26 @@ if TYPE_CHECKING:
 class Migrations:
     def __init__(self, crmd: Crmd) -> None:
         self.crmd = crmd
+        self._begun: set[str] = set()
+        self._is_one_resumed = False
+
+    def requested(self, request: RequestAction) -> None:
+        """Any action of the running transition."""
+        if request.node not in self.crmd.context.members():
+            return
+        if request.task == "migrate_to":
+            self._begun.add(request.resource["id"])
+        elif request.task == "stop" and request.resource["id"] not in self._begun:
+            there = self.crmd.status.copy.find(request.node, request.resource["id"])
+            self._is_one_resumed |= there is not None and has_migrated(there.operations.values())
+
+    def transition_done(self) -> None:
+        """The policy engine finishes a migration that it finds half done, wherever the resource is wanted by now."""
+        if self._is_one_resumed:
+            self.crmd.scheduling.news("a migration is finished that an earlier transition began")
+
+    def transition_begins(self) -> None:
+        self._begun, self._is_one_resumed = set(), False
 
     def on_their_way(self, resource_id: str = "", *, source: str = "", target: str = "") -> list[Migration]:
         """By the status; "" stands for any."""

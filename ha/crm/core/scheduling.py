@@ -199,6 +199,7 @@ class Scheduling:
                 else:
                     self.news(self.reason)
         elif message.outcome == "complete":
+            self.crmd.migrations.transition_done()
             self.failed_in_row = 0
         if not self.needed:
             self._become_idle(f"transition {message.transition_id} is {message.outcome}")

@@ -294,7 +294,7 @@ class StatusKeeper:
             return True
         changed = False
         found = entries(result, node, traits)
-        if found and not is_failure(result) and result.operation == "stop":
+        if found and result.operation == "stop":
             changed = self._drop_recurring(node, name)
         if result.operation in CHANGES_ROLE:
             self._drop_recurring(node, name, before=result.call_id)
@@ -314,6 +314,17 @@ class StatusKeeper:
             self.copy.drop_operations(node, resource_id)
         else:
             self.copy.drop_resource(node, resource_id)
+
+    def forget_failure(self, node: str, resource_id: str) -> None:
+        """It has expired. A monitor that still fails does not say so again: without its entry it is begun anew."""
+        mine = self.copy.find(node, resource_id)
+        failure = mine.operations.get(f"{resource_id}_last_failure_0") if mine is not None else None
+        if mine is None or failure is None:
+            return
+        before = mine.operations.get(failure.get("operation_key", ""))
+        if before is not None and (call_id(before), changed_s(before)) <= (call_id(failure), changed_s(failure)):
+            self.copy.drop_operation(node, resource_id, before["id"])
+        self.copy.drop_operation(node, resource_id, failure["id"])
 
     def recall(self, node: str) -> None:
         """The node was lost before it could tell: what ran there may run there still, in any role (P1). The policy
@@ -386,7 +397,7 @@ class StatusKeeper:
         return False
 
     def _drop_recurring(self, node: str, resource_id: str, before: int = 0) -> bool:
-        """A stop has ended them, or a change of role: those with a call id `before` its own."""
+        """A stop has ended them, also one that failed; or a change of role: those with a call id `before` its own."""
         mine = self.copy.nodes[node].resources.get(resource_id)
         if mine is None:
             return False

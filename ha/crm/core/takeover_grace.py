@@ -105,6 +105,7 @@ class TakeoverGrace:
     def review(self) -> None:
         """The DC, whenever it has read the CIB or the view changed: who of the status is not in the view?"""
         members = self.context.members()
+        self.forget()  # the CIB may be that of another partition, where a grace is over, or was none
         for node in sorted(self.crmd.status.copy.nodes):
             record = self.crmd.status.copy.nodes[node]
             if node in members or not (record.in_cluster or self._is_let_off(node)):
@@ -210,7 +211,6 @@ class TakeoverGrace:
                 self.crmd.status.keep_only(node, ())
             self._lost(node, why)
             return
-        self.waiting.pop(node, None)
         self.crmd.status.keep_only(node, left_running)
         names = ", ".join(left_running)
         self._await(node, f"not managed: {names}")
@@ -218,7 +218,6 @@ class TakeoverGrace:
         self.crmd.scheduling.news(why)
 
     def _lost(self, node: str, why: str) -> None:
-        self.waiting.pop(node, None)
         if self.grace_ms() == 0 and not self.crmd.ground.configuration.stonith_enabled:
             self.context.note(
                 "warning", f"takeover-grace=0 without fencing: resources of {node} move although it may still run them"
@@ -234,7 +233,7 @@ class TakeoverGrace:
             self.review()
 
     def forget(self) -> None:
-        """Not DC any more: the losses stay known, their waits are the next DC's."""
+        """The losses stay known; their waits are those of the next review, ours or another DC's."""
         for node in sorted(self.waiting):
             self.context.disarm(f"grace/{node}")
         self.waiting = {}

@@ -100,6 +100,7 @@ class Transition:
         assert not self.busy, f"transition {self.running} still runs"
         assert "tengine" in self.context.linked, "nobody to carry it out"
         self.number += 1
+        self.crmd.migrations.transition_begins()
         self._not_ours = freeze.in_doubt(self.crmd)
         self.running, self.aborting = self.number, False
         self.context.disarm("transition/patience")
@@ -194,6 +195,7 @@ class Transition:
             return
         request = self._as_known(request)
         self.crmd.timeline.action(request)
+        self.crmd.migrations.requested(request)
         if request.kind == "crm_event":
             self._event(request)
         elif request.router and request.router != request.node:

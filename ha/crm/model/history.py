@@ -113,6 +113,11 @@ def leaves_active(operations: Iterable[Mapping[str, str]]) -> bool:
     return bool(last) and (_outcome(last) not in FINDS_INACTIVE or last.get("crm-debug-origin") == ARRIVAL)
 
 
+def has_migrated(operations: Iterable[Mapping[str, str]]) -> bool:
+    """Whether the last of them has sent the resource to another node."""
+    return _outcome(_last(operations)) == ("migrate_to", RC_OK)
+
+
 def is_held(operations: Iterable[Mapping[str, str]]) -> bool:
     """Whether the last of them shows that an active resource is this node's: it was begun here, or found running."""
     operation, rc = _outcome(_last(operations))

@@ -8,6 +8,8 @@ node that has come back without one is never taken for reset (P1). Where no node
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ha.ccm.msg import View, ViewId, lives
 from ha.machine import Effect, Everyone, Note, Persist, Remote, Send
 from ha.stonith.model.records import WATCHDOGS, KnownWatchdogs, RecordError, decode, encode
@@ -65,7 +67,9 @@ class Watchdogs:
         ]
         # A newcomer may have spoken before our ccm did.
         effects = self._learn([each for each in news if not self._has_said(each)])
-        if set(self._members) <= set(former) or not self.armed():
+        for node in self._members:  # else a newcomer that has not heard its word yet would seem to know better
+            self._known[node] = replace(self._known[node], view=max(view.id, self._known[node].view))
+        if self._members.keys() == former.keys() or not self.armed():
             return effects
         return [*effects, Send(EVERY_STONITHD, self.report())]
 

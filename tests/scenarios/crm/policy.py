@@ -128,8 +128,8 @@ def history(state: etree._Element, resource: str) -> list[etree._Element]:
 def active(state: etree._Element, resource: str) -> bool:
     result = False
     for op in history(state, resource):
-        if op.get("operation") == "stop" and op.get("rc-code") == "0":
-            result = False
+        if op.get("operation") == "stop":
+            result = op.get("rc-code") != "0"
         elif op.get("operation") in ("start", "monitor") and op.get("op-status") != "-1":
             result = op.get("rc-code") != "7" or op.get("interval") != "0"
     return result

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from lxml import etree
+from msgspec.structs import asdict
 
 from ha.attrd import msg as attrd
 from ha.attrd.model import failure
@@ -79,6 +80,9 @@ class Node:
     nothing_runs: bool = False
     files: dict[str, bytes] = field(default_factory=dict)
     log: list[str] = field(default_factory=list)
+
+    def history(self) -> lrm.History:
+        return lrm.History(results=[r for t in self.lrm.values() for r in t.values()], running=[*self.running.values()])
 
 
 class World:
@@ -334,9 +338,7 @@ class World:
 
     def _heartbeat(self, node: Node, message: Message) -> None:
         assert isinstance(message, NothingRuns)
-        active = [
-            table for table in node.lrm.values() if lrm.History(results=list(table.values()), running=[]).active()
-        ]
+        active = node.history().active()
         assert not active, f"it is not true: {active}"
         node.nothing_runs = True
 
@@ -570,22 +572,12 @@ class World:
             case lrm.WithdrawBeginnings():
                 pass  # nothing waits here
             case lrm.GetHistory():
-                results = [r for table in node.lrm.values() for r in table.values()]
-                self.give(node.name, "lrmd", lrm.History(results=results, running=list(node.running.values())))
+                self.give(node.name, "lrmd", node.history())
             case lrm.RunOperation():
                 self._run(node, message)
             case lrm.CancelOperation():
                 node.lrm.get(message.resource_id, {}).pop((message.operation, message.interval_ms), None)
-                self.give(
-                    node.name,
-                    "lrmd",
-                    lrm.Cancelled(
-                        resource_id=message.resource_id,
-                        operation=message.operation,
-                        interval_ms=message.interval_ms,
-                        user_data=message.user_data,
-                    ),
-                )
+                self.give(node.name, "lrmd", lrm.Cancelled(**asdict(message)))
             case lrm.ForgetResource():
                 node.lrm.pop(message.resource_id, None)
                 self.give(

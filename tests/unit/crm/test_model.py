@@ -646,3 +646,11 @@ def test_a_node_is_as_important_as_what_runs_there() -> None:
     replica = {"db:1": last("start", 0), "web": last("start", 0), "idle": last("stop", 0)}
     assert weight_of(replica, known) == 11
     assert weight_of({"db": last("promote", 0)}, known) == weight_of({"db": last("monitor", 8)}, known) == 11
+
+
+@pytest.mark.parametrize(("count", "expected_ms"), [(3, 1_000), (5, 2_000)])
+def test_an_ordered_clone_stops_on_one_cut_off_node_after_another(count: int, expected_ms: int) -> None:
+    ordered = '<meta_attributes id="m"><nvpair id="o" name="ordered" value="true"/></meta_attributes>'
+    found = configuration(f'<clone id="c">{ordered}{primitive("A", "1s")}</clone>')
+    found[1].extend(etree.Element("node", id=str(number), uname=f"n{number}") for number in range(count))
+    assert read_configuration(found).stop_chain_ms == expected_ms

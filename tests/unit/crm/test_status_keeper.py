@@ -3,7 +3,10 @@
 
 from __future__ import annotations
 
-from ha.lrm.msg import OperationResult, Resource, RunOperation
+import pytest
+from msgspec.structs import replace
+
+from ha.lrm.msg import History, OperationResult, Resource, RunOperation
 from tests.unit.crm.test_crmd import crmd
 
 VM = Resource(id="vm", agent_class="ocf", agent_type="Dummy", provider="heartbeat")
@@ -36,3 +39,26 @@ def test_a_lock_ends_with_the_start_also_when_the_option_is_off_by_then() -> Non
     assert status.copy.nodes["n2"].resources["vm"].is_locked
     status.record("n2", ended("start", 6, "2:2:0:dc"))
     assert not status.copy.nodes["n2"].resources["vm"].is_locked
+
+
+@pytest.mark.parametrize(("codes", "left"), [((0, 7), []), ((0, 7, 0), ["vm_monitor_1000"])])
+def test_a_monitor_that_still_fails_when_that_expires_is_begun_anew(codes: tuple[int, ...], left: list[str]) -> None:
+    """Else its last success would stand for a service that is dead."""
+    status = crmd().status
+    status.copy.node("n2", "2")
+    for rc in codes:
+        status.record("n2", replace(ended("monitor", 5, "1:1:0:dc"), interval_ms=1_000, rc=rc))
+    status.forget_failure("n2", "vm")
+    assert list(status.copy.nodes["n2"].resources["vm"].operations) == left
+
+
+def test_what_is_expected_counts_as_active_until_the_next_operation() -> None:
+    """For the DC, and for the node's own shutdown and watchdog."""
+    status = crmd().status
+    status.copy.node("n2", "2")
+    for result, active in (
+        (ended("stop", 5, "1:1:0:dc", arrives_from="n1"), {"vm"}),
+        (ended("stop", 6, "2:2:0:dc"), set()),
+    ):
+        status.record("n2", result)
+        assert set(status.active_on("n2")) == History(results=[result], running=[]).active() == active

@@ -325,3 +325,20 @@ def test_a_rule_enters_nodes_into_a_table_last_one_first() -> None:
     found = schedule(text, NOW).cluster.find("A")
     assert found is not None
     assert list(found.allowed) == ["n3", "n2", "n1"]
+
+
+def test_a_node_that_is_cut_off_stops_what_multiple_active_would_block() -> None:
+    """The others start it when the takeover grace is over."""
+    blocked = primitive("A", meta={"multiple-active": "block"})
+    text = cib(resources=blocked, history=[running("A", "n1"), running("A", "n2")], quorum=False)
+    assert "A_stop_0@n1" not in plan(text).names
+    cut_off = text.replace(b'<node_state id="n2"', b'<node_state awaited="takeover-grace" id="n2"')
+    assert "A_stop_0@n1" in plan(cut_off).names
+
+
+@pytest.mark.parametrize("probes", ["true", "false"])
+def test_where_a_resource_is_expected_it_is_looked_for_before_it_starts(probes: str) -> None:
+    expected = operation("A", "monitor", "n2", rc=7, wanted=7, more='crm-debug-origin="arrival"')
+    history = [absent("A", ["n1"]), {"n2": {"A": expected}}]
+    found = plan(cib(resources=primitive("A"), history=history, options={"enable-startup-probes": probes}))
+    assert found.is_after("A_start_0@n1", "A_monitor_0@n2")

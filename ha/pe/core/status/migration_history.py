@@ -8,6 +8,7 @@ announced (see `arrivals`): then each node's last entry tells how it is there.
 
 from __future__ import annotations
 
+from ha.pe.core.placement.node_scores import add_node_score
 from ha.pe.core.status import history_order
 from ha.pe.core.status.failcounts import lrm_entries
 from ha.pe.core.status.running import add_running
@@ -16,6 +17,7 @@ from ha.pe.model.history import ANNOUNCED, ARRIVAL, NOT_RUNNING, OK, UNKNOWN_RES
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
+from ha.pe.model.scores import INFINITY
 from ha.pe.model.values import integer
 
 
@@ -149,9 +151,13 @@ def _last_on(resource: Resource, node_name: str, history_id: str) -> str:
 def _read_announced_source(entry: Entry, target: str) -> None:
     resource = entry.resource
     node, last = resource.cluster.node(target), _last_on(resource, target, entry.owner)
+    if node is not None and node.online and entry.node.online and last in (ARRIVAL, "monitor", "migrate_from"):
+        # It is there. To want it elsewhere before the source has been cleaned up would mean a restart.
+        add_node_score(resource, node, INFINITY, "live migration")
     if last == "migrate_from":
         resource.orig_role = Role.STOPPED
-        resource.dangling_sources.append(entry.node)
+        if not entry.node.out_of_reach:
+            resource.dangling_sources.append(entry.node)
         return
     resource.orig_role = Role.STARTED
     if node is None or not node.online or last not in (ARRIVAL, "monitor", ""):
