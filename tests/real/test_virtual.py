@@ -13,6 +13,6 @@ pytestmark = [pytest.mark.real, pytest.mark.lab, pytest.mark.skipif(bool(why_not
 
 def test_machines_live_on_where_they_can() -> None:
     with virtual_machines() as faults:
-        for fault in ("kill_workers", "standby"):
+        for fault in ("kill_workers", "change_mind", "refresh", "standby"):
             assert faults.strike(fault).endswith("started anew: none")
         assert "web" in faults.strike("power_off_source")

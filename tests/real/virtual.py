@@ -123,7 +123,7 @@ class Machines:
             subprocess.run([*line, self.lab.shared / f"{name}.img", made], check=True)
 
     def _define(self, host: Any) -> None:
-        host.run("useradd --system libvirt-qemu")
+        host.run(["sh", "-c", "id libvirt-qemu || useradd --system libvirt-qemu"])
         host.write("/etc/libvirt/libvirtd.conf", shown("libvirtd.conf", PAGE) + "listen_tls = 0\nlisten_tcp = 1\n")
         host.write("/etc/libvirt/qemu.conf", IN_THE_LAB)
         for number, name in enumerate(MACHINES):
@@ -170,7 +170,7 @@ class Machines:
 class Faults:
     """Each strikes the machine web or its host, and has what was struck return."""
 
-    LIVE_ON = ("move", "standby", "restart_heartbeat", "kill_workers", "restart_libvirtd")
+    LIVE_ON = ("move", "change_mind", "refresh", "standby", "restart_heartbeat", "kill_workers", "restart_libvirtd")
     """After these no machine has been started anew."""
     NAMES = (*LIVE_ON, "kill_machine", "kill_target_libvirtd", "power_off_target", "power_off_source", "freeze")
 
@@ -205,6 +205,17 @@ class Faults:
     def move(self, source: str) -> None:
         with self._moving(source):
             pass
+
+    def change_mind(self, source: str) -> None:
+        with self._moving(source) as target:
+            third = next(host.name for host in self.lab if host.name not in (source, target))
+            self.machines.say("crm_resource", "--resource", "web", "--move", "--node", third)
+            self.machines.at_rest()
+            assert self.machines.where("web") == third
+
+    def refresh(self, source: str) -> None:
+        with self._moving(source):
+            self.machines.say("crm_resource", "--refresh")
 
     def standby(self, source: str) -> None:
         self.machines.say("crm_standby", "--node", source, "-v", "on")
