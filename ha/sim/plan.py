@@ -6,6 +6,7 @@ from __future__ import annotations
 from random import Random
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.sim import turmoil
 from ha.sim.administrators import ADMINISTRATORS, MECHANICS, WITH_FENCING, strike_at_migration
@@ -70,6 +71,9 @@ TURMOIL_SEEDS = 7_000_000
 """From here on anything but a disaster may come together, and is aimed: see `ha.sim.turmoil`."""
 GENTLE_SHARE = 0.15
 
+GIVING_UP_SEEDS = 8_000_000
+"""From here on rmd gives workers up, too."""
+
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 
@@ -120,6 +124,8 @@ class Plan(Struct, frozen=True):
 
     turmoil: bool = False
 
+    gives_up: bool = False
+
     casualty: bool = False
     """A node is lost and stays so: the others have to come to rest without it."""
 
@@ -129,7 +135,8 @@ class Plan(Struct, frozen=True):
     @property
     def troublemakers(self) -> tuple[Troublemaker, ...]:
         if self.turmoil:
-            return self._of_its_kind() + MECHANICS + TIE_BREAKERS[self.tie_breaker]
+            more = (turmoil.give_worker_up,) * 10 * self.gives_up
+            return self._of_its_kind() + MECHANICS + TIE_BREAKERS[self.tie_breaker] + more
         return self._of_its_kind() + MECHANICS * 3 * self.mechanics
 
     def _of_its_kind(self) -> tuple[Troublemaker, ...]:
@@ -163,7 +170,7 @@ class Plan(Struct, frozen=True):
 def plan(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
     if seed >= TURMOIL_SEEDS:
-        return _turmoil(chance)
+        return replace(_turmoil(chance), gives_up=seed >= GIVING_UP_SEEDS)
     nodes = chance.choice((2, 3, 3, 3, 4, MAX_NODES))
     fencing = chance.random() < 0.7
     operators = BUSY_SEEDS <= seed < BURNING_SEEDS

@@ -19,7 +19,9 @@ from ha.rmd.msg import (
     ReleaseLease,
     RenewLease,
     ResetNode,
+    ResourcesStopped,
     StartWorker,
+    StopResources,
     StopWorker,
     WatchdogArmed,
     WorkerLine,
@@ -28,7 +30,7 @@ from ha.rmd.msg import (
 from ha.sim.agenda import MS, SECOND, Ticket
 from ha.sim.watchdog import WatchdogTwin
 
-CRMD = Local("crmd")
+CRMD, LRMD = Local("crmd"), Local("lrmd")
 
 if TYPE_CHECKING:
     from ha.sim.node import Node
@@ -63,6 +65,8 @@ class RmdTwin:
         if isinstance(event, Connected) and event.peer == CRMD and self.supervisor.watchdog is not None:
             watchdog = self.supervisor.watchdog
             return [Send(CRMD, WatchdogArmed(timeout_ms=watchdog.timeout_ms, leased=watchdog.leased))]
+        if isinstance(event, Connected) and event.peer == LRMD and self.supervisor.has_given_up:
+            return [Send(LRMD, StopResources())]
         if not isinstance(event, Received):
             return []
         message, sender = event.message, event.sender
@@ -71,7 +75,10 @@ class RmdTwin:
         elif isinstance(message, StopWorker):
             self.supervisor.stop(message.worker)
         elif isinstance(message, LeftCluster):
-            self.supervisor.left()
+            if not self.supervisor.has_given_up:
+                self.supervisor.left()
+        elif isinstance(message, ResourcesStopped):
+            self.supervisor.stopped(message.failed)
         elif isinstance(message, RenewLease):
             self.supervisor.lease(message.until)
             return [Send(CRMD, LeaseKept())]
@@ -103,6 +110,7 @@ class Supervisor:
         self.world = node.world
         self.wanted: list[str] = []
         self.leaving = False
+        self.has_given_up = False
         self.restarts: dict[str, list[int]] = {}
         self._hang: dict[Process, Ticket] = {}
         timeout_ms = int(self.world.options.get("watchdog", "0"))
@@ -111,6 +119,7 @@ class Supervisor:
 
     def start(self) -> None:
         """All workers of the stack that start with the node, in its order."""
+        self.has_given_up = False
         delay_us = 0
         for kind in self.world.stack.workers:
             if kind.on_demand:
@@ -158,6 +167,20 @@ class Supervisor:
         self.leaving = True
         rmd = self.node.processes["rmd"]
         rmd.send_local("crmd", codec.encode(LeaveCluster()))
+
+    def give_up(self, process: Process) -> None:
+        """It has died too often, and the node cannot leave without it: the lrmd stops everything."""
+        self.world.log(process.label, "supervision", "died too often: given up")
+        self.has_given_up = True
+        self.wanted.remove(process.name)
+        self.node.kill(process)
+        self.node.processes["rmd"].send_local("lrmd", codec.encode(StopResources()))
+
+    def stopped(self, failed: list[str]) -> None:
+        if failed:
+            self.reset("lrmd", f"{', '.join(failed)} could not be stopped")
+        elif self.wanted:
+            self.left()
 
     def left(self) -> None:
         """The crmd has nothing running here any more: end the workers, the latest started first."""

@@ -41,6 +41,9 @@ from ha.stonith.msg import ConfirmFenced, Fenced
 SETTLE_LIMIT_MS = 180_000
 """A healthy cluster that does not settle in that time never will: a liveness failure."""
 
+NEW_LIFE = ("on", "start workers")
+"""What the trace says of a node then."""
+
 W = TypeVar("W")
 MakeWorld = Callable[[list[str], dict[str, str], int], World]
 
@@ -151,12 +154,18 @@ class Swarm:
         self.world.nodes[self._casualty].power_off("broken for good")
 
     def _confirm_casualty(self) -> None:
-        """Only if the status asks for it: else the others have to go on by themselves."""
-        first = self.counted()[0]
-        state = self._node_state(first, self._casualty)
-        if state is not None and state.get("awaited", "") not in ("", GRACE):
-            request = ConfirmFenced(request_id=self.cluster.request_id(), target=self._casualty)
-            self.cluster.ask(first, "stonithd", request, Fenced)
+        request = ConfirmFenced(request_id=self.cluster.request_id(), target=self._casualty)
+        self.cluster.ask(self.counted()[0], "stonithd", request, Fenced)
+
+    def _is_casualty_awaited(self) -> bool:
+        """Whether the status asks for an operator's word. Else the others have to go on by themselves."""
+        state = self._node_state(self.counted()[0], self._casualty)
+        return state is not None and state.get("awaited", "") not in ("", GRACE)
+
+    def _may_watchdog_be_unknown(self) -> bool:
+        """A node tells of it in each life, and may have been lost before anybody heard."""
+        starts = [line for line in self.world.trace if line.source == self._casualty and line.text in NEW_LIFE]
+        return bool(self.plan.watchdog_ms) and self.plan.watchdogs_fence and len(starts) > 1
 
     def _node_state(self, at: str, of: str) -> etree._Element | None:
         return etree.fromstring(self.cluster.query(at).xml.encode()).find(f"status/node_state[@uname='{of}']")
@@ -178,12 +187,17 @@ class Swarm:
                     self.cluster.thaw(node.name, process.name)
         world.run_until_us(max(world.agenda.now_us, self.trouble.undone_us))
         self._switch_on()
+        if self._may_watchdog_be_unknown():
+            world.run_for(SETTLE_LIMIT_MS // 3)
+            self._switch_on()
+            world.run_while(lambda: bool(self._wrong(resources=False)), SETTLE_LIMIT_MS, look_every_ms=1_000)
+            self._confirm_casualty()
         if self._lost:
             take_back(self.cluster, self._lost)
         if self.configuration:
             self._settle(resources=False)
             self._take_nodes_back()
-        if self._casualty:
+        if self._casualty and self._is_casualty_awaited():
             self._confirm_casualty()
         self._settle()
 

@@ -92,6 +92,17 @@ def kill_everywhere(trouble: Trouble) -> None:
             trouble.cluster.kill(node.name, name)
 
 
+def give_worker_up(trouble: Trouble) -> None:
+    """On a node whose stops may be slow. Somebody boots it when all is healed."""
+    node = trouble.node()
+    process = node.processes.get(trouble.chance.choice(("heartbeat", "heartbeat", "ccm", "cib", "crmd", "attrd")))
+    if process is None or process.name not in node.supervisor.wanted or node.supervisor.has_given_up or node.paused:
+        return
+    extra_ms = trouble.chance.choice((0, 1_500, 19_000))
+    trouble.cluster.misbehave(Misbehaviour("slow", "", "stop", node.name, extra_ms, count=len(trouble.resources)))
+    node.supervisor.give_up(process)
+
+
 def black_out(trouble: Trouble) -> None:
     """Nearly all nodes lose power at once."""
     for node in trouble.cluster.powered():

@@ -79,6 +79,25 @@ def has_ended(c: TestCluster, node: str, worker: str, pid: int) -> bool:
     return c.pid_of(node, worker) != pid
 
 
+@pytest.mark.parametrize("worker", ["heartbeat", "ccm"])
+def test_what_is_not_ordered_stops_at_the_same_time(c: TestCluster, worker: str) -> None:
+    """The grace is as long as the longest chain of stops, not as all of them."""
+    (node,) = wait_for(lambda: c.where("second"), "the group runs")
+    c.load(
+        f"<configuration><resources>{c.recorder('third', stop_delay=4 * STOP_DELAY_S)}</resources><constraints>"
+        f'<rsc_location id="here" rsc="both" node="{node}" score="100"/>'
+        '<rsc_colocation id="beside" rsc="third" with-rsc="both" score="INFINITY"/></constraints></configuration>'
+    )
+    wait_for(lambda: c.where("third") == [node], "the third runs beside the group")
+    c.settle()
+    before = len(c.events())
+    kill_until_given_up(c, node, worker)
+    wait_for(lambda: holder(c.layout.root(node).run_dir / "rmd.pid") is None, f"rmd of {node} has ended")
+    events = [(event.resource, event.action) for event in c.events()[before:]]
+    assert events.index(("second", "stop")) < events.index(("third", "stopped"))
+    assert events.index(("second", "stopped")) < events.index(("first", "stop"))
+
+
 @pytest.mark.parametrize("worker", ["crmd", "heartbeat"])
 def test_a_node_that_gives_a_worker_up_stops_its_resources_before_its_peers_start_them(
     c: TestCluster, worker: str

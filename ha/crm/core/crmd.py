@@ -32,7 +32,7 @@ from ha.crm.core.migrations import Migrations
 from ha.crm.core.orders import Orders
 from ha.crm.core.requests import Requests
 from ha.crm.core.scheduling import Scheduling
-from ha.crm.core.shutdown import Shutdown
+from ha.crm.core.shutdown import STOP_ORDER, Shutdown
 from ha.crm.core.status import StatusKeeper
 from ha.crm.core.takeover_grace import TakeoverGrace
 from ha.crm.core.timeline import Timeline
@@ -41,7 +41,7 @@ from ha.crm.core.watchdog_lease import WatchdogLease
 from ha.crm.model.history import is_failure
 from ha.crm.model.status import SHUTDOWN
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeStatus
-from ha.lrm.msg import AgentChanged, Cancelled, Forgotten, History, Metadata, OperationResult
+from ha.lrm.msg import AgentChanged, Cancelled, Forgotten, GetStopOrder, History, Metadata, OperationResult
 from ha.machine import (
     Client,
     Connected,
@@ -163,7 +163,7 @@ class Crmd:
             assert isinstance(sender, Local), f"the crmd has no wire: {sender}"
             handler = _LOCAL.get((sender.module, type(message)))
             assert handler is not None, f"protocol error: {type(message).__name__} from {sender.module}"
-            if not self.fsm.ended or sender.module == "rmd":
+            if not self.fsm.ended or sender.module == "rmd" or isinstance(message, (GetStopOrder, Answer)):
                 handler(self, message)
 
     def _from_peer(self, node: str, message: Message) -> None:
@@ -213,6 +213,7 @@ class Crmd:
             self.shutdown.tell_left(module)
         elif module == "cib":
             self.ground.linked()
+            self.shutdown.ask_configuration()
         elif module == "lrmd":
             self.orders.linked()
         elif module == "stonithd":
@@ -569,6 +570,12 @@ class Crmd:
 
     # Small switches --------------------------------------------------------------------------------------------------
 
+    def answered(self, message: Answer) -> None:
+        if message.request_id == STOP_ORDER:
+            self.shutdown.configuration_told(message)
+        else:
+            self.ground.answered(message)
+
     def history(self, message: History) -> None:
         self.orders.history(message, confirming=self.join.owes_history)
         self.shutdown.history(message)
@@ -608,11 +615,12 @@ _LOCAL: dict[tuple[str, type], Callable[[Crmd, Any], None]] = {
     ("heartbeat", NodeStatus): Crmd.ignore,
     ("heartbeat", LinkStatus): Crmd.ignore,
     ("cib", Leading): lambda crmd, m: crmd.ground.now_leading(m),
-    ("cib", Answer): lambda crmd, m: crmd.ground.answered(m),
+    ("cib", Answer): Crmd.answered,
     ("cib", Written): lambda crmd, m: crmd.ground.written(m),
     ("cib", Changed): lambda crmd, m: crmd.ground.changed(m),
     ("lrmd", OperationResult): lambda crmd, m: crmd.orders.result(m),
     ("lrmd", History): Crmd.history,
+    ("lrmd", GetStopOrder): lambda crmd, m: crmd.shutdown.stop_order_wanted(),
     ("lrmd", Cancelled): lambda crmd, m: crmd.orders.cancelled(m),
     ("lrmd", Forgotten): lambda crmd, m: crmd.orders.forgotten(m),
     ("lrmd", Metadata): lambda crmd, m: crmd.orders.metadata(m),

@@ -148,10 +148,7 @@ class Ground:
             self.questions[answer.request_id] = scope
             self.context.arm("ground/ask", WRITE_REPEAT_MS)
             return
-        root = etree.fromstring(
-            answer.xml.encode(),
-            etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True, remove_comments=True),
-        )
+        root = parse_answer(answer)
         configuration = root if root.tag == "configuration" else root.find("configuration")
         if configuration is not None:
             before, self.configuration = self.configuration, read_configuration(configuration)
@@ -262,3 +259,8 @@ class Ground:
         elif timer == "ground/ask":
             for scope in sorted(set(self.questions.values())):
                 self.reload(scope)
+
+
+def parse_answer(answer: Answer) -> etree._Element:
+    parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True, remove_comments=True)
+    return etree.fromstring(answer.xml.encode(), parser)

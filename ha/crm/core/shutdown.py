@@ -14,8 +14,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ha.attrd.msg import KeepAttributes, UpdateAttribute, Updated
+from ha.cib.msg import Answer, Query
 from ha.crm.core.context import Context
+from ha.crm.core.ground import parse_answer
+from ha.crm.model.resource_tree import spell_out
 from ha.crm.model.status import SHUTDOWN
+from ha.crm.model.stop_chain import stop_order
 from ha.crm.msg import Leave, OrderDone, OrderSeen
 from ha.heartbeat.msg import NothingRuns
 from ha.lrm.msg import GetHistory, History
@@ -25,6 +29,8 @@ if TYPE_CHECKING:
     from ha.crm.core.crmd import Crmd
 
 REPEAT_MS = 1_000
+STOP_ORDER = "crmd-stop-order"
+"""The id of the one question to the cib that is not the DC's."""
 HARMLESS = ("monitor", "notify", "meta-data", "validate-all")
 """Operations under way that do not change what is active."""
 
@@ -40,6 +46,7 @@ class Shutdown:
         self.request: UpdateAttribute | None = None
         self.told = False
         self.looking = False
+        self.owes_stop_order = False
         self.leave_order: tuple[str, Leave] | None = None
         self.keep: KeepAttributes | None = None
         """What is to outlast the leave, of resources that the DC knows to run on here: they are not managed."""
@@ -134,6 +141,22 @@ class Shutdown:
         self.may_leave = True
         if not self.crmd.transition.busy:
             self._leave_as_told()
+
+    def stop_order_wanted(self) -> None:
+        """rmd has the LRM stop everything. If that is for heartbeat or ccm, the peers' grace is running (P1)."""
+        self.owes_stop_order = True
+        self.ask_configuration()
+
+    def ask_configuration(self) -> None:
+        """Also when the cib is there again."""
+        if self.owes_stop_order:
+            self.context.send("cib", Query(request_id=STOP_ORDER, scope="configuration"))
+
+    def configuration_told(self, answer: Answer) -> None:
+        if answer.rc == 0:
+            configuration = parse_answer(answer)
+            spell_out(configuration)
+            self.context.send("lrmd", stop_order(configuration))
 
     def transition_done(self) -> None:
         if self.may_leave:

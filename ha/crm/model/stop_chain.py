@@ -14,6 +14,7 @@ from itertools import pairwise
 from lxml import etree
 
 from ha.crm.model.resource_tree import CONTAINERS, homes, outermost, templates
+from ha.lrm.msg import StopOrder
 from ha.pe.model.values import boolean, integer, milliseconds
 
 DEFAULT_STOP_TIMEOUT_MS = 20_000  # Pacemaker's default-action-timeout
@@ -28,7 +29,26 @@ def longest_stop_chain_ms(configuration: etree._Element, cut_off: int = 1) -> in
         top.get("id", ""): _weight_ms(top, known, default_ms) * _in_a_row(top, cut_off)
         for top in outermost(configuration)
     }
-    return _longest_path(weights, _orders(configuration, homes(configuration)))
+    return max(_longest_paths(weights, _orders(configuration, homes(configuration))).values(), default=0)
+
+
+def stop_order(configuration: etree._Element) -> StopOrder:
+    """The same chains, for an LRM that has to stop everything by itself. References are spelled out already."""
+    default_ms = _set_timeout_ms(configuration.find("op_defaults"), DEFAULT_STOP_TIMEOUT_MS)
+    known = templates(configuration)
+    edges = _orders(configuration, homes(configuration))
+    timeouts_ms: dict[str, dict[str, int]] = {}
+    for top in outermost(configuration):
+        parts = {part.get("id", ""): part for part in top.iter("primitive")}
+        for name, part in parts.items():
+            timeouts_ms[name] = {task: _timeout_ms(part, task, known, default_ms) for task in ("stop", "demote")}
+        chain = list(dict.fromkeys([top.get("id", ""), *parts]))
+        edges[chain[-1]] = edges.get(chain[0], [])
+        edges.update((waits, [stops]) for waits, stops in pairwise(chain))
+    tops = {top.get("id", ""): 0 for top in outermost(configuration)}
+    place = {name: number for number, name in enumerate(_longest_paths(tops, edges))}
+    waits_for = {name: [other for other in edges.get(name, ()) if place[other] < place[name]] for name in place}
+    return StopOrder(waits_for=waits_for, timeouts_ms=timeouts_ms)
 
 
 def longest_probe_ms(configuration: etree._Element) -> int:
@@ -107,8 +127,9 @@ def _orders(configuration: etree._Element, home: dict[str, list[str]]) -> dict[s
     return edges
 
 
-def _longest_path(weights: dict[str, int], edges: dict[str, list[str]]) -> int:
-    """By repeated depth-first descent without recursion. An edge that closes a circle is ignored."""
+def _longest_paths(weights: dict[str, int], edges: dict[str, list[str]]) -> dict[str, int]:
+    """From each name, which comes after all that it waits for. By repeated depth-first descent without recursion. An
+    edge that closes a circle is ignored."""
     longest: dict[str, int] = {}
     for start in weights:
         stack = [start]
@@ -126,4 +147,4 @@ def _longest_path(weights: dict[str, int], edges: dict[str, list[str]]) -> int:
             longest[name] = weights.get(name, 0) + max((longest.get(t, 0) for t in edges.get(name, [])), default=0)
             open_names.discard(name)
             stack.pop()
-    return max(longest.values(), default=0)
+    return longest

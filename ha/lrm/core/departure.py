@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Everything is stopped at rmd's order, when the crmd can no longer do it (P1).
 
-The latest started resource is stopped first, one after another: a start is ordered only when those it has to wait for
-have ended, so dependencies hold in the reverse order. (The constraints themselves are the scheduler's knowledge.) Each
-stop has its timeout. One that fails is tried once more when all others are stopped; what fails again is told.
+The crmd is asked what has to wait for what. The rest stops at the same time, so that all is over within the takeover
+grace. Without its answer the latest started resource is stopped first, one after another: a start is ordered only when
+those it has to wait for have ended, so dependencies hold in the reverse order. Each stop has its timeout. One that
+fails is tried once more when all others are stopped; what fails again is told.
 
 What is not known to be stopped is stopped: agents take a stop of what does not run for a success. Fence devices run
 nowhere.
@@ -11,16 +12,24 @@ nowhere.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from graphlib import TopologicalSorter
+
+from msgspec.structs import replace
+
 from ha.lrm.core.queue import ResourceQueue
-from ha.lrm.core.slots import DEFAULT_TIMEOUT_MS, Slots
+from ha.lrm.core.slots import CRMD, DEFAULT_TIMEOUT_MS, Slots
 from ha.lrm.model import codes
 from ha.lrm.model.execution import KeepRecord
 from ha.lrm.model.records import DOUBT_PREFIX, encode
-from ha.lrm.msg import OF_ONE_OPERATION, ForgetResource, OperationResult, RunOperation
-from ha.machine import Effect, Execute, Instant, Local, Note, Send
+from ha.lrm.msg import OF_ONE_OPERATION, ForgetResource, GetStopOrder, OperationResult, RunOperation, StopOrder
+from ha.machine import Arm, Effect, Execute, Instant, Local, Note, Send
 from ha.rmd.msg import ResourcesStopped
 
 RMD = Local("rmd")
+
+ORDER_TIMER, ORDER_WAIT_MS = "stop order", 1_500
+"""For the crmd's answer: what the grace allows for a worker that hangs (docs/timing.md)."""
 
 REFUSAL = "this node leaves the cluster: its resources are being stopped"
 
@@ -38,10 +47,14 @@ class Departure:
     def __init__(self, slots: Slots) -> None:
         self._slots = slots
         self._begun = False
-        self._left: list[str] = []
-        """Resources still to be stopped, the next one last."""
-        self._current = ""
-        self._retried: set[str] = set()
+        self._order: StopOrder | None = None
+        self._active: list[str] = []
+        """What was to be stopped in the beginning, in the order of the starts."""
+        self._round: TopologicalSorter[str] | None = None
+        self._left: set[str] = set()
+        """Of this round."""
+        self._stopping: list[str] = []
+        self._is_second_round = False
         self._failed: list[str] = []
 
     def forget(self, message: ForgetResource, now: Instant) -> list[Effect]:
@@ -64,7 +77,7 @@ class Departure:
     def begin(self, now: Instant) -> list[Effect]:
         """StopResources has come; repeated, it is answered when all is done."""
         if self._begun:
-            return [] if self._left or self._current else [self._answer()]
+            return [self._answer()] if self._order is not None and self._round is None else []
         self._begun = True
         for name in self.doubtful():
             self._slots.queues.setdefault(name, ResourceQueue(self._slots.doubts[name].resource))
@@ -72,27 +85,64 @@ class Departure:
             (queue for queue in self._slots.queues.values() if may_be_active(queue)),
             key=lambda queue: (_started_by_call(queue), queue.resource.id),
         )
-        self._left = [queue.resource.id for queue in active]
+        self._active = [queue.resource.id for queue in active]
         effects: list[Effect] = [Note("warning", f"{len(active)} resources are stopped: rmd has this node leave")]
         effects += self._slots.refuse_all(REFUSAL)
         for queue in active:
             effects += self._slots.make_way(queue)
-        if not active:
-            return [*effects, self._answer()]
-        return effects + self.proceed(now)
+        if active:
+            return [*effects, Send(CRMD, GetStopOrder()), Arm(ORDER_TIMER, now + ORDER_WAIT_MS)]
+        return effects + self.ordered(StopOrder(), now)
+
+    def crmd_linked(self) -> list[Effect]:
+        """Its predecessor may have died with the question."""
+        return [Send(CRMD, GetStopOrder())] if self._begun and self._order is None else []
+
+    def ordered(self, order: StopOrder, now: Instant) -> list[Effect]:
+        """The crmd's answer, or an empty one in its place. The first counts."""
+        if not self._begun or self._order is not None:
+            return []
+        self._order = order
+        self._begin_round(self._active, order.waits_for)
+        return self.proceed(now)
+
+    def _begin_round(self, names: list[str], waits_for: Mapping[str, list[str]]) -> None:
+        self._round, self._left = TopologicalSorter(waits_for), set(names)
+        unknown: list[str] = []
+        for name in reversed(names):
+            primitive = name.partition(":")[0]
+            if primitive not in waits_for:
+                self._round.add(name, *unknown[-1:])
+                unknown.append(name)
+            elif name != primitive:  # an instance of a unique clone
+                self._round.add(name, *waits_for[primitive])
+                self._round.add(primitive, name)
+        self._round.prepare()
 
     def proceed(self, now: Instant) -> list[Effect]:
         """Some operation has ended."""
-        if not self._begun or not self._is_idle(self._current):
+        if self._round is None:
             return []
-        was_stopping = self._current != ""
-        if was_stopping:
-            self._judge(self._current)
-            self._current = ""
-        if self._left:
-            self._current = self._left.pop()
-            return self._stop(self._slots.queues[self._current], now)
-        return [self._answer()] if was_stopping else []
+        for name in list(filter(self._is_idle, self._stopping)):
+            self._stopping.remove(name)
+            self._round.done(name)
+            if may_be_active(self._slots.queues[name]):
+                self._failed.append(name)
+        while ready := self._round.get_ready():
+            for name in ready:
+                if name in self._left:
+                    self._stop(self._slots.queues[name], now)
+                else:
+                    self._round.done(name)
+        return self._slots.pump(now) if self._stopping else self._end_round(now)
+
+    def _end_round(self, now: Instant) -> list[Effect]:
+        if self._is_second_round or not self._failed:
+            self._round = None
+            return [self._answer()]
+        again, self._failed, self._is_second_round = self._failed, [], True
+        self._begin_round(again[::-1], {})
+        return self.proceed(now)
 
     @property
     def has_begun(self) -> bool:
@@ -102,20 +152,15 @@ class Departure:
         queue = self._slots.queues.get(resource_id)
         return queue is None or (queue.running is None and not queue.waiting)
 
-    def _stop(self, queue: ResourceQueue, now: Instant) -> list[Effect]:
-        kept = self._slots.doubts.get(queue.resource.id) if queue.last is None else None
+    def _stop(self, queue: ResourceQueue, now: Instant) -> None:
+        assert self._order is not None
+        name = queue.resource.id
+        kept = self._slots.doubts.get(name) if queue.last is None else None
+        timeouts_ms = self._order.timeouts_ms.get(name.partition(":")[0], {})
         for operation in ("demote", "stop") if _is_promoted(queue) else ("stop",):
-            self._slots.order(queue, kept or _order(queue, operation), now)
-        return self._slots.pump(now)
-
-    def _judge(self, resource_id: str) -> None:
-        if not may_be_active(self._slots.queues[resource_id]):
-            return
-        if resource_id in self._retried:
-            self._failed.append(resource_id)
-        else:
-            self._retried.add(resource_id)
-            self._left.insert(0, resource_id)
+            order = kept or _order(queue, operation)
+            self._slots.order(queue, replace(order, timeout_ms=timeouts_ms.get(operation, order.timeout_ms)), now)
+        self._stopping.append(name)
 
     def _answer(self) -> Effect:
         return Send(RMD, ResourcesStopped(failed=list(self._failed)))

@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from ha.lrm.core.adoption import Adoption
 from ha.lrm.core.alerts import ALERT_TIMER, Alerts
-from ha.lrm.core.departure import RMD, Departure
+from ha.lrm.core.departure import ORDER_TIMER, RMD, Departure
 from ha.lrm.core.metadata import Asker, MetadataCache
 from ha.lrm.core.slots import Slots
 from ha.lrm.model.execution import (
@@ -36,6 +36,7 @@ from ha.lrm.msg import (
     Metadata,
     RunAlert,
     RunOperation,
+    StopOrder,
     WithdrawBeginnings,
 )
 from ha.machine import (
@@ -99,11 +100,15 @@ class ResourceManager:
                     return self._hold(event)
                 return self._receive(sender, message, now)
             case Fired(timer):
+                if timer == ORDER_TIMER:
+                    return self._running_departure().ordered(StopOrder(), now)
                 if timer.startswith(ALERT_TIMER):
                     return self._running_alerts().overdue(timer.removeprefix(ALERT_TIMER))
                 return self._running_slots().fired(timer, now) + self._running_departure().proceed(now)
             case Finished(operation, outcome):
                 return self._finish(operation, outcome, now)
+            case Connected(Local("crmd")) if self._departure is not None:
+                return self._departure.crmd_linked()
             case Connected(peer):
                 return self._running_slots().stonithd_connected() if peer == STONITHD and self._slots else []
             case Lost() | Stopping():
@@ -168,6 +173,8 @@ class ResourceManager:
                 return slots.device_done(message, now)
             case StopResources() if sender == RMD:
                 return self._running_departure().begin(now)
+            case StopOrder() if sender == CRMD:
+                return self._running_departure().ordered(message, now)
             case ForgetResource() if self._running_departure().has_begun:
                 return []  # what is being stopped is not forgotten; the crmd asks again
             case _ if sender == CRMD and type(message) in from_crmd:

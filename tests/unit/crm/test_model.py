@@ -26,7 +26,7 @@ from ha.crm.model.history import (
 )
 from ha.crm.model.priorities import priorities, weight_of
 from ha.crm.model.status import ResourceRecord, Status, xpath_literal
-from ha.crm.model.stop_chain import longest_stop_chain_ms
+from ha.crm.model.stop_chain import longest_stop_chain_ms, stop_order
 from ha.crm.model.unmanaged import left_running
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import ExecutionStatus, OperationResult, Resource, RunOperation
@@ -654,3 +654,11 @@ def test_an_ordered_clone_stops_on_one_cut_off_node_after_another(count: int, ex
     found = configuration(f'<clone id="c">{ordered}{primitive("A", "1s")}</clone>')
     found[1].extend(etree.Element("node", id=str(number), uname=f"n{number}") for number in range(count))
     assert read_configuration(found).stop_chain_ms == expected_ms
+
+
+def test_the_order_of_stops_follows_groups_and_constraints_and_has_no_circle() -> None:
+    resources = f'<group id="g">{primitive("A")}{primitive("B")}</group>{primitive("C", "7s")}{primitive("D")}'
+    orders = '<rsc_order id="o" first="g" then="C"/><rsc_order id="within" first="A" then="B"/>'
+    found = stop_order(configuration(resources, orders))
+    assert found.waits_for == {"g": ["A"], "A": ["B"], "B": ["o", "within"], "o": ["C"], "within": [], "C": [], "D": []}
+    assert found.timeouts_ms["C"]["stop"] == 7_000
