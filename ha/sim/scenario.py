@@ -346,6 +346,12 @@ def _signal(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     getattr(scenario.cluster, match["what"])(match["node"], match["worker"])
 
 
+@verb(r"rmd of (?P<node>\w+) gives (?P<worker>\w+) up")
+def _give_up(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    process = scenario.cluster.process(match["node"], match["worker"])
+    process.node.supervisor.give_up(process)
+
+
 @verb(r"crash (?P<node>\w+) (?P<worker>\w+) after (?P<effects>\d+) effects")
 def _crash(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.cluster.crash(match["node"], match["worker"], int(match["effects"]))

@@ -148,6 +148,8 @@ class RunDevice(Message, frozen=True, kw_only=True):
     timeout_ms: int
     view: ViewId | None = None
     confirms: bool = False
+    then_on: tuple[str, ...] = ()
+    """Of a step that confirms: the devices to be switched on again, should the leader be unable to say so."""
     cause: str = ""
 
 

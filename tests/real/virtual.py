@@ -215,7 +215,8 @@ class Faults:
 
     def refresh(self, source: str) -> None:
         with self._moving(source):
-            self.machines.say("crm_resource", "--refresh")
+            done = self.lab[source].run(["crm_resource", "--refresh"], check=False)
+            assert done.returncode == 0 or "web is migrating" in done.stderr, done.stderr
 
     def standby(self, source: str) -> None:
         self.machines.say("crm_standby", "--node", source, "-v", "on")

@@ -22,7 +22,7 @@ from ha.cib.msg import Answer, Lead, Write, Written
 from ha.heartbeat.msg import Deliver, NothingRuns
 from ha.lrm.model.execution import RunAgent
 from ha.lrm.model.records import RESOURCE_PREFIX, ResourceRecord, decode
-from ha.lrm.msg import OperationResult, Resource
+from ha.lrm.msg import ARRIVES_FROM, History, OperationResult, Resource
 from ha.machine import (
     Client,
     Effect,
@@ -370,6 +370,18 @@ class DeafLrmd(Planted):
         return isinstance(message, OperationResult) and message.interval_ms > 0 and message.rc != 0
 
 
+class ExpectsNobody(Planted):
+    """The target of a migration does not tell a new DC that a guest may have come."""
+
+    worker = "crmd"
+
+    def hears(self, event: Event) -> Event | None:
+        if isinstance(event, Received) and isinstance(event.message, History):
+            results = [replace(each, meta={}) if ARRIVES_FROM in each.meta else each for each in event.message.results]
+            return Received(event.sender, replace(event.message, results=results))
+        return event
+
+
 PLANTS: tuple[Plant, ...] = (
     Plant("view ids used twice", ForgetfulCcm, "P2", ground=True, likely=25),
     Plant("quorum that only one node believes in", EverQuorateCcm, "P2", ground=True, likely=4),
@@ -389,6 +401,7 @@ PLANTS: tuple[Plant, ...] = (
     Plant("a loss taken for a goodbye", TrustingCrmd, "P1", likely=36),
     Plant("a start before the watchdog has acted", ImpatientCrmd, "P1", likely=1006),
     Plant("a fence before the watchdog has acted", ImpatientStonith, "P1", likely=73),
+    Plant("the target of a migration that expects nobody", ExpectsNobody, "P1", likely=8000620),
     Plant("an LRM that begins anew", TidyLrmd, "P4", likely=8),
     Plant("a failure that nobody hears of", DeafLrmd, "liveness", likely=9),
 )

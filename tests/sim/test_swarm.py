@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.sim.plan import TURMOIL_SEEDS
+from ha.sim.plan import GIVING_UP_SEEDS
 
 ROOT = Path(__file__).parents[2]
 SEEDS = int(os.environ.get("HA_SIM_SEEDS", "200"))
@@ -41,6 +41,8 @@ FOUND = (
     7008364,  # a failure expired before it was acted on, and the dead service counted as running
     7009597,  # stonithd spoke during an election, and the former DC wrote to the CIB
     7009949,  # by its node's late clock every failure had expired already, and nothing was recovered
+    8000676,  # a node without a ccm was cut off, and made itself DC of the view that it had (P2)
+    8001529,  # a node joined anew before it had done a refresh: the status kept a monitor that had ended
 )
 
 
@@ -50,7 +52,7 @@ def sim(*arguments: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.parametrize(("first", "count"), [(1, SEEDS), (TURMOIL_SEEDS, SEEDS // 2)])
+@pytest.mark.parametrize(("first", "count"), [(1, SEEDS), (GIVING_UP_SEEDS, SEEDS // 2)])
 def test_the_swarm_is_green(first: int, count: int) -> None:
     done = sim("swarm", "--seeds", f"{first}..{first + count - 1}", "--jobs", "2")
     assert done.returncode == 0, done.stdout[-20_000:] + done.stderr[-5_000:]

@@ -69,6 +69,14 @@ class CleanUps:
     def busy(self) -> bool:
         return any(not each.seen for each in self.pending.values())
 
+    def rejoined(self, node: str) -> None:
+        """The history that the node has told may have what it is about to forget, with the monitors that end then."""
+        for each in self.pending.values():
+            if each.node == node and not self.crmd.migrations.concern(node, each.what.resource_id):
+                self.crmd.status.forget_history(node, each.what.resource_id)
+                each.seen = False
+                self._send(each)
+
     def node_lost(self, node: str) -> None:
         for key in [key for key, each in self.pending.items() if each.node == node]:
             self.done(key)

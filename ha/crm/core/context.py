@@ -113,6 +113,11 @@ class Context:
         """Whether the quorum may be lost, so that nothing new begins. Who has none anyway must go on stopping."""
         return self.misses_member and (self.view is None or self.view.quorate)
 
+    @property
+    def may_be_cut(self) -> bool:
+        """Whether a member that is silent may live on beyond a cut: ccm says so, or is not there to say it."""
+        return self.misses_member or "ccm" not in self.linked
+
     def is_absent(self, node: str) -> bool:
         """Whether a member's crmd has been gone for so long that nobody waits for it."""
         if node == self.node or self.peer_up.get(node, False):

@@ -463,6 +463,7 @@ class Crmd:
             self._call_off_shutdown(node)  # of its former life: the last to leave had no DC to clear up after it
         for result in new_failures:
             self.failures.count(node, result)
+        self.clean_ups.rejoined(node)
         self.transition.rejoined(node, message)
         self.alerts.tell()
         self.scheduling.news(f"{node} has joined")

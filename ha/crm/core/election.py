@@ -13,8 +13,8 @@ Theory of operation
 * Rolling upgrades: among members the oldest feature set leads, for what it writes all understand; a DC that takes in
   a member with an older one hands over to it. Crmds tell their sets whenever they speak of leading; one that was not
   heard yet is taken for an equal.
-* A crmd that has been gone for ABSENT_MS is not counted: its promises died with it. Not while ccm misses a member:
-  then the crmd may live on beyond a cut, and lead there.
+* A crmd that has been gone for ABSENT_MS is not counted: its promises died with it. Not while ccm misses a member, or
+  is gone itself: then the crmd may live on beyond a cut, and lead there.
 * Each DC of a view has a term greater than those before it, so that what a dead one said is told apart.
 
 Prior art: Raft's terms and votes (Ongaro 2014), within a view that ccm has agreed on and by age instead of chance.
@@ -223,7 +223,7 @@ class Election:
         if self.role != "candidate":
             return
         members = self.context.members()
-        counted = [n for n in members if self.context.misses_member or not self.context.is_absent(n)]
+        counted = [n for n in members if self.context.may_be_cut or not self.context.is_absent(n)]
         if len([n for n in counted if n in self.promises]) * 2 > len(counted):
             self._become_dc()
 
@@ -367,7 +367,7 @@ class Election:
             self.contend()
 
     def _release_absent(self) -> None:
-        if self.context.misses_member:
+        if self.context.may_be_cut:
             self.context.arm("election/absent", ABSENT_MS)
         elif self.promised and self.context.is_absent(self.promised):
             self.leader_gone(f"the crmd of {self.promised} has been gone for {ABSENT_MS} ms")

@@ -166,8 +166,10 @@ class Requests:
                 self._forget(node, name)
         self.crmd.failures.clear(request.resource_id, request.node, request.operation, request.interval_ms)
         self.crmd.scheduling.news(f"clean-up of {request.resource_id or 'all resources'}")
-        but = f", but not between the nodes of a live migration: {', '.join(sorted(moving))}" if moving else ""
-        return Done(request_id=request.request_id, reason=f"{touched} histories forgotten{but}")
+        if moving:
+            reason = f"done, but not where {', '.join(sorted(moving))} is migrating: say it again when that has ended"
+            return Done(request_id=request.request_id, rc=RC_REFUSED, reason=reason)
+        return Done(request_id=request.request_id, reason=f"{touched} histories forgotten")
 
     def _has_failed(self, node: str, resource_id: str, request: Cleanup) -> bool:
         operations = self.crmd.status.copy.nodes[node].resources[resource_id].operations

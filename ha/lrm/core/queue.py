@@ -163,6 +163,8 @@ class ResourceQueue(Struct, eq=False):
             return False
         if order.interval_ms or (order.operation == "monitor" and last is self.running and self.forgetters):
             return False  # a recurring operation begins anew, and so does a probe whose result will be forgotten
+        if _of_one_transition(last.order, order):
+            return False  # that waits for both: two instances of a clone have one name here
         last.order = order
         return True
 
@@ -276,6 +278,11 @@ def equal_work(one: RunOperation, other: RunOperation) -> bool:
     """Whether both have the same done, whoever ordered it."""
     return (one.operation, one.interval_ms, one.resource, one.parameters, _peers(one)) == (
         other.operation, other.interval_ms, other.resource, other.parameters, _peers(other))  # fmt: skip
+
+
+def _of_one_transition(one: RunOperation, other: RunOperation) -> bool:
+    """By their keys, ACTION:TRANSITION:RC:DC."""
+    return ":" in one.user_data and one.user_data.split(":")[1::2] == other.user_data.split(":")[1::2]
 
 
 def _peers(order: RunOperation) -> tuple[str, ...]:

@@ -267,6 +267,7 @@ class Leader:
             timeout_ms=max(1, self._attempt_ms(request, device, action, left_ms)),
             view=request.view if matters else None,  # the power comes back in the view that its cut has made
             confirms=self._confirms(request),
+            then_on=tuple(name for name, _, counts in request.plan.levels[request.level] if not counts),
             cause=request.cause,
         )
         request.attempt = order

@@ -185,7 +185,15 @@ class Orders:
         )  # fmt: skip
         text = f"{order.action} of {order.target} for {leader} confirmed by {order.device} on {self._node}"
         report = Send(EVERY_STONITHD, FenceReport(fenced=told, event=event))
-        return [Note("notice", text), Send(CRMD, told), report, *self._log.add(event)]
+        return [Note("notice", text), Send(CRMD, told), report, *self._log.add(event), *self._switch_on(order, now)]
+
+    def _switch_on(self, off: RunDevice, now: Instant) -> list[Effect]:
+        """The second half of a reboot whose leader is gone."""
+        effects: list[Effect] = []
+        for device in off.then_on:
+            on = replace(off, key=f"{off.key} {device} on", device=device, action="on", view=None, confirms=False)
+            effects += self.run(on, self._node, now)
+        return effects
 
     def _ended(self, key: str, requester: str, result: FenceAgentResult, now: Instant, job: str = "") -> list[Effect]:
         """What was revoked never ran, and may be asked for again."""

@@ -582,3 +582,10 @@ def test_a_probe_under_way_answers_the_next_unless_it_may_have_looked_too_early(
     world.crmd_says(replace(order("vm", "monitor", "first"), meta=meta), order("vm", "monitor", "second"))
     world.advance(5_000)
     assert (len(world.ran()), world.results()[-1].user_data) == (runs, "second")
+
+
+def test_equal_orders_of_one_transition_are_both_answered() -> None:
+    world = World()
+    world.crmd_says(order("vm", "stop", "3:2:0:dc"), order("vm", "stop", "4:2:0:dc"))
+    world.advance(1_000)
+    assert [result.user_data for result in world.results()] == ["3:2:0:dc", "4:2:0:dc"]

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from ha.stonith.model.execution import RunFenceAgent
 from tests.unit.stonith.world import FAILS, HANGS, OK, POWER, Behaviour, World, primitive
 
@@ -114,10 +116,11 @@ def test_a_device_of_two_levels_is_tried_for_each() -> None:
     assert [told.ok for told in world.nodes["n1"].fenced()] == [True]
 
 
-def test_the_power_comes_back_although_its_cut_has_changed_the_view() -> None:
+@pytest.mark.parametrize("leader", ["n1", "n3"])
+def test_the_power_comes_back_although_its_cut_has_changed_the_view(leader: str) -> None:
     resources = "".join(primitive(device, pcmk_host_list="n3") for device in ("pdu1", "pdu2"))
     world = World(resources, topology='<fencing-level id="l" index="1" target="n3" devices="pdu1,pdu2"/>')
-    world.nodes["n1"].fences("n3")
+    world.nodes[leader].fences("n3")
     world.advance(150)
     world.lose("n3")
     world.advance(60_000)

@@ -20,7 +20,7 @@ def read_arrival(resource: Resource, node: Node, last: Recorded) -> bool:
     """
     cluster = resource.cluster
     cluster.unsettled[resource.outermost.id] = None
-    has_to_go = resource.removed or cluster.stops_everything
+    has_to_go = resource.top.removed or cluster.stops_everything  # a surplus instance stands for the one that comes
     if _is_on_its_way(resource, node, last.owner):
         return has_to_go and last.task != "stop"
     if not has_to_go:
