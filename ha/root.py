@@ -128,7 +128,7 @@ class Root:
         """The first line of nodeinfo if there is one, else the host's name; lower case, as in ha.cf. A node that runs
         keeps the name with which it has begun, whatever becomes of the host's (DHCP, hostnamectl), unless `anew`.
 
-        Source: Heartbeat 3.0.6, /etc/ha.d/nodeinfo. Raises RootError for an empty or overlong name.
+        Source: Heartbeat 3.0.6, /etc/ha.d/nodeinfo. Raises RootError for a name that is unreadable, empty or long.
         """
         nodeinfo = f"{self.prefix}/etc/ha.d/nodeinfo"
         name = os.uname().nodename
@@ -139,6 +139,9 @@ class Root:
                 break
             except FileNotFoundError:
                 continue
+            except PermissionError as error:
+                if path == nodeinfo:  # who is kept out of the run directory can work on files all the same
+                    raise RootError(f"{nodeinfo}: {error.strerror}") from error
         if not name or len(name) > MAX_NODE_NAME_LENGTH or any(c.isspace() for c in name):
             raise RootError(f"{nodeinfo}: {name!r} is no node name (1 to {MAX_NODE_NAME_LENGTH} characters, no blanks)")
         return name.lower()

@@ -227,8 +227,8 @@ def test_whoever_acls_are_for_may_not_subscribe_to_the_whole() -> None:
 def test_a_uid_of_the_system_has_its_name_and_groups() -> None:
     own = find_user(FindUser(os.geteuid(), os.getegid(), ""))
     assert own.privileged
-    as_other = find_user(FindUser(os.geteuid(), os.getegid(), "nobody"))
-    assert (as_other.name, as_other.privileged) == ("nobody", False)
+    as_other = find_user(FindUser(os.geteuid(), os.getegid(), "daemon"))
+    assert (as_other.name, as_other.privileged) == ("daemon", False)
     stranger = find_user(FindUser(3_999_999, 3_999_999, "root"))
     assert stranger == User("3999999", ())
 

@@ -12,7 +12,8 @@ from ha.rmd.io import directories
 from ha.rmd.io.directories import DirectoryError, check_readable, prepare
 from ha.root import Root
 
-NOBODY = 65534
+NOBODY = 65534 if os.geteuid() != 65534 else 1
+"""Another user than who runs the tests."""
 
 
 @pytest.mark.parametrize(
