@@ -183,13 +183,15 @@ GRANT ALL ON numbers TO client;
 """
 
     def why_not(self) -> str:
+        if reason := why_no_lab():  # first: only root may look into the database's folder
+            return reason
         if not Path(f"{self.data}/PG_VERSION").exists():
             return "Debian's package postgresql-15 with its cluster main is not installed"
         if Path(f"{self.data}/postmaster.pid").exists():
             return "PostgreSQL runs on this machine, and the hosts of the lab begin with a copy of its files"
         if not Path(f"/usr/lib/ocf/resource.d/heartbeat/{self.agent}").exists():
             return f"the agent {self.agent} is not installed"
-        return why_no_lab()
+        return ""
 
     def set_up(self, hosts: Iterable[Any]) -> None:
         """The first host's database, and copies of it."""
