@@ -98,6 +98,11 @@ class OperationResult(Message, frozen=True, kw_only=True):
     """Of a reload: the instance was promoted, and is still."""
 
     @property
+    def is_killed_start(self) -> bool:
+        """For a stop that cannot wait. What was given back before it began has no call id."""
+        return (self.operation, self.status) == ("start", "cancelled") and self.call_id > 0 and not self.deleted
+
+    @property
     def leaves_inactive(self) -> bool:
         """Whether the resource is known not to run after it. A recurring monitor that finds nothing tells of a failure,
         which only a stop ends (P1)."""

@@ -43,6 +43,10 @@ FOUND = (
     7009949,  # by its node's late clock every failure had expired already, and nothing was recovered
     8000676,  # a node without a ccm was cut off, and made itself DC of the view that it had (P2)
     8001529,  # a node joined anew before it had done a refresh: the status kept a monitor that had ended
+    8003334,  # a new DC went on without a member whose crmd was gone, and started what that had just begun (P1)
+    8003640,  # a start that was killed left no trace in the status (P1)
+    8004123,  # a node without a heartbeat made itself DC of the view that it had (P2)
+    8004124,  # a node that had to leave stopped a guest that had not come yet (P1)
 )
 
 

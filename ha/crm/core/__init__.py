@@ -11,7 +11,7 @@ takeover_grace  when a node that fell out counts as lost (P1)
 scheduling      when the policy engine is asked
 transition      orders of a running transition, and their results
 migrations      where a resource that moves live may be (P1)
-freeze          what a partition without quorum may start again (P1)
+vetoes          starts that the DC refuses, whatever the graph says (P1)
 fencing         who is shot, and when that is believed
 clean_ups       histories to be forgotten
 alerts          whom to tell of what happened

@@ -115,8 +115,8 @@ class Context:
 
     @property
     def may_be_cut(self) -> bool:
-        """Whether a member that is silent may live on beyond a cut: ccm says so, or is not there to say it."""
-        return self.misses_member or "ccm" not in self.linked
+        """Whether a member that is silent may live on beyond a cut: ccm says so, or cannot say it."""
+        return self.misses_member or not {"ccm", "heartbeat"} <= self.linked
 
     def is_absent(self, node: str) -> bool:
         """Whether a member's crmd has been gone for so long that nobody waits for it."""

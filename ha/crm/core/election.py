@@ -14,7 +14,7 @@ Theory of operation
   a member with an older one hands over to it. Crmds tell their sets whenever they speak of leading; one that was not
   heard yet is taken for an equal.
 * A crmd that has been gone for ABSENT_MS is not counted: its promises died with it. Not while ccm misses a member, or
-  is gone itself: then the crmd may live on beyond a cut, and lead there.
+  it or our heartbeat is gone: then the crmd may live on beyond a cut, and lead there.
 * Each DC of a view has a term greater than those before it, so that what a dead one said is told apart.
 
 Prior art: Raft's terms and votes (Ongaro 2014), within a view that ccm has agreed on and by age instead of chance.

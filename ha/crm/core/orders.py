@@ -120,8 +120,10 @@ class Orders:
         if self.told.get(_place(result)) != _content(result):
             self.crmd.alerts.operation_ended(result)
         self.told[_place(result)] = _content(result)
-        if result.status == "cancelled" and not was_given and result.operation != "migrate_to":
-            return  # but the target of a migration waits for its end
+        if result.status == "cancelled" and not (
+            was_given or result.is_killed_start or result.operation == "migrate_to"
+        ):
+            return  # it has changed nothing, and nobody waits for its end
         self.reported += 1
         report = Report(
             incarnation=self.context.incarnation,

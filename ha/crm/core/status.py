@@ -287,10 +287,10 @@ class StatusKeeper:
         if node not in self.copy.nodes:
             return False
         name = result.resource.id
-        if result.deleted:
+        if result.deleted or result.is_killed_start:
             if self.copy.find(node, name) is None and result.operation in ("stop", "notify"):
                 return False
-            self.copy.leave_open(node, result.resource)  # forgotten is not stopped (P1): a probe will tell
+            self.copy.leave_open(node, result.resource)  # neither is stopped (P1): a probe will tell
             return True
         changed = False
         found = entries(result, node, traits)

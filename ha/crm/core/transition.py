@@ -21,9 +21,9 @@ import msgspec
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
-from ha.crm.core import freeze
 from ha.crm.core.context import Context
 from ha.crm.core.migrations import announcement
+from ha.crm.core.vetoes import Vetoes
 from ha.crm.model.history import has_ended, is_failure, operation_key
 from ha.crm.msg import JoinConfirm, Leave, Order, OrderDone, OrderSeen
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, Resource, RunOperation
@@ -70,7 +70,7 @@ class Transition:
         self.crmd = crmd
         self.context: Context = crmd.context
         self.number = 0
-        self._not_ours: frozenset[str] = frozenset()
+        self.vetoes = Vetoes(crmd)
         self.running: int | None = None
         self.aborting = False
         self.outstanding: dict[str, Outstanding] = {}
@@ -89,6 +89,7 @@ class Transition:
     def forget(self) -> None:
         self.running, self.aborting, self.outstanding = None, False, {}
         self.running_on = {}
+        self.vetoes.forget()
         for timer in ("transition/repeat", "transition/drain", "transition/patience"):
             self.context.disarm(timer)
 
@@ -101,7 +102,7 @@ class Transition:
         assert "tengine" in self.context.linked, "nobody to carry it out"
         self.number += 1
         self.crmd.migrations.transition_begins()
-        self._not_ours = freeze.in_doubt(self.crmd)
+        self.vetoes.transition_begins()
         self.running, self.aborting = self.number, False
         self.context.disarm("transition/patience")
         self.context.send(
@@ -202,8 +203,8 @@ class Transition:
             self._answer(request, False, "remote nodes are not supported")
         elif request.task == "migrate_to":
             self._migrate(request)
-        elif request.task == "start" and request.resource["id"] in self._not_ours:
-            self._answer(request, False, "without quorum: it may be active on a node that is lost")
+        elif veto := self.vetoes.against(request):
+            self._answer(request, False, veto)
         elif request.task == "cancel":
             self._give(request, _cancel(request))
         elif request.task == "delete":

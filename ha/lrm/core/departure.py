@@ -22,7 +22,15 @@ from ha.lrm.core.slots import CRMD, DEFAULT_TIMEOUT_MS, Slots
 from ha.lrm.model import codes
 from ha.lrm.model.execution import KeepRecord
 from ha.lrm.model.records import DOUBT_PREFIX, encode
-from ha.lrm.msg import OF_ONE_OPERATION, ForgetResource, GetStopOrder, OperationResult, RunOperation, StopOrder
+from ha.lrm.msg import (
+    ARRIVES_FROM,
+    OF_ONE_OPERATION,
+    ForgetResource,
+    GetStopOrder,
+    OperationResult,
+    RunOperation,
+    StopOrder,
+)
 from ha.machine import Arm, Effect, Execute, Instant, Local, Note, Send
 from ha.rmd.msg import ResourcesStopped
 
@@ -47,7 +55,8 @@ class Departure:
     def __init__(self, slots: Slots) -> None:
         self._slots = slots
         self._begun = False
-        self._order: StopOrder | None = None
+        self._is_waiting = False
+        self._order = StopOrder()
         self._active: list[str] = []
         """What was to be stopped in the beginning, in the order of the starts."""
         self._round: TopologicalSorter[str] | None = None
@@ -77,8 +86,8 @@ class Departure:
     def begin(self, now: Instant) -> list[Effect]:
         """StopResources has come; repeated, it is answered when all is done."""
         if self._begun:
-            return [self._answer()] if self._order is not None and self._round is None else []
-        self._begun = True
+            return [] if self._is_waiting or self._round is not None else [self._answer()]
+        self._begun = self._is_waiting = True
         for name in self.doubtful():
             self._slots.queues.setdefault(name, ResourceQueue(self._slots.doubts[name].resource))
         active = sorted(
@@ -92,18 +101,27 @@ class Departure:
             effects += self._slots.make_way(queue)
         if active:
             return [*effects, Send(CRMD, GetStopOrder()), Arm(ORDER_TIMER, now + ORDER_WAIT_MS)]
-        return effects + self.ordered(StopOrder(), now)
+        return effects + self.wait_no_longer(now)
 
     def crmd_linked(self) -> list[Effect]:
         """Its predecessor may have died with the question."""
-        return [Send(CRMD, GetStopOrder())] if self._begun and self._order is None else []
+        return [Send(CRMD, GetStopOrder())] if self._is_waiting else []
 
     def ordered(self, order: StopOrder, now: Instant) -> list[Effect]:
-        """The crmd's answer, or an empty one in its place. The first counts."""
-        if not self._begun or self._order is not None:
+        """The crmd's answer. A migration to this node gets the rest of the wait to reach it: else its stop would find
+        nothing to break off (P1)."""
+        if not self._is_waiting:
             return []
         self._order = order
-        self._begin_round(self._active, order.waits_for)
+        queues = [self._slots.queues[name] for name in self._active]
+        is_one_expected = any(queue.last is not None and ARRIVES_FROM in queue.last.meta for queue in queues)
+        return [] if is_one_expected else self.wait_no_longer(now)
+
+    def wait_no_longer(self, now: Instant) -> list[Effect]:
+        if not self._is_waiting:
+            return []
+        self._is_waiting = False
+        self._begin_round(self._active, self._order.waits_for)
         return self.proceed(now)
 
     def _begin_round(self, names: list[str], waits_for: Mapping[str, list[str]]) -> None:
@@ -153,7 +171,6 @@ class Departure:
         return queue is None or (queue.running is None and not queue.waiting)
 
     def _stop(self, queue: ResourceQueue, now: Instant) -> None:
-        assert self._order is not None
         name = queue.resource.id
         kept = self._slots.doubts.get(name) if queue.last is None else None
         timeouts_ms = self._order.timeouts_ms.get(name.partition(":")[0], {})

@@ -101,7 +101,7 @@ class ResourceManager:
                 return self._receive(sender, message, now)
             case Fired(timer):
                 if timer == ORDER_TIMER:
-                    return self._running_departure().ordered(StopOrder(), now)
+                    return self._running_departure().wait_no_longer(now)
                 if timer.startswith(ALERT_TIMER):
                     return self._running_alerts().overdue(timer.removeprefix(ALERT_TIMER))
                 return self._running_slots().fired(timer, now) + self._running_departure().proceed(now)
