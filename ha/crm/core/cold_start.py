@@ -26,10 +26,10 @@ class ColdStart:
         self.crmd = crmd
         self.context: Context = crmd.context
         self._seen: set[str] = set()
-        self._over_in = ""
+        self._over_in = self._over_before = ""
 
     def began(self, persisted: Mapping[str, bytes]) -> None:
-        self._over_in = persisted.get(OVER, b"").decode("utf-8", "replace")
+        self._over_in = self._over_before = persisted.get(OVER, b"").decode("utf-8", "replace")
         self.context.arm("cold-start", self.context.settings.initdead_ms)
 
     def saw(self, view: View) -> None:
@@ -61,6 +61,10 @@ class ColdStart:
             and n not in self.crmd.takeover_grace.losses
             and (n not in known or (known[n].in_cluster and not known[n].left_alone))
         ]
+
+    def has_never_met(self, node: str) -> bool:
+        """Whether all that is known of the node may have been read from a disk, when this one started."""
+        return node not in self._seen and self._over_before != self._life
 
     def hold_until(self) -> Instant:
         """Until when scheduling waits for the unseen."""

@@ -5,6 +5,8 @@
   may be active there: also a resource whose probe has failed, and one that has migrated to the other side.
 * With fencing an order is not recorded before it is given. A member that has not joined this DC, for want of a crmd or
   an lrmd, is not fenced either, and may have begun anything for the DC before: but not what another member has.
+* Without fencing it is recorded first, but the status need not outlive the power. After a cold start a node whose grace
+  is running may have anything, likewise.
 """
 
 from __future__ import annotations
@@ -30,6 +32,7 @@ class Vetoes:
         view, configuration = self.crmd.context.view, self.crmd.ground.configuration
         assert view is not None, "a DC has a view"
         silent = [node for node in view.names() if configuration.stonith_enabled and self._is_silent(node)]
+        silent += filter(self.crmd.cold_start.has_never_met, sorted(self.crmd.takeover_grace.waiting))
         is_frozen = not view.quorate and configuration.freezes
         held = self._held() if silent or is_frozen else set()
         self._ours = held | self._ours if silent and silent == self._silent else held
