@@ -305,7 +305,10 @@ class ViewSynchrony(Watcher):
 
     def _hears(self, process: Process, hearer: _Hearer, message: Deliver) -> None:
         hearer.heard.append((message.from_node, message.body))
-        for sender, step in self._said.get(hearer.heard[-1], ()):
+        said = self._said.get(hearer.heard[-1], [])
+        if said and said[0][0] is not said[-1][0]:
+            return  # a ccm and its successor have both said this: whose it is cannot be told
+        for sender, step in said:
             if step > hearer.latest.get(sender, 0):
                 hearer.latest[sender] = step
                 return

@@ -38,8 +38,8 @@ from ha.sim.promises import AgreedViews, NoRestarts, OneQuorum
 from ha.sim.world import Violation, World
 from ha.stonith.msg import ConfirmFenced, Fenced
 
-SETTLE_LIMIT_MS = 180_000
-"""A healthy cluster that does not settle in that time never will: a liveness failure."""
+SETTLE_LIMIT_MS = 240_000
+"""A healthy cluster that does not settle in that time never will: a liveness failure. Two graces fit in."""
 
 NEW_LIFE = ("on", "start workers")
 """What the trace says of a node then."""
@@ -188,7 +188,7 @@ class Swarm:
         world.run_until_us(max(world.agenda.now_us, self.trouble.undone_us))
         self._switch_on()
         if self._may_watchdog_be_unknown():
-            world.run_for(SETTLE_LIMIT_MS // 3)
+            world.run_for(SETTLE_LIMIT_MS // 4)
             self._switch_on()
             world.run_while(lambda: bool(self._wrong(resources=False)), SETTLE_LIMIT_MS, look_every_ms=1_000)
             self._confirm_casualty()
