@@ -152,7 +152,7 @@ class Agents:
         return serial
 
     def _connect(self, call: AgentCall) -> None:
-        """Unless the target cannot be reached. Later cuts do not matter: it may have a network of their own."""
+        """Unless the target cannot be reached. Later cuts do not matter: a migration may have its own network."""
         target = self.world.nodes.get(call.target)
         source, network = self.node.name, self.world.network
         cut = network.is_cut(source, call.target, "") or network.is_cut(call.target, source, "")

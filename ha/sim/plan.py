@@ -134,16 +134,14 @@ class Plan(Struct, frozen=True):
 
     @property
     def troublemakers(self) -> tuple[Troublemaker, ...]:
-        if self.turmoil:
-            more = (turmoil.give_worker_up,) * 10 * self.gives_up
-            return self._of_its_kind() + MECHANICS + TIE_BREAKERS[self.tie_breaker] + more
         return self._of_its_kind() + MECHANICS * 3 * self.mechanics
 
     def _of_its_kind(self) -> tuple[Troublemaker, ...]:
+        base = EVERYTHING + WITH_FENCING if self.fencing else SELF_FENCING if self.watchdog_ms else HARMLESS
+        if self.turmoil:
+            given_up = (turmoil.give_worker_up,) * 10 * self.gives_up
+            return base + OPERATORS + ADMINISTRATORS + MECHANICS + TIE_BREAKERS[self.tie_breaker] + given_up
         if self.administrators:
-            base = EVERYTHING + WITH_FENCING if self.fencing else SELF_FENCING if self.watchdog_ms else HARMLESS
-            if self.turmoil:
-                return base + OPERATORS + ADMINISTRATORS
             return base + OPERATORS + ADMINISTRATORS * 2 + (strike_at_migration,) * 10 * self.migrations
         if self.operators:
             return (EVERYTHING if self.fencing else HARMLESS) + OPERATORS * 2

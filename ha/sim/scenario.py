@@ -39,6 +39,7 @@ DIVIDER = "----"
 MAX_SCENARIO_BYTES = 1_000_000
 MAX_NODES = 128
 DEFAULT_SEED = 1
+OPERATION = "(?P<operation>start|stop|monitor|promote|demote|notify|migrate_to|migrate_from)"
 
 StackChoice = Callable[[], Stack]
 
@@ -366,7 +367,7 @@ def _skew(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
 
 
 @verb(r"agent (?P<resource>[\w.-]+) (?P<kind>fails|hangs|lies)"
-      r" on (?P<operation>start|stop|monitor|promote|demote|notify|migrate_to|migrate_from)"
+      rf" on {OPERATION}"
       r"(?: on (?P<node>n\d+))?(?: with rc (?P<rc>\d+))?(?P<once> once)?")  # fmt: skip
 def _agent(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.cluster.misbehave(
@@ -381,7 +382,7 @@ def _agent(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     )
 
 
-@verb(r"agent (?P<resource>[\w.-]+) takes (?P<extra>\d+) s longer to (?P<operation>\w+)")
+@verb(rf"agent (?P<resource>[\w.-]+) takes (?P<extra>\d+) s longer to {OPERATION}")
 def _slow_agent(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     rule = Misbehaviour("slow", match["resource"], match["operation"], extra_ms=int(match["extra"]) * 1000)
     scenario.cluster.misbehave(rule)

@@ -23,25 +23,22 @@ DEFAULT_STOP_TIMEOUT_MS = 20_000  # Pacemaker's default-action-timeout
 def longest_stop_chain_ms(configuration: etree._Element, cut_off: int = 1) -> int:
     """Milliseconds; 0 when nothing is configured. References are spelled out already. `cut_off`: how many nodes may be
     cut off together."""
-    default_ms = _set_timeout_ms(configuration.find("op_defaults"), DEFAULT_STOP_TIMEOUT_MS)
-    known = templates(configuration)
+    timeouts = _Timeouts(configuration)
     weights = {
-        top.get("id", ""): _weight_ms(top, known, default_ms) * _in_a_row(top, cut_off)
-        for top in outermost(configuration)
+        top.get("id", ""): _weight_ms(top, timeouts) * _in_a_row(top, cut_off) for top in outermost(configuration)
     }
     return max(_longest_paths(weights, _orders(configuration, homes(configuration))).values(), default=0)
 
 
 def stop_order(configuration: etree._Element) -> StopOrder:
     """The same chains, for an LRM that has to stop everything by itself. References are spelled out already."""
-    default_ms = _set_timeout_ms(configuration.find("op_defaults"), DEFAULT_STOP_TIMEOUT_MS)
-    known = templates(configuration)
+    timeouts = _Timeouts(configuration)
     edges = _orders(configuration, homes(configuration))
     timeouts_ms: dict[str, dict[str, int]] = {}
     for top in outermost(configuration):
         parts = {part.get("id", ""): part for part in top.iter("primitive")}
         for name, part in parts.items():
-            timeouts_ms[name] = {task: _timeout_ms(part, task, known, default_ms) for task in ("stop", "demote")}
+            timeouts_ms[name] = {task: timeouts.of_ms(part, task) for task in ("stop", "demote")}
         chain = list(dict.fromkeys([top.get("id", ""), *parts]))
         edges[chain[-1]] = edges.get(chain[0], [])
         edges.update((waits, [stops]) for waits, stops in pairwise(chain))
@@ -53,9 +50,24 @@ def stop_order(configuration: etree._Element) -> StopOrder:
 
 def longest_probe_ms(configuration: etree._Element) -> int:
     """What may come before the stops, where a node has to find out first what it runs."""
-    default_ms = _set_timeout_ms(configuration.find("op_defaults"), DEFAULT_STOP_TIMEOUT_MS)
-    known = templates(configuration)
-    return max((_timeout_ms(each, "monitor", known, default_ms) for each in configuration.iter("primitive")), default=0)
+    timeouts = _Timeouts(configuration)
+    return max((timeouts.of_ms(each, "monitor") for each in configuration.iter("primitive")), default=0)
+
+
+class _Timeouts:
+    """Of operations, as templates and defaults make them."""
+
+    def __init__(self, configuration: etree._Element) -> None:
+        self.default_ms = _set_timeout_ms(configuration.find("op_defaults"), DEFAULT_STOP_TIMEOUT_MS)
+        self._templates = templates(configuration)
+
+    def of_ms(self, primitive: etree._Element, task: str) -> int:
+        """The longest that may hold: there may be an operation for each role."""
+        for source in (primitive, self._templates.get(primitive.get("template", ""))):
+            operations = source.findall(f"operations/op[@name='{task}']") if source is not None else []
+            if operations:
+                return max(milliseconds(op.get("timeout")) or _set_timeout_ms(op, self.default_ms) for op in operations)
+        return self.default_ms
 
 
 def _set_timeout_ms(holder: etree._Element | None, otherwise_ms: int) -> int:
@@ -67,17 +79,17 @@ def _set_timeout_ms(holder: etree._Element | None, otherwise_ms: int) -> int:
     return max(found)
 
 
-def _weight_ms(resource: etree._Element, known: dict[str, etree._Element], default_ms: int) -> int:
+def _weight_ms(resource: etree._Element, timeouts: _Timeouts) -> int:
     if resource.tag == "primitive":
-        return _timeout_ms(resource, "stop", known, default_ms)
+        return timeouts.of_ms(resource, "stop")
     if resource.tag == "bundle":  # its container and, inside, its primitive
-        return default_ms + sum(_weight_ms(p, known, default_ms) for p in resource.iterfind("primitive"))
-    total = sum(_weight_ms(p, known, default_ms) for p in resource if p.tag in ("primitive", *CONTAINERS))
+        return timeouts.default_ms + sum(_weight_ms(p, timeouts) for p in resource.iterfind("primitive"))
+    total = sum(_weight_ms(p, timeouts) for p in resource if p.tag in ("primitive", *CONTAINERS))
     demotes = resource.tag == "master" or _may_be_on(resource, "promotable")
     tasks = ["demote"] if demotes else []
     if _may_be_on(resource, "notify"):
         tasks += ["notify"] * (4 if demotes else 2)  # before and after each step
-    total += sum(_timeout_ms(p, task, known, default_ms) for p in resource.iter("primitive") for task in tasks)
+    total += sum(timeouts.of_ms(p, task) for p in resource.iter("primitive") for task in tasks)
     return total
 
 
@@ -97,15 +109,6 @@ def _told(clone: etree._Element, name: str) -> list[str]:
     path = f"meta_attributes/nvpair[@name='{name}']"
     pairs = clone.findall(f".//{path}") or clone.findall(f"../../rsc_defaults/{path}")
     return [pair.get("value", "") for pair in pairs]
-
-
-def _timeout_ms(primitive: etree._Element, task: str, known: dict[str, etree._Element], default_ms: int) -> int:
-    """The longest that may hold: there may be an operation for each role."""
-    for source in (primitive, known.get(primitive.get("template", ""))):
-        operations = source.findall(f"operations/op[@name='{task}']") if source is not None else []
-        if operations:
-            return max(milliseconds(op.get("timeout")) or _set_timeout_ms(op, default_ms) for op in operations)
-    return default_ms
 
 
 def _orders(configuration: etree._Element, home: dict[str, list[str]]) -> dict[str, list[str]]:

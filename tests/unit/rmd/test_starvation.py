@@ -4,14 +4,17 @@
 from __future__ import annotations
 
 import os
-from unittest.mock import Mock
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
 
 from ha.apphbd.io.pulse import Pulse, make_page
 from ha.rmd.core.starvation import MOST, Starvation
-from ha.rmd.io import guard
+from ha.rmd.io.guard import Guard
 from ha.rmd.model import Settings
+from ha.root import Root
 
 PID, DEADLINE_MS = 7, 1000
 
@@ -57,16 +60,20 @@ def test_who_beats_again_is_forgotten() -> None:
 
 @pytest.mark.parametrize(("beat_at", "is_killed"), [(1_000, True), (1_450, False)])
 def test_one_that_was_excused_and_beats_again_lives_before_apphbd_has_told(
-    monkeypatch: pytest.MonkeyPatch, beat_at: int, is_killed: bool
+    tmp_path: Path, beat_at: int, is_killed: bool
 ) -> None:
-    for name in ("Channel", "BeatLine", "LeaseKeeper", "evidence"):
-        monkeypatch.setattr(guard, name, Mock(waited_ms=lambda pid: 100))
-    page = make_page("heartbeat")
-    worker = Mock(pid=7, pulse=os.dup(page), deadline_ms=300)
-    Pulse(page, 100, 200, 300).beat(beat_at)
-    watch = guard.Guard(Mock(now=lambda: 1_460, workers=lambda: [worker], worker=lambda name: None), Settings(), Mock())
-    watch._starvation.late(7, 200, 0, 1_200)
-    assert watch._starvation.excuses(7, 100, 300, 1_300)
-    watch.turn()
-    os.close(worker.pulse)
-    assert worker.kill_hung.called == is_killed
+    page, pid = make_page("heartbeat"), 1 << 23  # of no process: the kernel has no further excuse for it
+    kills: list[int] = []
+    worker = SimpleNamespace(
+        name="heartbeat", pid=pid, pulse=page, deadline_ms=300, kill_hung=lambda: kills.append(pid)
+    )
+    rmd: Any = SimpleNamespace(
+        root=Root(str(tmp_path)), now=lambda: 1_460, workers=lambda: [worker], worker=lambda name: None, error=print
+    )
+    Pulse(os.dup(page), 100, 200, 300).beat(beat_at)
+    watch = Guard(rmd, Settings(), pytest.fail)
+    with watch.beat_line._heard, watch.beat_line._said, open(page, "rb"):
+        watch._starvation.late(pid, 200, 0, 1_200)
+        assert watch._starvation.excuses(pid, 100, 300, 1_300)
+        watch.turn()
+    assert bool(kills) == is_killed
