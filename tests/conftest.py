@@ -25,6 +25,7 @@ settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "same"))
 
 @pytest.fixture
 def short_path() -> Iterator[Path]:
-    """A temporary directory whose path is short enough for the unix sockets of a node below it."""
-    with tempfile.TemporaryDirectory(prefix="ha-", dir="/tmp") as path:
+    """A temporary directory whose path is short enough for the unix sockets of a node below it. A runner, which
+    outlives its worker on purpose, may write its result there while it is removed."""
+    with tempfile.TemporaryDirectory(prefix="ha-", dir="/tmp", ignore_cleanup_errors=True) as path:
         yield Path(path)

@@ -17,6 +17,7 @@ from typing import Any
 
 from supervisor.xmlrpc import SupervisorTransport
 
+from ha.cli.playground.power import signal_all, stop_family
 from ha.rmd.io.pidfile import holder
 from ha.root import Root
 from tests.real.waiting import wait_for
@@ -111,17 +112,16 @@ class Node:
     def power_off(self) -> None:
         """End everything of the node; all of it frozen first, so that nothing is started again meanwhile. An apphbd
         that is about to take rmd's place holds no lock yet: it is known by its environment."""
-        while pids := self._processes():
-            for number in (signal.SIGSTOP, signal.SIGKILL):
-                for pid in pids:
-                    _signal(pid, number)
+        while known := self._processes():
+            pids = [pid for ancestor in sorted(known) for pid in stop_family(ancestor)]
+            signal_all(pids, signal.SIGKILL)
             wait_for(lambda pids=pids: not any(map(alive, pids)), f"{pids} end")
         if self.process is not None:
             self.process.wait(20)
 
     def _processes(self) -> set[int]:
         rmd = self.rmd_pid
-        found = set() if rmd is None else {rmd, *children_of(rmd)}
+        found = set() if rmd is None else {rmd}
         mark = f"HA_ROOT={self.root.prefix}\0".encode()
         for path in Path("/proc").glob("[0-9]*/environ"):
             with contextlib.suppress(OSError):  # it has ended, or is none of ours
@@ -182,13 +182,6 @@ class Node:
             capture_output=True, text=True, timeout=60, check=False,
         )  # fmt: skip
         return done.stdout + done.stderr
-
-
-def _signal(pid: int, number: signal.Signals) -> None:
-    try:
-        os.kill(pid, number)
-    except ProcessLookupError:
-        return
 
 
 def alive(pid: int) -> bool:

@@ -397,7 +397,7 @@ def test_a_node_whose_root_is_removed_ends() -> None:
         rmd = node.rmd_pid
         assert rmd is not None
         everyone = [rmd, *children_of(rmd)]
-        shutil.rmtree(node.root.prefix)
+        shutil.rmtree(node.root.prefix, ignore_errors=True)  # the node may write there meanwhile
         assert node.process.wait(20) == 75
         wait_for(lambda: not any(map(alive, everyone)), "everyone has ended")
         node.root.path("/").mkdir()

@@ -116,7 +116,18 @@ def test_a_script_that_fails_is_told_and_the_next_run_waits() -> None:
             wait_for(lambda: "/player failed: exit status 3: see " in node.log(), f"it is told:\n{node.log()}")
             first.kill()
         wait_for(lambda: "its recovery waits for" in node.log(), f"throttled:\n{node.log()}")
-        wait_for(lambda: node.log().count("player is run") == 2, "and run then")
+        wait_for(lambda: node.log().count("/player failed: exit status 3") == 2, "and run then")
+
+
+def test_a_script_that_is_under_way_goes_with_the_nodes_power() -> None:
+    """Or it writes into a folder that is being removed. Nothing in its environment tells whose it is."""
+    with Node({}) as node:
+        told = prepare(node, whom()) / "child"
+        node.root.path("/player").write_text(f"#!/bin/sh\nsleep 600 &\necho $! >{told}\nwait\n")
+        node.start()
+        with start_application(node):
+            child = int(wait_for(lambda: told.exists() and told.read_text(), "the script runs"))
+    assert not alive(child)
 
 
 def test_a_mistake_in_the_file_is_told_with_its_line_before_anything_is_started() -> None:

@@ -54,6 +54,18 @@ def signal_all(pids: list[int], number: int) -> None:
             os.kill(pid, number)
 
 
+def stop_family(ancestor: int) -> list[int]:
+    """SIGSTOP to the process and all its descendants, those that are forked meanwhile too. Returns them."""
+    stopped: list[int] = []
+    for _ in range(MAX_SWEEPS):
+        new = [pid for pid in family(ancestor) if pid not in stopped]
+        if not new:
+            return stopped
+        signal_all(new, signal.SIGSTOP)
+        stopped += new
+    raise AssertionError(f"processes below {ancestor} appear faster than they can be stopped")
+
+
 class PowerSupply:
     """Nodes are children of the process that holds this object (the hub), which must be a subreaper."""
 
@@ -91,7 +103,7 @@ class PowerSupply:
         if node not in self._inits:
             return
         if init := self._living(node):
-            members = self._stop_all(init.pid)
+            members = stop_family(init.pid)
             signal_all(members, signal.SIGKILL)
             init.wait()
             self._await_death(members)
@@ -101,7 +113,7 @@ class PowerSupply:
 
     def freeze(self, node: str) -> None:
         if init := self._living(node):
-            self._stop_all(init.pid)
+            stop_family(init.pid)
             self.frozen.add(node)
 
     def thaw(self, node: str) -> None:
@@ -112,17 +124,6 @@ class PowerSupply:
     def pids(self, node: str) -> list[int]:
         init = self._living(node)
         return family(init.pid) if init else []
-
-    @staticmethod
-    def _stop_all(init: int) -> list[int]:
-        stopped: list[int] = []
-        for _ in range(MAX_SWEEPS):
-            new = [pid for pid in family(init) if pid not in stopped]
-            if not new:
-                return stopped
-            signal_all(new, signal.SIGSTOP)
-            stopped += new
-        raise AssertionError(f"processes below {init} appear faster than they can be stopped")
 
     @staticmethod
     def _await_death(pids: list[int]) -> None:
