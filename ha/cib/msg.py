@@ -34,7 +34,8 @@ class Write(Message, frozen=True, kw_only=True):
 
     `request_id` is chosen by the caller, unique for ever: a repeated one is answered again, not done again.
     `scope` is a section ("configuration", "resources", "status" ...), `xpath` selects instead of it; `xml` is the
-    operand. `view`, when given, makes the write void in any other view (the crmd always gives it).
+    operand. `view`, when given, makes the write void in any other view (the crmd always gives it). `durable`: a change
+    of the status is synced before it is acknowledged, as every one of the configuration is.
     """
 
     request_id: str
@@ -48,6 +49,7 @@ class Write(Message, frozen=True, kw_only=True):
     view: ViewId | None = None
     origin: str = ""
     user: str = ""
+    durable: bool = False
 
 
 class Written(Message, frozen=True, kw_only=True):
@@ -179,7 +181,8 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True):
 
     `before` and `digest` are those of the document without and with it; `diff` is a v2 diff, `whole` the document when
     no diff can tell it. `quorate` is whether the ballot's view had quorum. `committed` is the newest version that the
-    writer knew to be committed. `configuration` is whether it must be on stable storage before the acknowledgement.
+    writer knew to be committed. `configuration` is whether it must be on stable storage before the acknowledgement;
+    `durable`: it is, too, but on those disks only that work.
     """
 
     seq: int
@@ -195,6 +198,7 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True):
     request_id: str = ""
     origin: str = ""
     committed: Version | None = None
+    durable: bool = False
 
 
 class Known(msgspec.Struct, frozen=True):

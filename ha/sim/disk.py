@@ -32,9 +32,11 @@ class Store(Protocol):
 
 class Disk(Struct):
     """`slow_share` of the writes take up to SLOW_SYNC_US, the others up to TYPICAL_SYNC_US. While `full`, what the CIB
-    writes fails; the small files of Persist still find room (the shell of a worker ends it when they do not)."""
+    writes fails; the small files of Persist still find room (the shell of a worker ends it when they do not). One
+    that `is_lazy` writes nothing back of itself: the power takes all that was not synced."""
 
     chance: Random
+    is_lazy: bool = False
     slow_share: float = 0.0
     full: bool = False
     files: dict[str, dict[str, bytes]] = {}

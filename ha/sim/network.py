@@ -51,6 +51,8 @@ class Network:
         self.weather = Weather()
         self.cuts: set[tuple[str, str, str]] = set()
         """(from node, to node, medium or "" for all media): nothing passes."""
+        self.exiles: set[str] = set()
+        """Nodes that reach only each other, whatever is healed."""
         self.silent_pings: set[str] = set()
         """Addresses of ping nodes that do not answer."""
         self.lossy_nodes: dict[str, float] = {}
@@ -69,6 +71,8 @@ class Network:
         self.cuts.clear()
 
     def is_cut(self, sender: str, receiver: str, medium: str) -> bool:
+        if (sender in self.exiles) != (receiver in self.exiles):
+            return True
         return (sender, receiver, "") in self.cuts or (sender, receiver, medium) in self.cuts
 
     def send(self, sender: Node, wire: Wire, data: bytes) -> None:
@@ -79,7 +83,7 @@ class Network:
             return
         receivers = self._receivers(sender, wire)
         self.sent += len(receivers)
-        if self.cuts:
+        if self.cuts or self.exiles:
             reached = [node for node in receivers if not self.is_cut(sender.name, node.name, wire.medium)]
             self.lost += len(receivers) - len(reached)
             receivers = reached

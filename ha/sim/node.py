@@ -32,7 +32,7 @@ class Node:
         self.address = f"10.0.0.{number}"
         self.endpoint = f"{self.address}:{PORT}"
         self.clock = NodeClock()
-        self.disk = Disk(world.chance(f"disk/{name}"))
+        self.disk = Disk(world.chance(f"disk/{name}"), is_lazy=world.options.get("disks") == "lazy")
         self.powered = False
         self.paused = False
         self.boot = 0

@@ -74,6 +74,9 @@ GENTLE_SHARE = 0.15
 GIVING_UP_SEEDS = 8_000_000
 """From here on rmd gives workers up, too."""
 
+EXILE_SEEDS = 9_000_000
+"""From here on one cut outlasts the takeover grace, and disks keep nothing that was not synced."""
+
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 
@@ -129,6 +132,9 @@ class Plan(Struct, frozen=True):
     casualty: bool = False
     """A node is lost and stays so: the others have to come to rest without it."""
 
+    exile: bool = False
+    """A minority is cut off and lives on, until the others have taken over what they may."""
+
     variations: tuple[str, ...] = ()
     """Lines that are merged into the configuration."""
 
@@ -161,12 +167,15 @@ class Plan(Struct, frozen=True):
             "media": str(self.media), "profile": self.times, "older": f"n{self.older}",
             "tie_breaker": self.tie_breaker, "detector": self.detector,
             **({"watchdog": str(self.watchdog_ms)} if self.watchdog_ms else {}),
+            **({"disks": "lazy"} if self.exile else {}),
             **({"listed": str(self.nodes), "autojoin": self.autojoin} if self.newcomers else {}),
         }  # fmt: skip
 
 
 def plan(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= EXILE_SEEDS:
+        return _exile(chance)
     if seed >= TURMOIL_SEEDS:
         return replace(_turmoil(chance), gives_up=seed >= GIVING_UP_SEEDS)
     nodes = chance.choice((2, 3, 3, 3, 4, MAX_NODES))
@@ -201,6 +210,14 @@ def plan(seed: int) -> Plan:
         tie_breaker=chance.choice(TIE_BREAKER_CHOICES) if nodes % 2 == 0 and seed % 7 in TIE_BREAKER_SEEDS else "",
         detector="adaptive" if seed % 11 in ADAPTIVE_SEEDS else "fixed",
     )
+
+
+def _exile(chance: Random) -> Plan:
+    """Mostly without fence devices, which soon put an end to it."""
+    while True:
+        drawn = _turmoil(chance)
+        if drawn.profile == "all" and (chance.random() < 0.3 or (drawn.nodes > 2 and not drawn.fencing)):
+            return replace(drawn, exile=True, gives_up=True, casualty=False, faults=drawn.faults // 2)
 
 
 def _turmoil(chance: Random) -> Plan:

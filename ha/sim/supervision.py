@@ -129,7 +129,8 @@ class Supervisor:
             delay_us += SPAWN_US
 
     def want(self, name: str) -> None:
-        if name not in self.wanted:
+        """Not when the workers are being ended."""
+        if self.wanted and name not in self.wanted:
             self.wanted.append(name)
             self._spawn_after(name, RESTART_US)
 

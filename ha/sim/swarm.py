@@ -41,6 +41,9 @@ from ha.stonith.msg import ConfirmFenced, Fenced
 SETTLE_LIMIT_MS = 240_000
 """A healthy cluster that does not settle in that time never will: a liveness failure. Two graces fit in."""
 
+TAKEOVER_MS = 3_000
+"""Enough to notice a loss, and to begin with what follows."""
+
 NEW_LIFE = ("on", "start workers")
 """What the trace says of a node then."""
 
@@ -88,6 +91,8 @@ class Swarm:
         try:
             self._begin()
             self._trouble()
+            if self.plan.exile:
+                self._outwait_exile()
             self._heal()
             self._check_replicas()
             self._check_writes()
@@ -133,6 +138,7 @@ class Swarm:
             self.world.watch(turmoil.GuestLives())
         elif self.plan.turmoil:
             troublemakers = turmoil.few_of(troublemakers, chance, promotions=self.plan.promotions)
+        troublemakers += (turmoil.banish,) * self.plan.exile
         ambush = turmoil.Ambush(trouble, troublemakers, self.plan.faults if self.plan.turmoil else 0)
         self.world.watch(ambush, turmoil.NoSpinning())
         if self.plan.casualty:
@@ -147,6 +153,19 @@ class Swarm:
                 self._write_mark(chance)
             self.world.run_until_us(self.world.agenda.now_us + chance.randrange(*pause_us))
         ambush.left = 0
+
+    def _outwait_exile(self) -> None:
+        world = self.world
+        turmoil.banish(self.trouble)
+        world.run_until_us(max(world.agenda.now_us, self.trouble.undone_us))
+        world.run_for(TAKEOVER_MS)
+        world.run_while(self._is_grace_running, SETTLE_LIMIT_MS, look_every_ms=TAKEOVER_MS)
+        world.run_for(TAKEOVER_MS)
+        world.network.exiles.clear()
+
+    def _is_grace_running(self) -> bool:
+        crmds = [node.processes["crmd"] for node in self.world.nodes.values() if "crmd" in node.processes]
+        return any(timer.startswith("grace/") for crmd in crmds for timer in crmd.armed())
 
     def _lose_for_good(self) -> None:
         self._casualty = self.trouble.node().name

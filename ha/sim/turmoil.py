@@ -111,6 +111,20 @@ def black_out(trouble: Trouble) -> None:
             trouble.later(100, 8_000, node.power_on)
 
 
+def banish(trouble: Trouble) -> None:
+    """Once: up to half of the nodes are cut off until the swarm lets them back. Their stops may take nearly all the
+    time that they have."""
+    world, chance = trouble.cluster.world, trouble.chance
+    if world.network.exiles:
+        return
+    exiles = sorted({trouble.node().name for _ in range(len(world.nodes) // 2)})
+    world.log("network", "operator", f"cut {' '.join(exiles)} off for long")
+    world.network.exiles.update(exiles)
+    if chance.random() < 0.5:
+        for name in exiles:
+            trouble.cluster.misbehave(Misbehaviour("slow", "", "stop", name, 19_000, count=len(trouble.resources)))
+
+
 def regroup(trouble: Trouble) -> None:
     """One partition gives way to another, without a moment in which all meet."""
     trouble.cluster.world.log("network", "operator", "mend all")

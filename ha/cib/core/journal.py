@@ -63,7 +63,7 @@ class Journal:
         if entry.configuration and not self._backup_wanted:
             self._backup_wanted = True
             self._context.arm("settle", SETTLE_MS)
-        return self.add(Change(entry=entry), durable=entry.configuration)
+        return self.add(Change(entry=entry), durable=entry.configuration or entry.durable)
 
     def replace(self) -> int:
         """The head was replaced by a whole document: fold everything into cib.xml. Returns the number to wait for."""

@@ -19,7 +19,7 @@ from ha.cib.core.replica import Replica
 from ha.cib.core.writer import Phase, Writer
 from ha.cib.model.acl import User
 from ha.cib.model.schema import Schema
-from ha.cib.model.store import KeepDropped, LoadCib, LoadedCib
+from ha.cib.model.store import KeepDropped, LoadCib, LoadedCib, Promise
 from ha.cib.msg import (
     Accepted,
     Ballot,
@@ -200,7 +200,10 @@ class Cib:
         if not rebuilt.is_stored:
             self._context.note("warning", f"CIB {head.version} is not what the disk has: it is written now")
             self._journal.replace()
-            self._journal.flush()
+        elif self._replica.promised is not None:
+            # The worker before may have died between a write and its sync: nothing is vouched for before another (P3).
+            self._journal.add(Promise(ballot=self._replica.promised), durable=True)
+        self._journal.flush()
         while self._early:
             self._received(self._early.popleft())
 

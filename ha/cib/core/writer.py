@@ -53,6 +53,7 @@ from ha.cib.msg import (
     Outvoted,
     Version,
     Whole,
+    Write,
     Written,
 )
 from ha.machine import Instant, Local, Send
@@ -288,7 +289,7 @@ class Writer:
                 self._send_whole(node, peer)
         transaction = Transaction(self._replica.document)
         set_version(transaction, self._opening_version())
-        self._record(transaction, "", "", configuration=True)
+        self._record(transaction, None, configuration=True)
         self._ready()
         self._flush()
 
@@ -394,7 +395,7 @@ class Writer:
             return
         if configuration:
             stamp(transaction, write, forward.program, self._context.now + self._context.wall_offset_ms)
-        seq = self._record(transaction, write.request_id, write.origin, configuration)
+        seq = self._record(transaction, write, configuration)
         self._askers.setdefault(seq, []).append(_Asker(node, write.request_id))
         self._flush()
 
@@ -427,8 +428,8 @@ class Writer:
         written = Written(request_id=write.request_id, outcome="committed", version=version, xml=xml)
         self._answer(node, written)
 
-    def _record(self, transaction: Transaction, request_id: str, origin: str, configuration: bool) -> int:
-        """Make an entry of what the transaction did, journal it, and have it sent."""
+    def _record(self, transaction: Transaction, write: Write | None, configuration: bool) -> int:
+        """Make an entry of what the transaction did, journal it, and have it sent. An opening has no `write`."""
         assert self._ballot is not None, "a leader has a ballot"
         before = self._replica.head
         after: Snapshot = transaction.document.snapshot()
@@ -446,8 +447,9 @@ class Writer:
             diff=etree.tostring(diff, encoding="unicode") if diff is not None else "",
             whole="" if diff is not None else after.to_bytes().decode(),
             sections=tuple(transaction.sections),
-            request_id=request_id,
-            origin=origin,
+            request_id=write.request_id if write else "",
+            origin=write.origin if write else "",
+            durable=write is not None and write.durable,
             committed=self._replica.published.version,
         )
         self._replica.settle(entry)

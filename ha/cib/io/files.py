@@ -106,11 +106,9 @@ class CibFiles:
         """For appending; made if it is not there."""
         self.folder.mkdir(mode=0o750, parents=True, exist_ok=True)
         path = self.folder / "journal"
-        is_new = not path.exists()
         journal = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, _MODE)
         try:
-            if is_new:
-                sync_folder(self.folder)  # syncing the file alone does not promise that its name stays
+            sync_folder(self.folder)  # its name may be new, or that of a checkpoint whose worker died before this sync
             os.lseek(journal, self._good_bytes, os.SEEK_SET)
         except OSError:
             os.close(journal)

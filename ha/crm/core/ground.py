@@ -164,7 +164,9 @@ class Ground:
 
     # Writing ---------------------------------------------------------------------------------------------------------
 
-    def write(self, operation: Operation, *, scope: str = "", xpath: str = "", xml: str = "") -> None:
+    def write(
+        self, operation: Operation, *, scope: str = "", xpath: str = "", xml: str = "", durable: bool = False
+    ) -> None:
         """Change the CIB. `settled` tells when it is committed."""
         assert self.context.view is not None and self.crmd.election.is_dc, "only the DC writes"
         assert len(self.writes) < MAX_WRITES, f"{MAX_WRITES} writes without an answer of the cib"
@@ -180,6 +182,7 @@ class Ground:
             view=self.context.view.id,
             origin=ORIGIN,
             user="hacluster",
+            durable=durable,
         )
         if not self.writes:
             self.context.arm("ground/writes", WRITE_REPEAT_MS)

@@ -3,6 +3,9 @@
 
 The copy held here is the truth for joined members: when the CIB has been read again (a new view, a replaced CIB), what
 it lacks of that copy is written again. All changes of one step leave in one write.
+
+Most of the status is not synced to disk: every node tells it anew when it joins. What is needed of a node that does not
+come back after a power cut is (P1): that it had joined, and an order that is recorded before it is given.
 """
 
 from __future__ import annotations
@@ -64,6 +67,7 @@ class StatusKeeper:
         self.copy = Status()
         self.cluster: dict[str, str] = {}
         self._nodes_changed = False
+        self._has_one_joined = False
         self._ended: set[tuple[str, str, str]] = set()
 
     # The copy --------------------------------------------------------------------------------------------------------
@@ -121,7 +125,9 @@ class StatusKeeper:
 
     def set_member(self, node: str) -> bool:
         self.copy.node(node, self.node_id(node))
-        return self._set_state(node, MEMBER)
+        changed = self._set_state(node, MEMBER)
+        self._has_one_joined |= changed
+        return changed
 
     def set_arriving(self, node: str) -> bool:
         """In the view, not joined. What was expected of a node that was lost stays: it may still run resources (P1)."""
@@ -490,12 +496,13 @@ class StatusKeeper:
             return
         if in_turn and not self._nodes_changed and len(self.crmd.ground.writes) >= ON_THEIR_WAY:
             return
-        self._nodes_changed = False
+        durable = self._has_one_joined or bool(self.crmd.transition.held)
+        self._nodes_changed = self._has_one_joined = False
         for write in self.copy.take_writes():
             if write.operation == "delete-all":
                 self.crmd.ground.write("delete-all", xpath=write.xpath)
             else:
-                self.crmd.ground.write("modify", scope="status", xml=write.xml)
+                self.crmd.ground.write("modify", scope="status", xml=write.xml, durable=durable)
 
 
 def _as_taken(order: RunOperation, operations: Mapping[str, Mapping[str, str]]) -> RunOperation:

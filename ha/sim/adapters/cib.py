@@ -70,7 +70,8 @@ class CibStore(Struct):
 
     def power_lost(self) -> None:
         """Some of what was only cached may have been on its way to the disk."""
-        self.journal += self.cached[: self.node.disk.chance.randrange(len(self.cached) + 1)]
+        if not self.node.disk.is_lazy:
+            self.journal += self.cached[: self.node.disk.chance.randrange(len(self.cached) + 1)]
         self.cached.clear()
 
     def sync(self) -> None:

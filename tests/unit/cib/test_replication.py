@@ -43,6 +43,21 @@ def test_a_write_is_on_every_node_before_it_is_acknowledged() -> None:
     assert world.nodes["n1"].written(request).version == Version(0, 2, 0)  # type: ignore[union-attr]
 
 
+def test_a_member_that_died_between_a_write_and_its_sync_does_not_vouch_for_it() -> None:
+    world = three()
+    disk = world.nodes["n2"].disk
+    request, synced = world.option("n1", "stonith-enabled", "false"), disk.synced
+    while not any(b"stonith-enabled" in record for record in disk.records):
+        world.happen(world.choices()[0])
+    disk.synced = synced
+    world.links["n2", "n1"].clear()
+    world.restart("n2")
+    world.settle()
+    assert world.nodes["n1"].written(request) is not None
+    disk.lose_power()
+    assert any(b"stonith-enabled" in record for record in disk.records)
+
+
 def test_a_write_asked_of_a_member_goes_to_the_writer_and_back() -> None:
     world = three()
     request = world.option("n3", "stonith-enabled", "false")
