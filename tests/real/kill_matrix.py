@@ -27,7 +27,7 @@ from collections.abc import Callable, Sequence
 from datetime import datetime
 from typing import Literal, TypeAlias
 
-from ha.crm.core.crmd import ENGINES
+from ha.crm.core.engines import ENGINES
 from ha.ipc.links import WORKERS
 from ha.rmd.core.restarts import WELL_MS
 from tests.real import cluster

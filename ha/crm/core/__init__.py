@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The crmd: the brain of a node, and as DC of the cluster.
 
+membership      views, as ccm tells them
 election        which member is DC of a view
+engines         PE and TE, which run where the DC is
 join            how the others become its members
 ground          the DC's CIB: leading it, writing, hearing of changes
 status          who is in and what ran where, into the CIB
 failures        fail counts, through attrd
 cold_start      how long the first nodes wait for the others
 takeover_grace  when a node that fell out counts as lost (P1)
+departures      what follows when it has left, is lost, or is fenced
 scheduling      when the policy engine is asked
 transition      orders of a running transition, and their results
 migrations      where a resource that moves live may be (P1)
@@ -17,6 +20,7 @@ clean_ups       histories to be forgotten
 alerts          whom to tell of what happened
 orders          a member's side: the LRM's work for the DC
 shutdown        leaving in good order
+watchdog_lease  for how long the node may go on without being reset (P1)
 requests        what programs ask
 enrolment       nodes that are added and deleted
 timeline        what took how long

@@ -13,7 +13,7 @@ from typing import Any
 from lxml import etree
 
 import ha
-from ha.attrd.msg import ClearNode, Updated
+from ha.attrd.msg import Updated
 from ha.ccm.msg import MembershipEvent, NodesChanged
 from ha.cib.msg import Answer, Changed, Leading, Written
 from ha.crm import msg
@@ -21,13 +21,16 @@ from ha.crm.core.alerts import Alerts
 from ha.crm.core.clean_ups import CleanUps
 from ha.crm.core.cold_start import ColdStart
 from ha.crm.core.context import Context, Settings
+from ha.crm.core.departures import Departures
 from ha.crm.core.election import Election
+from ha.crm.core.engines import ENGINES, Engines
 from ha.crm.core.enrolment import Enrolment
 from ha.crm.core.failures import Failures
 from ha.crm.core.fencing import Fencing
 from ha.crm.core.fsm import Fsm
 from ha.crm.core.ground import Ground
 from ha.crm.core.join import Join
+from ha.crm.core.membership import Membership
 from ha.crm.core.migrations import Migrations
 from ha.crm.core.orders import Orders
 from ha.crm.core.requests import Requests
@@ -39,7 +42,6 @@ from ha.crm.core.timeline import Timeline
 from ha.crm.core.transition import Transition
 from ha.crm.core.watchdog_lease import WatchdogLease
 from ha.crm.model.history import is_failure
-from ha.crm.model.status import SHUTDOWN
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeStatus
 from ha.lrm.msg import AgentChanged, Cancelled, Forgotten, GetStopOrder, History, Metadata, OperationResult
 from ha.machine import (
@@ -59,7 +61,7 @@ from ha.machine import (
     Wall,
 )
 from ha.pe.msg import Scheduled
-from ha.rmd.msg import LeaseKept, LeaveCluster, StartWorker, StopWorker, WatchdogArmed
+from ha.rmd.msg import LeaseKept, LeaveCluster, WatchdogArmed
 from ha.stonith.msg import Fenced, ResetYourself, SelfFencingOption
 from ha.te.msg import RequestAction, TransitionDone
 
@@ -69,8 +71,6 @@ COMPATIBLE_WITH = "2.1.5"
 REQUESTS = (msg.GetState, msg.WatchTimeline, msg.Cleanup, msg.FailResource, msg.AddNode, msg.RemoveNode)
 """What programs ask, beside the shutdown of a node."""
 
-ENGINES = ("pengine", "tengine")
-ENGINE_REPEAT_MS = 1_000
 MAX_EARLY_REPORTS = 10_000
 """Results that come while the CIB is being read; more are dropped, for their senders repeat them."""
 
@@ -86,12 +86,15 @@ class Crmd:
         self.fsm = Fsm(self.context)
         self.timeline = Timeline(self)
         self.shutdown = Shutdown(self)
+        self.membership = Membership(self)
         self.election = Election(self)
+        self.engines = Engines(self)
         self.join = Join(self)
         self.ground = Ground(self)
         self.status = StatusKeeper(self)
         self.failures = Failures(self)
         self.takeover_grace = TakeoverGrace(self)
+        self.departures = Departures(self)
         self.cold_start = ColdStart(self)
         self.scheduling = Scheduling(self)
         self.transition = Transition(self)
@@ -104,7 +107,6 @@ class Crmd:
         self.alerts = Alerts(self)
         self.lease = WatchdogLease(self)
         self.in_charge = False
-        self.was_dc_before = False
         self.stopping = False
         self.te_uuid = ""
         self.early_reports: list[tuple[str, msg.Report]] = []
@@ -227,10 +229,10 @@ class Crmd:
         elif module == "ccm":
             self.fencing.ccm_linked()
         elif module == "rmd":
-            self.start_engines()
+            self.engines.start()
             self.lease.renew()
-        else:
-            self._stop_needless(module)
+        elif module in ENGINES:
+            self.engines.stop_needless(module)
         self.alerts.flush()
 
     def _unlinked(self, peer: Local | Client) -> None:
@@ -241,130 +243,12 @@ class Crmd:
         self.lease.unlinked(peer.module)
         if peer.module == "pengine":
             self.scheduling.engine_lost()
-            self.start_engines()
+            self.engines.start()
         elif peer.module == "tengine":
             self.transition.engine_lost()
-            self.start_engines()
+            self.engines.start()
         elif peer.module == "cib":
             self.ground.unlinked()
-
-    def _stop_needless(self, worker: str) -> None:
-        """An engine of a time when this node was DC: its crmd may have died since."""
-        if worker in ENGINES and worker in self.context.linked and self.election.leader and not self.election.is_dc:
-            self.context.send("rmd", StopWorker(worker=worker))
-
-    def start_engines(self) -> None:
-        """Until both are linked."""
-        if not self.election.is_dc:
-            return
-        missing = [worker for worker in ENGINES if worker not in self.context.linked]
-        for worker in missing:
-            self.context.send("rmd", StartWorker(worker=worker))
-        if missing:
-            self.context.arm("engines/start", ENGINE_REPEAT_MS)
-
-    # Membership ------------------------------------------------------------------------------------------------------
-
-    def membership(self, event: MembershipEvent) -> None:
-        self.lease.ccm_spoke()
-        if event.event == "NOT_PRIMARY":
-            self.context.misses_member = True
-            self.timeline.doubt()
-            return
-        self._agreed(event)
-        self.timeline.sure()
-
-    def _agreed(self, event: MembershipEvent) -> None:
-        """A view, the same as before or a new one, or none for this node."""
-        was_in_doubt, self.context.misses_member = self.context.in_doubt, False
-        if event.view is None:
-            self._evicted(event.event)
-            return
-        if self.context.view is not None and event.view.id == self.context.view.id:
-            if event.view.quorate != self.context.view.quorate:
-                self.context.view = event.view
-                self._quorum_changed()
-            if was_in_doubt:
-                self.transition.new_view()
-            return
-        assert self.context.view is None or event.view.id > self.context.view.id, "ccm went back to an older view"
-        self._new_view(event)
-
-    def _new_view(self, event: MembershipEvent) -> None:
-        view = event.view
-        assert view is not None, "a new view has members"
-        self.was_dc_before = self.in_charge
-        lost = [node for node in view.lost if node not in view.left]
-        if lost:
-            said = "; ".join(f"{n}: {view.evidence[n]}" for n in lost if n in view.evidence)
-            self.timeline.nodes_lost(f"{', '.join(lost)}" + (f" ({said})" if said else ""))
-        before = self.context.view.members if self.context.view is not None else ()
-        self.context.view = view
-        self.transition.abort("a new view")
-        stayed = {member.node for member in view.members if member in before}
-        self.transition.only_these_stayed(stayed)
-        self.join.only_these_stayed(stayed)
-        self.takeover_grace.saw(view)
-        self.cold_start.saw(view)
-        self.orders.new_view()
-        self.shutdown.new_view()
-        self.fencing.saw_members(view, are_all_known=stayed == set(view.names()))
-        for node in view.names():
-            if node not in stayed:
-                self.context.peer_down_since.pop(node, None)  # that was in its former life: it is waited for
-            if node != self.context.node and not self.context.peer_up.get(node, False):
-                self.context.peer_down_since.setdefault(node, self.context.now)
-        self.timeline.mark(
-            "view-agreed", f"{view.id.instance}: {', '.join(view.names())}" + ("" if view.quorate else " (no quorum)")
-        )
-        if self.context.node not in view.names():
-            self._evicted("not a member")
-            return
-        if self.is_cut_off:
-            self.relinquish("without quorum and fencing nothing that is under way is waited for")
-        elif lost and self.transition.running is not None:
-            self._recover_at_once()
-        self.election.new_view()
-
-    def _recover_at_once(self) -> None:
-        """What is under way elsewhere may take minutes: it is taken into account instead. Where the status cannot tell
-        all of it the nodes do, as after the loss of a DC."""
-        if self.transition.may_run_on:
-            self.transition.let_run_on()
-        elif self.transition.awaits_agents:
-            self.relinquish("what is under way elsewhere must not hold up the recovery")
-
-    @property
-    def is_cut_off(self) -> bool:
-        """Others will start what runs here when the takeover grace is over: it has to be stopped by then (P1)."""
-        view, configuration = self.context.view, self.ground.configuration
-        has_to_stop = configuration.stops_without_quorum and not configuration.stonith_enabled
-        return view is not None and not view.quorate and has_to_stop
-
-    def _quorum_changed(self) -> None:
-        """In the same view: a half of two has confirmed its fence, or a tie-breaker has spoken."""
-        if self.election.is_dc and self.ground.loaded:
-            self.status.write_cluster()
-            self.fencing.review()
-
-    def _evicted(self, why: str) -> None:
-        self.relinquish(why)
-        self.context.view = None
-        self.election.new_view()
-        if not self.fsm.ended and self.fsm.state != "S_STARTING":
-            self.fsm.become("S_PENDING", f"no view: {why}")
-
-    def module_status(self, message: ModuleStatus) -> None:
-        if message.module != "crmd" or message.node == self.context.node:
-            return
-        was_up = self.context.peer_up.get(message.node)
-        self.context.peer_up[message.node] = message.up
-        if message.up:
-            self.context.peer_down_since.pop(message.node, None)
-            self.election.peer_up(message.node)
-        elif was_up is not False:
-            self.context.peer_down_since[message.node] = self.context.now
-            self.election.peer_down(message.node)
 
     # Office ----------------------------------------------------------------------------------------------------------
 
@@ -379,7 +263,7 @@ class Crmd:
         self.scheduling.begin()
         self.join.begin()
         self.ground.lead()
-        self.start_engines()
+        self.engines.start()
         self.orders.leader_known()
 
     def relinquish(self, why: str) -> None:
@@ -403,15 +287,13 @@ class Crmd:
         ):
             part.forget()
         self.ground.stop()
-        for worker in ENGINES:
-            self.context.send("rmd", StopWorker(worker=worker))
+        self.engines.stop()
 
     def followed(self, leader: str) -> None:
         if self.fsm.state == "S_STARTING":
             self.fsm.become("S_PENDING", "a member of the view")
         self.fsm.become("S_NOT_DC", f"{leader} is DC")
-        for worker in ENGINES:
-            self._stop_needless(worker)
+        self.engines.stop_needless(*ENGINES)
         self.timeline.close()
         self.ground.follow(leader)
         self.orders.leader_known()
@@ -439,7 +321,7 @@ class Crmd:
         self.fencing.review()
         self.takeover_grace.review()
         for node in sorted(name for name, record in self.status.copy.nodes.items() if record.is_lost):
-            self.lost_while_leaving(node)  # the DC that saw it go may have had no time for it
+            self.departures.lost_while_leaving(node)  # the DC that saw it go may have had no time for it
         self.join.ground_is_ready()
         self.enrolment.review()
         reports, self.early_reports = self.early_reports, []
@@ -460,7 +342,9 @@ class Crmd:
         new_failures = self.status.rebuild(node, message.results, message.running)
         self.status.set_member(node)
         if not message.leaving:
-            self._call_off_shutdown(node)  # of its former life: the last to leave had no DC to clear up after it
+            self.departures.call_off_shutdown(
+                node
+            )  # of its former life: the last to leave had no DC to clear up after it
         for result in new_failures:
             self.failures.count(node, result)
         self.clean_ups.rejoined(node)
@@ -474,63 +358,6 @@ class Crmd:
         self.alerts.tell()
         if self.ground.loaded and self.status.set_member(node):
             self.scheduling.news(f"{node} is back")
-
-    def node_left(self, node: str) -> None:
-        self.migrations.source_is_down(node)
-        self.status.recall(node)
-        if left_behind := self.status.left_behind(node):
-            changed = self.status.set_awaited(node, f"it left {', '.join(left_behind)} running", expected="down")
-        else:
-            changed = self.status.set_left(node)
-        if changed:
-            self.context.note("notice", f"{node} has left in good order")
-            self.status.copy.drop_transient(node)
-            self.context.send("attrd", ClearNode(node=node))
-            self._gone(node, f"{node} has left")
-
-    def node_lost(self, node: str, why: str) -> None:
-        self.context.note("warning", f"{node} counts as lost: {why}")
-        changed = self.status.set_lost(node)
-        self.lost_while_leaving(node)
-        if changed:
-            self._gone(node, f"{node} is lost")
-
-    def shutdown_seen(self, node: str) -> None:
-        """Somebody has set the node's attribute `shutdown`."""
-        record = self.status.copy.nodes.get(node)
-        if record is not None:
-            record.shutting_down = True
-            if record.is_lost or record.is_awaited:
-                self.lost_while_leaving(node)
-
-    def lost_while_leaving(self, node: str) -> None:
-        """Such a node has not left (P1): with `shutdown` set it would not be fenced. When it is back, it asks again."""
-        if self._call_off_shutdown(node):
-            self.context.note("warning", f"{node} was lost while it was leaving: it may still run what it ran")
-
-    def _call_off_shutdown(self, node: str) -> bool:
-        """Whether there was one."""
-        if not self.status.copy.drop_shutdown(node):
-            return False
-        self.failures.set(node, SHUTDOWN, None)
-        self.status.flush()
-        return True
-
-    def node_fenced(self, node: str) -> None:
-        """Not news for a running transition: it ordered the fence, or the change of quorum tells."""
-        self.takeover_grace.confirmed_down(node)
-        self.migrations.source_is_down(node)
-        self.status.set_fenced(node)
-        self.status.flush()
-        self.context.send("attrd", ClearNode(node=node))
-        self.transition.node_lost(node)
-        self.clean_ups.node_lost(node)
-
-    def _gone(self, node: str, why: str) -> None:
-        self.failures.node_gone()
-        self.transition.node_lost(node)
-        self.clean_ups.node_lost(node)
-        self.scheduling.news(why)
 
     def report(self, node: str, message: msg.Report) -> None:
         """A member's result. One of a member that has not confirmed waits: its history comes first."""
@@ -610,9 +437,9 @@ def _uuid(incarnation: str) -> str:
 
 
 _LOCAL: dict[tuple[str, type], Callable[[Crmd, Any], None]] = {
-    ("ccm", MembershipEvent): Crmd.membership,
+    ("ccm", MembershipEvent): lambda crmd, m: crmd.membership.told(m),
     ("ccm", NodesChanged): lambda crmd, m: crmd.enrolment.changed(m),
-    ("heartbeat", ModuleStatus): Crmd.module_status,
+    ("heartbeat", ModuleStatus): lambda crmd, m: crmd.membership.module_status(m),
     ("heartbeat", NodeStatus): Crmd.ignore,
     ("heartbeat", LinkStatus): Crmd.ignore,
     ("cib", Leading): lambda crmd, m: crmd.ground.now_leading(m),
@@ -675,5 +502,5 @@ _TIMERS: dict[str, Callable[[Crmd, str], None]] = {
     "requests": lambda crmd, timer: crmd.requests.fired(timer),
     "shutdown": lambda crmd, timer: crmd.shutdown.fired(timer),
     "lease": lambda crmd, timer: crmd.lease.renew(),
-    "engines": lambda crmd, timer: crmd.start_engines(),
+    "engines": lambda crmd, timer: crmd.engines.start(),
 }

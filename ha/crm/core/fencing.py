@@ -151,7 +151,7 @@ class Fencing:
             self.early.add(target)
         self.crmd.join.drop(target)  # it may still count as a member until ccm misses it
         if self.crmd.election.is_dc and self.crmd.ground.loaded:
-            self.crmd.node_fenced(target)
+            self.crmd.departures.node_fenced(target)
         self.context.send("ccm", ConfirmedDown(nodes=(target,)))
 
     def ccm_linked(self) -> None:
@@ -190,7 +190,7 @@ class Fencing:
         for node in sorted(self.confirmed):
             record = self.crmd.status.copy.nodes.get(node)
             if record is not None and (record.in_cluster or record.attributes.get("expected") != "down"):
-                self.crmd.node_fenced(node)
+                self.crmd.departures.node_fenced(node)
         for node in sorted(self.crmd.takeover_grace.losses):
             self._fence_the_other_half(node)
 
@@ -232,7 +232,9 @@ class Fencing:
         )
         if configuration.priority_fencing_delay_ms and ours != theirs:
             return (configuration.priority_fencing_delay_ms if theirs > ours else 0), 0
-        return 0, (0 if self.crmd.was_dc_before else RANK_DELAY_DEADTIMES * self.context.settings.deadtime_ms)
+        return 0, (
+            0 if self.crmd.membership.was_dc_before else RANK_DELAY_DEADTIMES * self.context.settings.deadtime_ms
+        )
 
     @property
     def is_under_way(self) -> bool:

@@ -232,7 +232,7 @@ class Ground:
             self.reload("")
             self.reads_for_change = meaning.matters
         for node_id in meaning.shutdowns:
-            self.crmd.shutdown_seen(self.crmd.status.uname(node_id))
+            self.crmd.departures.shutdown_seen(self.crmd.status.uname(node_id))
         for attribute in meaning.written:
             self.crmd.alerts.attribute_changed(self.crmd.status.uname(attribute.node_id), attribute)
         if meaning.matters:

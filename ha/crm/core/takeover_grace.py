@@ -135,7 +135,7 @@ class TakeoverGrace:
         record = self.crmd.status.copy.nodes[node]
         if loss.clean or record.attributes.get("expected") == "down":
             if not record.left_alone:  # it was told to leave when all had been stopped there
-                self.crmd.node_left(node)
+                self.crmd.departures.node_left(node)
         elif self.crmd.ground.configuration.stonith_enabled:
             loss.unfenced = True
             self._lost(node, "fencing is enabled")
@@ -195,7 +195,7 @@ class TakeoverGrace:
         """Whether that is new. Nothing else waits for a node that is out of reach: no clean-up, and not its leave."""
         changed = self.crmd.status.set_awaited(node, why, left_running=left_running, grace_ms=grace_ms)
         self.crmd.clean_ups.node_lost(node)
-        self.crmd.lost_while_leaving(node)
+        self.crmd.departures.lost_while_leaving(node)
         return changed
 
     def _left_running(self, node: str, loss: Loss) -> tuple[str, ...]:
@@ -222,7 +222,7 @@ class TakeoverGrace:
             self.context.note(
                 "warning", f"takeover-grace=0 without fencing: resources of {node} move although it may still run them"
             )
-        self.crmd.node_lost(node, why)
+        self.crmd.departures.node_lost(node, why)
 
     def confirmed_down(self, node: str) -> None:
         if self.waiting.pop(node, None) is not None:

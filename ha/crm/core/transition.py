@@ -112,7 +112,7 @@ class Transition:
                 te_uuid=self.crmd.te_uuid,
                 graph=graph,
                 view=view.id,
-                batch_limit=NO_LIMIT if self.crmd.is_cut_off else self.crmd.ground.configuration.batch_limit,
+                batch_limit=NO_LIMIT if self.crmd.membership.is_cut_off else self.crmd.ground.configuration.batch_limit,
             ),
         )
 
@@ -299,7 +299,7 @@ class Transition:
             meta=meta,
             user_data=request.transition_key,
             view=self.context.view_id,
-            urgent=request.task in STOPS and self.crmd.is_cut_off,
+            urgent=request.task in STOPS and self.crmd.membership.is_cut_off,
         )
 
     def _give(self, request: RequestAction, what: What, then: RequestAction | None = None) -> None:
@@ -308,7 +308,7 @@ class Transition:
             self._answer(request, False, f"{request.node} is no node of this cluster")
             return
         if request.node not in self.context.members():
-            if request.task == "cancel" or self.crmd.is_cut_off:
+            if request.task == "cancel" or self.crmd.membership.is_cut_off:
                 self._answer(request, True)  # that side's affair; ours must not wait for it
                 return
             if request.node in known and known[request.node].is_awaited:
