@@ -135,6 +135,9 @@ class Plan(Struct, frozen=True):
     exile: bool = False
     """A minority is cut off and lives on, until the others have taken over what they may."""
 
+    chained: bool = True
+    """Three resources stop one after the other. The grace is made for that, and has time to spare on most nodes."""
+
     variations: tuple[str, ...] = ()
     """Lines that are merged into the configuration."""
 
@@ -217,7 +220,8 @@ def _exile(chance: Random) -> Plan:
     while True:
         drawn = _turmoil(chance)
         if drawn.profile == "all" and (chance.random() < 0.3 or (drawn.nodes > 2 and not drawn.fencing)):
-            return replace(drawn, exile=True, gives_up=True, casualty=False, faults=drawn.faults // 2)
+            chained = chance.random() < 0.2
+            return replace(drawn, exile=True, gives_up=True, casualty=False, chained=chained, faults=drawn.faults // 2)
 
 
 def _turmoil(chance: Random) -> Plan:

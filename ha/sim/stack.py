@@ -178,9 +178,9 @@ def swarm_configuration(plan: Plan) -> list[str]:
         f"primitive ip ocf:heartbeat:Dummy op monitor interval=5s{stop}",
         f"primitive fs ocf:heartbeat:Dummy op monitor interval=20s{stop}",
         f"primitive db ocf:heartbeat:Dummy meta migration-threshold=3 op monitor interval=15s{stop}",
-        "group site ip fs",
+        "group site ip fs" if plan.chained else "group site ip",
         "colocation apart -inf: db web",
-        "order after site web",
+        *(["order after site web"] * plan.chained),
         *([f"primitive {LIVE} ocf:heartbeat:Dummy meta allow-migrate=true op monitor interval=10s"] * plan.migrations),
         *(_replicated(plan, stop) if plan.promotions else ()),
     ]
