@@ -64,6 +64,8 @@ class Run(Struct):
     unfenced: dict[str, set[int]]
     unstopped: dict[str, set[int]]
     probed: frozenset[str]
+    arrivals: dict[tuple[str, str], Action]
+    """Each migrate_from, by resource and node."""
     held: list[Synapse] = []
     queue: list[tuple[int, int]] = []
     running: int = 0
@@ -335,6 +337,7 @@ def _prepare(order: StartTransition, graph: Graph) -> Run:
         unfenced=unfenced,
         unstopped=unstopped,
         probed=frozenset(action.node for action in graph.actions.values() if _is_probe(action)),
+        arrivals={(_resource_id(a), a.node): a for a in graph.actions.values() if a.task == "migrate_from"},
     )
 
 
@@ -388,6 +391,7 @@ def _patience_ms(graph: Graph, action: Action) -> int:
 def _request(run: Run, action: Action) -> RequestAction:
     order = run.order
     assert action.kind != "pseudo_event", "pseudo events are done here"
+    arrival = run.arrivals.get((_resource_id(action), action.meta.get("migrate_target", "")))
     return RequestAction(
         transition_id=order.transition_id,
         action_id=action.id,
@@ -404,4 +408,5 @@ def _request(run: Run, action: Action) -> RequestAction:
         attributes=dict(action.attributes),
         meta=dict(action.meta),
         node_is_probed=action.node in run.probed,
+        target_attributes=dict(arrival.attributes) if arrival and action.task == "migrate_to" else None,
     )

@@ -50,6 +50,8 @@ class RequestAction(Message, frozen=True, kw_only=True):
     meta: dict[str, str] = {}
     node_is_probed: bool = False
     """The graph has a probe on `node`: it was made without knowing all that runs there."""
+    target_attributes: dict[str, str] | None = None
+    """Of a migrate_to: those of its migrate_from. Rules may give a resource other parameters there."""
 
 
 class ActionDone(Message, frozen=True, kw_only=True):

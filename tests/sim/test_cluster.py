@@ -10,13 +10,17 @@ from pathlib import Path
 
 import pytest
 
+from ha.lrm.msg import RunOperation
+from ha.machine import Effect, Event, Received
 from ha.recording import Header, RecordingError, read
 from ha.sim.cluster import Cluster
 from ha.sim.configuration import to_xml
 from ha.sim.plan import plan
+from ha.sim.process import Process
 from ha.sim.replay import replay
 from ha.sim.stack import build_recorded, make_world, swarm_configuration
 from ha.sim.swarm import Swarm
+from ha.sim.world import Watcher
 from tests.sim.recorded import Recorder
 
 NODES = ["n1", "n2", "n3"]
@@ -126,3 +130,30 @@ def test_a_plan_is_its_seed_and_nothing_else() -> None:
     assert plan(5) == plan(5)
     assert len({plan(seed) for seed in range(200)}) > 150
     assert {plan(seed).fencing for seed in range(50)} == {True, False}
+
+
+def test_the_target_of_a_migration_is_probed_with_its_own_parameters() -> None:
+    ordered: set[tuple[str, str, str]] = set()
+
+    class Orders(Watcher):
+        def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None:
+            if process.name == "lrmd" and isinstance(event, Received) and isinstance(event.message, RunOperation):
+                ordered.add((process.node.name, event.message.operation, event.message.parameters["config"]))
+
+    cluster = Cluster(make_world(NODES, {}, 1))
+    cluster.start(NODES)
+    cluster.run_until_idle()
+    guest = "primitive vm ocf:heartbeat:Dummy params config=usual meta allow-migrate=true"
+    configure(cluster, "n1", ["property stonith-enabled=false", guest, "location place vm 50: n1"])
+    cluster.configure(
+        "n1",
+        """<configuration><resources><primitive id="vm"><instance_attributes id="own" score="1">
+        <rule id="on-n2" score="1"><expression id="is-n2" attribute="#uname" operation="eq" value="n2"/></rule>
+        <nvpair id="own-config" name="config" value="own"/>
+        </instance_attributes></primitive></resources></configuration>""",
+    )
+    cluster.run_until_idle()
+    cluster.world.watch(Orders())
+    configure(cluster, "n1", ["location place vm 50: n2"])
+    cluster.run_until_idle()
+    assert {order[1:] for order in ordered if order[0] == "n2"} == {("monitor", "own"), ("migrate_from", "own")}

@@ -94,6 +94,7 @@ def announcement(request: RequestAction) -> RequestAction:
         request,
         task="monitor",
         node=target,
+        attributes=request.attributes if request.target_attributes is None else request.target_attributes,
         transition_key=str(replace(key, target_rc=RC_NOT_RUNNING)),
         target_rc=RC_NOT_RUNNING,
         meta={**meta, "on_node": target, "timeout": str(request.timeout_ms), ARRIVES_FROM: request.node},
