@@ -35,7 +35,7 @@ from ha.crm.core.migrations import Migrations
 from ha.crm.core.orders import Orders
 from ha.crm.core.requests import Requests
 from ha.crm.core.scheduling import Scheduling
-from ha.crm.core.shutdown import STOP_ORDER, Shutdown
+from ha.crm.core.shutdown import QUESTION, Shutdown
 from ha.crm.core.status import StatusKeeper
 from ha.crm.core.takeover_grace import TakeoverGrace
 from ha.crm.core.timeline import Timeline
@@ -399,7 +399,7 @@ class Crmd:
     # Small switches --------------------------------------------------------------------------------------------------
 
     def answered(self, message: Answer) -> None:
-        if message.request_id == STOP_ORDER:
+        if message.request_id == QUESTION:
             self.shutdown.configuration_told(message)
         else:
             self.ground.answered(message)

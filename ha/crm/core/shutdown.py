@@ -17,19 +17,21 @@ from ha.attrd.msg import KeepAttributes, UpdateAttribute, Updated
 from ha.cib.msg import Answer, Query
 from ha.crm.core.context import Context
 from ha.crm.core.ground import parse_answer
+from ha.crm.model.configuration import Configuration, read_configuration
 from ha.crm.model.resource_tree import spell_out
 from ha.crm.model.status import SHUTDOWN
 from ha.crm.model.stop_chain import stop_order
 from ha.crm.msg import Leave, OrderDone, OrderSeen
 from ha.heartbeat.msg import NothingRuns
 from ha.lrm.msg import GetHistory, History
+from ha.machine import Instant
 from ha.rmd.msg import LeftCluster
 
 if TYPE_CHECKING:
     from ha.crm.core.crmd import Crmd
 
 REPEAT_MS = 1_000
-STOP_ORDER = "crmd-stop-order"
+QUESTION = "crmd-shutdown"
 """The id of the one question to the cib that is not the DC's."""
 HARMLESS = ("monitor", "notify", "meta-data", "validate-all")
 """Operations under way that do not change what is active."""
@@ -40,6 +42,7 @@ class Shutdown:
         self.crmd = crmd
         self.context: Context = crmd.context
         self.wanted = False
+        self.wanted_since: Instant = 0
         self.has_left = False
         self.nothing_runs = False
         self.may_leave = False
@@ -58,11 +61,16 @@ class Shutdown:
             return
         if self.wanted:
             return
-        self.wanted = True
+        self.wanted, self.wanted_since = True, self.context.now
         self.context.note("notice", "leaving the cluster: resources move off this node first")
         self.context.arm("shutdown/repeat", REPEAT_MS)
-        self.context.arm("shutdown/escalate", self.crmd.ground.configuration.shutdown_escalation_ms)
+        self._arm_escalation(self.crmd.ground.configuration)
         self._request()
+        self.ask_configuration()
+
+    def _arm_escalation(self, configuration: Configuration) -> None:
+        left_ms = self.wanted_since + configuration.shutdown_escalation_ms - self.context.now
+        self.context.arm("shutdown/escalate", max(left_ms, 0))
 
     def _request(self) -> None:
         self.request = UpdateAttribute(
@@ -148,13 +156,17 @@ class Shutdown:
         self.ask_configuration()
 
     def ask_configuration(self) -> None:
-        """Also when the cib is there again."""
-        if self.owes_stop_order:
-            self.context.send("cib", Query(request_id=STOP_ORDER, scope="configuration"))
+        """Only a DC knows it without asking. Also when the cib is there again."""
+        if self.wanted or self.owes_stop_order:
+            self.context.send("cib", Query(request_id=QUESTION, scope="configuration"))
 
     def configuration_told(self, answer: Answer) -> None:
-        if answer.rc == 0:
-            configuration = parse_answer(answer)
+        if answer.rc != 0:
+            return
+        configuration = parse_answer(answer)
+        if self.wanted and not self.has_left:
+            self._arm_escalation(read_configuration(configuration))
+        if self.owes_stop_order:
             spell_out(configuration)
             self.context.send("lrmd", stop_order(configuration))
 

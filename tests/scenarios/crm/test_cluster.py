@@ -3,11 +3,12 @@
 
 from __future__ import annotations
 
+import pytest
 from msgspec.structs import replace
 
 from ha.crm import msg as crm
 from ha.lrm.msg import RunOperation
-from tests.scenarios.crm.policy import decide
+from tests.scenarios.crm.policy import Plan, decide
 from tests.scenarios.crm.world import World, leave_cluster
 
 RESOURCES = (
@@ -189,13 +190,13 @@ def test_a_dc_on_which_nothing_runs_leaves() -> None:
     assert world.nodes["n1"].left and world.nodes["n1"].nothing_runs
 
 
-def test_a_leave_that_took_too_long_makes_nobody_believe_that_nothing_runs() -> None:
+@pytest.mark.parametrize("node", ["n1", "n2"], ids=["the DC", "another"])
+def test_a_leave_that_took_too_long_makes_nobody_believe_that_nothing_runs(node: str) -> None:
     world = cluster("n1", "n2", "n3", configuration=options(shutdown_escalation="5s") + RESOURCES)
-    world.outcome = lambda node, order: 1 if order.operation == "stop" else 0
-    world.fence_ok = lambda target: False
-    leave_cluster(world, "n1")
+    world.decide = lambda root: Plan().graph()  # it is never told that it may go
+    leave_cluster(world, node)
     world.run(6_000)
-    assert world.nodes["n1"].left and not world.nodes["n1"].nothing_runs
+    assert world.nodes[node].left and not world.nodes[node].nothing_runs
 
 
 def test_a_node_that_was_told_to_leave_needs_no_fence_though_its_goodbye_is_lost() -> None:
