@@ -15,6 +15,7 @@ from ha.cli.source.cib import SourceError, chosen_file, read_cib
 from ha.cli.source.cluster import is_there, primitives, reason_of, view_of
 from ha.cli.source.disks import disk_findings
 from ha.cli.source.strangers import stranger_findings
+from ha.cli.source.waits import told_waits
 from ha.ipc.client import NotConnected
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.status.failcounts import fail_count
@@ -45,7 +46,7 @@ def show(root: Root) -> int:
     found = list(disk_findings(root))
     if not cluster.quorate or not all(node.online for node in cluster.nodes):  # else they are another cluster's
         found += stranger_findings(root)
-    for line in describe(cluster, found, last_fences(root, cluster)):
+    for line in (*describe(cluster, found, last_fences(root, cluster)), *told_waits(root)):
         print(line)
     return Exit.OK
 

@@ -30,7 +30,7 @@ class GetState(Message, frozen=True, kw_only=True):
 class State(Message, frozen=True, kw_only=True):
     """`fsm` is S_IDLE, S_TRANSITION_ENGINE ...; `dc` is "" when there is none; `idle` when nothing is left to do.
 
-    `version` is the newest CIB this crmd has taken into account.
+    `version` is the newest CIB this crmd has taken into account. `waits`: what keeps a DC from being idle, for people.
     """
 
     request_id: str
@@ -40,6 +40,7 @@ class State(Message, frozen=True, kw_only=True):
     idle: bool = False
     transition_id: int = 0
     version: Version | None = None
+    waits: tuple[str, ...] = ()
 
 
 class Cleanup(Message, frozen=True, kw_only=True):

@@ -428,6 +428,12 @@ def _repair(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
 # Looking -------------------------------------------------------------------------------------------------------------
 
 
+@verb(r"waits of (?P<node>\w+)")
+def _waits(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    for wait in scenario.cluster.state(match["node"]).waits or ("nothing",):
+        scenario.note(f"waits: {wait}")
+
+
 @verb(r"where")
 def _where(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     places = scenario.cluster.places()

@@ -110,7 +110,7 @@ def settle(session: Session) -> None:
     except NotConnected as error:
         raise OrderError(Exit.NOT_CONNECTED, str(error)) from error
     if not idle:
-        raise OrderError(Exit.TIMEOUT, f"the cluster was still busy after {timeout_s:g} s")
+        raise OrderError(Exit.TIMEOUT, f"the cluster was still busy after {timeout_s:g} s; 'ha status' tells with what")
 
 
 def _seconds(text: str) -> float:

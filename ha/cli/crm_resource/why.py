@@ -10,6 +10,7 @@ from ha.cli.crm_resource.session import Session
 from ha.cli.exit_codes import Exit
 from ha.cli.explain.account import circumstances, planned, promotions, verdict, whereabouts
 from ha.cli.explain.trial import Judgement, judge, reaches
+from ha.cli.source.waits import told_waits
 from ha.pe.model.resource import Resource
 
 
@@ -25,6 +26,8 @@ def why(session: Session) -> int:
             print(f"  * {line}" if not line.startswith(" ") else f"    {line}")
     if name is not None:
         print(f"What would bring it elsewhere: ha explain {name}")
+    for line in told_waits(session.root):
+        print(line)
     return Exit.OK
 
 

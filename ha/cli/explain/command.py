@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
+from itertools import chain
 
 import click
 
@@ -13,6 +14,7 @@ from ha.cli.explain.account import circumstances, planned, promotions, verdict, 
 from ha.cli.explain.search import LIMIT_S, Found, OutOfTime, Search
 from ha.cli.explain.trial import judge, reaches
 from ha.cli.source.cib import SourceError, read_cib
+from ha.cli.source.waits import told_waits
 from ha.pe.model.document import CibError, lxml_tree
 from ha.root import Root
 
@@ -30,8 +32,9 @@ def explain(resource: str, node: str | None, prefix: str | None) -> None:
     Changes are tried on a copy of the CIB: only what has the effect is shown, and nothing is carried out.
     """
     try:
-        cib = read_cib(Root.choose(prefix), "ha")
-        for line in explanation(cib, resource, node, int(time.time()), time.monotonic):
+        root = Root.choose(prefix)
+        cib, waits = read_cib(root, "ha"), told_waits(root)
+        for line in chain(explanation(cib, resource, node, int(time.time()), time.monotonic), waits):
             click.echo(line)
     except SourceError as error:
         _give_up(str(error), error.code)

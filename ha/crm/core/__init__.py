@@ -22,6 +22,7 @@ orders          a member's side: the LRM's work for the DC
 shutdown        leaving in good order
 watchdog_lease  for how long the node may go on without being reset (P1)
 requests        what programs ask
+waits           what the DC is waiting for, in words (P8)
 enrolment       nodes that are added and deleted
 timeline        what took how long
 fsm             the state that tools show

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from msgspec import Struct
 
 from ha.crm.core.context import Context
+from ha.crm.core.waits import waits
 from ha.crm.model.history import operation_key
 from ha.crm.msg import (
     AddNode,
@@ -144,6 +145,7 @@ class Requests:
             idle=self.crmd.scheduling.idle,
             transition_id=self.crmd.transition.number,
             version=self.crmd.ground.version,
+            waits=waits(self.crmd),
         )
 
     def _clean_up(self, request: Cleanup) -> Done:

@@ -5,7 +5,7 @@
   may be active there: also a resource whose probe has failed, and one that has migrated to the other side.
 * With fencing an order is not recorded before it is given. A member that has not joined this DC, for want of a crmd or
   an lrmd, is not fenced either, and may have begun anything for the DC before: but not what another member has.
-* Without fencing it is recorded first, but the status need not outlive the power. After a cold start a node whose grace
+* Without fencing it is recorded first, but in memory only while most disks fail. After a cold start a node whose grace
   is running may have anything, likewise.
 """
 
@@ -27,6 +27,8 @@ class Vetoes:
         self._ours: set[tuple[str, str]] = set()
         """Tasks and resources that joined members were seen to have, since these are silent."""
         self._not_held: set[str] = set()
+        self.given: list[str] = []
+        """In the last transition, for people."""
 
     def transition_begins(self) -> None:
         view, configuration = self.crmd.context.view, self.crmd.ground.configuration
@@ -36,15 +38,20 @@ class Vetoes:
         is_frozen = not view.quorate and configuration.freezes
         held = self._held() if silent or is_frozen else set()
         self._ours = held | self._ours if silent and silent == self._silent else held
-        self._silent = silent
+        self._silent, self.given = silent, []
         active = (name for node in view.names() for name in self.crmd.status.active_on(node)) if is_frozen else ()
         self._not_held = {name for name in active if ("start", name) not in held}
 
     def forget(self) -> None:
-        self._silent = []
+        self._silent, self.given = [], []
 
     def against(self, request: RequestAction) -> str:
         """Why an operation is not ordered; "" if it is."""
+        if why := self._why_not(request):
+            self.given.append(f"{request.task} of {request.resource['id']} on {request.node} is held back: {why}")
+        return why
+
+    def _why_not(self, request: RequestAction) -> str:
         name = request.resource["id"]
         if request.task not in ("start", "promote") or request.resource.get("class") == "stonith":
             return ""
