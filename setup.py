@@ -30,6 +30,7 @@ def scheduler() -> list:
         for path in Path(room).rglob("*.py")
         if path.name not in INTERPRETED
     )
+    modules += [f"ha/cib/model/{name}.py" for name in ("dates", "digits", "values")]  # what it reads scalars with
     options = ["--config-file=", "--ignore-missing-imports", "--follow-untyped-imports", "--python-version=3.11"]
     return mypycify([*options, *modules], opt_level="1", multi_file=True)
 

@@ -58,8 +58,8 @@ def main(argv: Sequence[str] | None = None) -> int:
         return emit(options, [PROGRAM, *request], [], code=Exit.USAGE, errors=[mistake])
     from lxml import etree
 
+    from ha.cib.model.dates import parse_moment
     from ha.cli.source.cib import SourceError
-    from ha.pe.model.dates import parse_moment
     from ha.root import RootError
 
     now = parse_moment(options.date) if options.date is not None else int(time.time())
@@ -129,8 +129,8 @@ def judge(rule: etree._Element, now: int) -> int:
 
 def _specified(specification: etree._Element | None, now: int) -> int:
     """Of a date specification: the first part that does not fit decides whether it is over or still to come."""
-    from ha.pe.model.dates import calendar_parts
-    from ha.pe.model.values import integer_range
+    from ha.cib.model.dates import calendar_parts
+    from ha.cib.model.values import integer_range
 
     if specification is None or specification.get("years") is None or specification.get("moon") is not None:
         raise Undecided(
@@ -164,7 +164,7 @@ def _alone(date: etree._Element) -> etree._Element:
 
 def _limits(date: etree._Element) -> tuple[int | None, int | None]:
     """First and last second at which the condition can hold, None for open. Raises Undecided."""
-    from ha.pe.model.dates import add_components, parse_moment
+    from ha.cib.model.dates import add_components, parse_moment
 
     operation = (date.get("operation") or "in_range").lower()
     start, end = parse_moment(date.get("start")), parse_moment(date.get("end"))

@@ -10,9 +10,9 @@ import time
 from collections.abc import Sequence
 from datetime import UTC, datetime
 
+from ha.cib.model.dates import add_components, moment_text, parse_moment
 from ha.cli.exit_codes import Exit
 from ha.cli.output.result import add_version
-from ha.pe.model.dates import add_components, moment_text, parse_moment
 
 PROGRAM = "iso8601"
 YEAR_ZERO_S = 62_135_596_800

@@ -169,18 +169,6 @@ class History(Message, frozen=True, kw_only=True):
         return not self.doubtful and not self.active()
 
 
-class GetStopOrder(Message, frozen=True, kw_only=True):
-    """To the crmd, when rmd has everything stopped. Answered by StopOrder, if the node's cib still answers."""
-
-
-class StopOrder(Message, frozen=True, kw_only=True):
-    """What the configuration says of stops. `waits_for` is a graph without circles, of all primitives and of what
-    stands between them (groups, constraints). `timeouts_ms`: by primitive, of its stop and its demote."""
-
-    waits_for: dict[str, list[str]] = {}
-    timeouts_ms: dict[str, dict[str, int]] = {}
-
-
 class RunAlert(Message, frozen=True, kw_only=True):
     """From the crmd: call an alert agent once. Not answered, and never repeated: what came of it is in the log.
 

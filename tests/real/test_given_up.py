@@ -79,7 +79,7 @@ def has_ended(c: TestCluster, node: str, worker: str, pid: int) -> bool:
     return c.pid_of(node, worker) != pid
 
 
-@pytest.mark.parametrize("worker", ["heartbeat", "ccm"])
+@pytest.mark.parametrize("worker", ["heartbeat", "ccm", "cib"])
 def test_what_is_not_ordered_stops_at_the_same_time(c: TestCluster, worker: str) -> None:
     """The grace is as long as the longest chain of stops, not as all of them."""
     (node,) = wait_for(lambda: c.where("second"), "the group runs")

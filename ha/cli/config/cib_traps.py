@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.cib.model.values import interval_ms
 from ha.cli.source.cluster import primitives
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.model import scores
@@ -16,7 +17,6 @@ from ha.pe.model.cluster import Cluster
 from ha.pe.model.element import children
 from ha.pe.model.resource import Resource
 from ha.pe.model.scores import INFINITY, MINUS_INFINITY
-from ha.pe.model.values import interval_ms
 
 Trap = tuple[str, str]
 """(what it does, how to have it otherwise)."""

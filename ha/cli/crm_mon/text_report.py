@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
 
+from ha.cib.model.values import integer
 from ha.cli.crm_mon.bans import bans_of
 from ha.cli.crm_mon.history import ResourceHistory, failed_histories, histories, shown_failures, states_online, task_of
 from ha.cli.crm_mon.sections import Sections
@@ -28,7 +29,6 @@ from ha.pe.model.cluster import Cluster, FailedOperation
 from ha.pe.model.element import Element
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 from ha.pe.model.resource import Resource
-from ha.pe.model.values import integer
 
 NO_QUORUM_WORDS = {
     "freeze": "Freeze resources", "stop": "Stop ALL resources", "ignore": "Ignore", "fence": "Suicide",

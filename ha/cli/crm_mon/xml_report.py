@@ -8,6 +8,7 @@ from collections.abc import Callable
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.model.values import integer, interval_ms
 from ha.cli.crm_mon.bans import bans_of
 from ha.cli.crm_mon.history import ResourceHistory, failed_histories, histories, shown_failures, task_of
 from ha.cli.crm_mon.sections import SUMMARY, Sections
@@ -21,7 +22,6 @@ from ha.pe.model.cluster import Cluster
 from ha.pe.model.element import Element as CibElement
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
-from ha.pe.model.values import integer, interval_ms
 
 
 def report(parent: Element, cluster: Cluster, sections: Sections, fences: Callable[[Element], None]) -> None:

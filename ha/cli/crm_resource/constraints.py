@@ -93,7 +93,7 @@ def _clear(session: Session, name: str | None, node: str | None, *, expired: boo
 
 def _is_over(constraint: Element, now_s: int) -> bool:
     """Whether its lifetime has ended: a rule of it ends at a date that has passed."""
-    from ha.pe.model.dates import parse_moment
+    from ha.cib.model.dates import parse_moment
 
     ends = [parse_moment(date.get("end")) for date in constraint.iter("date_expression")]
     return any(end is not None and end <= now_s for end in ends)

@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from ha.cib.model.values import boolean
 from ha.cli.crm_resource.agents import agent_path
 from ha.cli.crm_resource.session import OrderError, Session, tell
 from ha.cli.exit_codes import Exit, words
@@ -20,7 +21,6 @@ from ha.lrm.msg import Resource as Agent
 from ha.pe.core.configuration.operations import find_operation, parameters
 from ha.pe.model.node import Candidate
 from ha.pe.model.resource import Resource
-from ha.pe.model.values import boolean
 from ha.runner.places import agent_environment
 from ha.runner.secrets import SecretError, substitute
 

@@ -10,11 +10,11 @@ from collections.abc import Callable
 
 from lxml.etree import _Element as Element
 
+from ha.cib.model.values import integer
 from ha.cli.crm_simulate.edited_cib import EditedCib, EditError, Result
 from ha.cli.crm_simulate.report import Item
 from ha.pe.model.action import split_key
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.values import integer
 
 _SPEC = re.compile(r"([^@]+)@([^=]+)=(-?\d{1,9})")
 _NOT_RUNNING = 7

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.model.values import is_true
 from ha.cli.crm_simulate.edited_cib import EditedCib
 from ha.cli.explain.trial import Judgement, family, subject
 from ha.cli.output.xml_text import quoteattr
@@ -23,7 +24,6 @@ from ha.pe.model import scores
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.scores import readable
-from ha.pe.model.values import is_true
 
 
 class Change(NamedTuple):

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cmp_to_key
 
+from ha.cib.model.values import compare_names
 from ha.cli.output.status_text import (
     Style,
     code_words,
@@ -22,7 +23,6 @@ from ha.pe.core.kinds.clone import Clone
 from ha.pe.model.node import Node, by_name
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role, parse_role
-from ha.pe.model.values import compare_names
 
 
 def lines_of_instances(resource: Resource, style: Style) -> Iterator[str]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.cib.model.values import integer
 from ha.cli.exit_codes import words
 from ha.cli.source.cluster import is_there
 from ha.pe.core.configuration.resources import is_disabled
@@ -18,7 +19,6 @@ from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE, Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role, parse_role
-from ha.pe.model.values import integer
 
 _PENDING_STATES = {
     "start": "Starting", "stop": "Stopping", "migrate_to": "Migrating", "migrate_from": "Migrating",

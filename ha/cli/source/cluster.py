@@ -6,9 +6,9 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Iterator
 
+from ha.cib.model.values import integer
 from ha.cli.exit_codes import Exit
 from ha.pe.model.roles import Role
-from ha.pe.model.values import integer
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -43,7 +43,7 @@ from ha.crm.core.transition import Transition
 from ha.crm.core.watchdog_lease import WatchdogLease
 from ha.crm.model.history import is_failure
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeStatus
-from ha.lrm.msg import AgentChanged, Cancelled, Forgotten, GetStopOrder, History, Metadata, OperationResult
+from ha.lrm.msg import AgentChanged, Cancelled, Forgotten, History, Metadata, OperationResult
 from ha.machine import (
     Client,
     Connected,
@@ -165,7 +165,7 @@ class Crmd:
             assert isinstance(sender, Local), f"the crmd has no wire: {sender}"
             handler = _LOCAL.get((sender.module, type(message)))
             assert handler is not None, f"protocol error: {type(message).__name__} from {sender.module}"
-            if not self.fsm.ended or sender.module == "rmd" or isinstance(message, (GetStopOrder, Answer)):
+            if not self.fsm.ended or sender.module == "rmd":
                 handler(self, message)
 
     def _from_peer(self, node: str, message: Message) -> None:
@@ -448,7 +448,6 @@ _LOCAL: dict[tuple[str, type], Callable[[Crmd, Any], None]] = {
     ("cib", Changed): lambda crmd, m: crmd.ground.changed(m),
     ("lrmd", OperationResult): lambda crmd, m: crmd.orders.result(m),
     ("lrmd", History): Crmd.history,
-    ("lrmd", GetStopOrder): lambda crmd, m: crmd.shutdown.stop_order_wanted(),
     ("lrmd", Cancelled): lambda crmd, m: crmd.orders.cancelled(m),
     ("lrmd", Forgotten): lambda crmd, m: crmd.orders.forgotten(m),
     ("lrmd", Metadata): lambda crmd, m: crmd.orders.metadata(m),

@@ -25,9 +25,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Literal
 
 from ha.ccm.msg import ViewId
+from ha.cib.model.values import compare_versions
 from ha.crm.core.context import ABSENT_MS, Context
 from ha.crm.msg import AskLeader, JoinOffer, JoinRefuse, JoinRelease, JoinRequest, LeaderIs
-from ha.pe.model.values import compare_versions
 
 if TYPE_CHECKING:
     from ha.crm.core.crmd import Crmd

@@ -15,12 +15,12 @@ from typing import TYPE_CHECKING, Literal
 from msgspec import Struct
 
 from ha.attrd.msg import UpdateAttribute
+from ha.cib.model.values import compare_versions
 from ha.crm.core.context import Context
 from ha.crm.msg import JoinAck, JoinConfirm, JoinRequest
 from ha.lrm.msg import GetHistory, History, WithdrawBeginnings
 from ha.machine import Instant
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
-from ha.pe.model.values import compare_versions
 
 if TYPE_CHECKING:
     from ha.crm.core.crmd import Crmd

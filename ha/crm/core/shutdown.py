@@ -18,9 +18,7 @@ from ha.cib.msg import Answer, Query
 from ha.crm.core.context import Context
 from ha.crm.core.ground import parse_answer
 from ha.crm.model.configuration import Configuration, read_configuration
-from ha.crm.model.resource_tree import spell_out
 from ha.crm.model.status import SHUTDOWN
-from ha.crm.model.stop_chain import stop_order
 from ha.crm.msg import Leave, OrderDone, OrderSeen
 from ha.heartbeat.msg import NothingRuns
 from ha.lrm.msg import GetHistory, History
@@ -49,7 +47,6 @@ class Shutdown:
         self.request: UpdateAttribute | None = None
         self.told = False
         self.looking = False
-        self.owes_stop_order = False
         self.leave_order: tuple[str, Leave] | None = None
         self.keep: KeepAttributes | None = None
         """What is to outlast the leave, of resources that the DC knows to run on here: they are not managed."""
@@ -150,25 +147,14 @@ class Shutdown:
         if not self.crmd.transition.busy:
             self._leave_as_told()
 
-    def stop_order_wanted(self) -> None:
-        """rmd has the LRM stop everything. If that is for heartbeat or ccm, the peers' grace is running (P1)."""
-        self.owes_stop_order = True
-        self.ask_configuration()
-
     def ask_configuration(self) -> None:
         """Only a DC knows it without asking. Also when the cib is there again."""
-        if self.wanted or self.owes_stop_order:
+        if self.wanted:
             self.context.send("cib", Query(request_id=QUESTION, scope="configuration"))
 
     def configuration_told(self, answer: Answer) -> None:
-        if answer.rc != 0:
-            return
-        configuration = parse_answer(answer)
-        if self.wanted and not self.has_left:
-            self._arm_escalation(read_configuration(configuration))
-        if self.owes_stop_order:
-            spell_out(configuration)
-            self.context.send("lrmd", stop_order(configuration))
+        if answer.rc == 0:
+            self._arm_escalation(read_configuration(parse_answer(answer)))
 
     def transition_done(self) -> None:
         if self.may_leave:

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from lxml import etree
 
+from ha.cib.model.values import boolean
 from ha.crm.msg import AgentTraits
-from ha.pe.model.values import boolean
 
 MAX_METADATA_BYTES = 1024 * 1024
 

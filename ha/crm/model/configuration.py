@@ -11,13 +11,13 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.cib.model.options import cluster_options
+from ha.cib.model.resource_tree import spell_out
+from ha.cib.model.stop_chain import longest_probe_ms, longest_stop_chain_ms
+from ha.cib.model.values import boolean, integer, milliseconds
 from ha.crm.model.priorities import priorities
-from ha.crm.model.resource_tree import spell_out
-from ha.crm.model.stop_chain import longest_probe_ms, longest_stop_chain_ms
 from ha.crm.model.unmanaged import blocked_by, left_running
 from ha.pe.model.heeded import attributes_named
 from ha.pe.model.options import option_value
-from ha.pe.model.values import boolean, integer, milliseconds
 
 OTHER_SECTIONS = ("crm_config", "nodes", "alerts", "acls")
 """They have no say in what order resources stop, and which ones do."""

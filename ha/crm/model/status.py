@@ -13,9 +13,9 @@ from typing import Literal, NamedTuple
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.model.values import boolean
 from ha.crm.model.history import call_id
 from ha.lrm.msg import Resource
-from ha.pe.model.values import boolean
 
 JoinState = Literal["member", "pending", "down"]
 

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 
 from lxml import etree
 
-from ha.crm.model.resource_tree import homes, meta_values, outermost, templates
-from ha.pe.model.values import boolean
+from ha.cib.model.resource_tree import homes, meta_values, outermost, templates
+from ha.cib.model.values import boolean
 
 LINKS = ("rsc_order", "rsc_colocation")
 ENDS = ("first", "then", "rsc", "with-rsc")

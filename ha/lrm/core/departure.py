@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Everything is stopped at rmd's order, when the crmd can no longer do it (P1).
 
-The crmd is asked what has to wait for what. The rest stops at the same time, so that all is over within the takeover
-grace. Without its answer the latest started resource is stopped first, one after another: a start is ordered only when
+The CIB tells what has to wait for what. The rest stops at the same time, so that all is over within the takeover grace.
+Of what it does not know the latest started resource is stopped first, one after another: a start is ordered only when
 those it has to wait for have ended, so dependencies hold in the reverse order. Each stop has its timeout. One that
 fails is tried once more when all others are stopped; what fails again is told.
 
@@ -17,19 +17,18 @@ from graphlib import TopologicalSorter
 
 from msgspec.structs import replace
 
+from ha.cib.model.stop_chain import StopOrder
 from ha.lrm.core.queue import ResourceQueue
-from ha.lrm.core.slots import CRMD, DEFAULT_TIMEOUT_MS, Slots
+from ha.lrm.core.slots import DEFAULT_TIMEOUT_MS, Slots
 from ha.lrm.model import codes
-from ha.lrm.model.execution import KeepRecord
+from ha.lrm.model.execution import KeepRecord, ReadStopOrder
 from ha.lrm.model.records import DOUBT_PREFIX, encode
 from ha.lrm.msg import (
     ARRIVES_FROM,
     OF_ONE_OPERATION,
     ForgetResource,
-    GetStopOrder,
     OperationResult,
     RunOperation,
-    StopOrder,
 )
 from ha.machine import Arm, Effect, Execute, Instant, Local, Note, Send
 from ha.rmd.msg import ResourcesStopped
@@ -37,7 +36,7 @@ from ha.rmd.msg import ResourcesStopped
 RMD = Local("rmd")
 
 ORDER_TIMER, ORDER_WAIT_MS = "stop order", 1_500
-"""For the crmd's answer: what the grace allows for a worker that hangs (docs/timing.md)."""
+"""Until the CIB is read: what the grace allows for a worker that hangs (docs/timing.md)."""
 
 REFUSAL = "this node leaves the cluster: its resources are being stopped"
 
@@ -100,18 +99,16 @@ class Departure:
         for queue in active:
             effects += self._slots.make_way(queue)
         if active:
-            return [*effects, Send(CRMD, GetStopOrder()), Arm(ORDER_TIMER, now + ORDER_WAIT_MS)]
+            return [*effects, Execute("stop-order", ReadStopOrder()), Arm(ORDER_TIMER, now + ORDER_WAIT_MS)]
         return effects + self.wait_no_longer(now)
 
-    def crmd_linked(self) -> list[Effect]:
-        """Its predecessor may have died with the question."""
-        return [Send(CRMD, GetStopOrder())] if self._is_waiting else []
-
-    def ordered(self, order: StopOrder, now: Instant) -> list[Effect]:
-        """The crmd's answer. A migration to this node gets the rest of the wait to reach it: else its stop would find
+    def ordered(self, order: StopOrder | OSError, now: Instant) -> list[Effect]:
+        """The CIB is read. A migration to this node gets the rest of the wait to reach it: else its stop would find
         nothing to break off (P1)."""
         if not self._is_waiting:
             return []
+        if isinstance(order, OSError):
+            return [Note("warning", f"one resource is stopped after another, for their order is not known: {order}")]
         self._order = order
         queues = [self._slots.queues[name] for name in self._active]
         is_one_expected = any(queue.last is not None and ARRIVES_FROM in queue.last.meta for queue in queues)
@@ -174,7 +171,7 @@ class Departure:
         name = queue.resource.id
         kept = self._slots.doubts.get(name) if queue.last is None else None
         timeouts_ms = self._order.timeouts_ms.get(name.partition(":")[0], {})
-        for operation in ("demote", "stop") if _is_promoted(queue) else ("stop",):
+        for operation in _operations_to_stop(queue):
             order = kept or _order(queue, operation)
             self._slots.order(queue, replace(order, timeout_ms=timeouts_ms.get(operation, order.timeout_ms)), now)
         self._stopping.append(name)
@@ -210,6 +207,14 @@ def _started_by_call(queue: ResourceQueue) -> int:
     if queue.running is not None and queue.running.recurring is None:
         return queue.running.call_id
     return max(calls, default=latest.call_id if latest is not None else queue.last_call_id)
+
+
+def _operations_to_stop(queue: ResourceQueue) -> tuple[str, ...]:
+    """The grace has time for one stop: none follows one that is under way, and that expects nothing to arrive."""
+    running = queue.running.order if queue.running is not None else None
+    if running is not None and running.operation == "stop" and ARRIVES_FROM not in running.meta:
+        return ()
+    return ("demote", "stop") if _is_promoted(queue) else ("stop",)
 
 
 def _is_promoted(queue: ResourceQueue) -> bool:

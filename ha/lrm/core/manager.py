@@ -7,6 +7,7 @@ import random
 from collections import deque
 from collections.abc import Callable
 
+from ha.cib.model.stop_chain import StopOrder
 from ha.lrm.core.adoption import Adoption
 from ha.lrm.core.alerts import ALERT_TIMER, Alerts
 from ha.lrm.core.departure import ORDER_TIMER, RMD, Departure
@@ -36,7 +37,6 @@ from ha.lrm.msg import (
     Metadata,
     RunAlert,
     RunOperation,
-    StopOrder,
     WithdrawBeginnings,
 )
 from ha.machine import (
@@ -107,8 +107,6 @@ class ResourceManager:
                 return self._running_slots().fired(timer, now) + self._running_departure().proceed(now)
             case Finished(operation, outcome):
                 return self._finish(operation, outcome, now)
-            case Connected(Local("crmd")) if self._departure is not None:
-                return self._departure.crmd_linked()
             case Connected(peer):
                 return self._running_slots().stonithd_connected() if peer == STONITHD and self._slots else []
             case Lost() | Stopping():
@@ -173,8 +171,6 @@ class ResourceManager:
                 return slots.device_done(message, now)
             case StopResources() if sender == RMD:
                 return self._running_departure().begin(now)
-            case StopOrder() if sender == CRMD:
-                return self._running_departure().ordered(message, now)
             case ForgetResource() if self._running_departure().has_begun:
                 return []  # what is being stopped is not forgotten; the crmd asks again
             case _ if sender == CRMD and type(message) in from_crmd:
@@ -209,6 +205,8 @@ class ResourceManager:
             case "slay", ProcessesKilled() | OSError():
                 effects = self._running_slots().ladder.killed(name, outcome, now)
                 return effects + self._running_departure().proceed(now)
+            case "stop-order", StopOrder() | OSError():
+                return self._running_departure().ordered(outcome, now)
             case "metadata", MetadataRead():
                 return self._tell_metadata(int(name), outcome)
             case "agents", AgentsFound():

@@ -11,6 +11,8 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from ha.cib.io.glance import newest_xml
+from ha.cib.model.stop_chain import StopOrder, stop_order
 from ha.lrm.io.alerts import ALERT_JOB_PREFIX, alert_job
 from ha.lrm.io.cgroups import Cgroups
 from ha.lrm.io.members import MARK, Members
@@ -35,6 +37,7 @@ from ha.lrm.model.execution import (
     MetadataRead,
     ProcessUnknown,
     ReadMetadata,
+    ReadStopOrder,
     RunAgent,
     RunAlertAgent,
     UnwatchProcess,
@@ -70,7 +73,7 @@ class AgentAdapter:
 
     requests: tuple[type, ...] = (
         RunAgent, AwaitAgent, KillAgent, DropJob, KeepRecord, AdoptAgents, ReadMetadata, FindAgents, RunAlertAgent,
-        FindProcess, WatchProcess, UnwatchProcess, GatherEvidence, KillProcesses,
+        FindProcess, WatchProcess, UnwatchProcess, GatherEvidence, KillProcesses, ReadStopOrder,
     )  # fmt: skip
 
     def __init__(self, root: Root, spool: Spool, server: ForkServer, places: AgentPlaces | None = None) -> None:
@@ -166,6 +169,8 @@ class AgentAdapter:
                 )
             case FindAgents():
                 self._loop.in_thread(operation, self._find_agents, request)
+            case ReadStopOrder():
+                self._loop.in_thread(operation, self._read_stop_order)
             case _:
                 raise AssertionError(f"no request of the LRM: {request!r}")
 
@@ -342,6 +347,15 @@ class AgentAdapter:
             self._runners.start(job, on_end)
         except (OSError, SpoolError) as error:
             self._loop.finish(operation, MetadataRead(rc=codes.ERR_GENERIC, reason=str(error)))
+
+    def _read_stop_order(self) -> StopOrder:
+        cib = newest_xml(self._root)
+        if cib is None:
+            raise FileNotFoundError("there is no CIB in shared memory")
+        try:
+            return stop_order(cib)
+        except Exception as error:  # this CIB may be what another worker kept dying of: the stops must not fail by it
+            raise OSError(f"the CIB is not understood: {error!r}") from error
 
     def _find_agents(self, request: FindAgents) -> AgentsFound:
         match request.agent_class:

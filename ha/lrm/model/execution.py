@@ -2,7 +2,7 @@
 """What the LRM's core asks of the outside by Execute, and what it gets back in Finished.
 
     RunAgent, AwaitAgent -> AgentResult       KillAgent, DropJob -> Done       KeepRecord -> Done, OSError
-    RunAlertAgent -> AgentResult
+    RunAlertAgent -> AgentResult              ReadStopOrder -> StopOrder, OSError
     AdoptAgents -> Adopted                    ReadMetadata -> MetadataRead     FindAgents -> AgentsFound
     GatherEvidence -> EvidenceKept, OSError            KillProcesses -> ProcessesKilled
     FindProcess -> ProcessFound, ProcessUnknown        WatchProcess -> ProcessEnded        UnwatchProcess -> Done
@@ -195,3 +195,7 @@ class FindAgents(msgspec.Struct, frozen=True, kw_only=True):
 
 class AgentsFound(msgspec.Struct, frozen=True):
     names: tuple[str, ...]
+
+
+class ReadStopOrder(msgspec.Struct, frozen=True):
+    """From the CIB in this node's shared memory, which is there without any other worker."""

@@ -3,13 +3,13 @@
 
 from __future__ import annotations
 
+from ha.cib.model.values import is_true
 from ha.pe.model.attributes import read_blocks
 from ha.pe.model.document import Document
 from ha.pe.model.element import Element
 from ha.pe.model.options import option_value
 from ha.pe.model.rules import RuleInput
 from ha.pe.model.turns import Turns
-from ha.pe.model.values import is_true
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

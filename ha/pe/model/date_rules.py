@@ -3,10 +3,10 @@
 
 from __future__ import annotations
 
-from ha.pe.model.dates import add_components, calendar_parts, parse_moment
+from ha.cib.model.dates import add_components, calendar_parts, parse_moment
+from ha.cib.model.values import integer, integer_range
 from ha.pe.model.element import Element
 from ha.pe.model.rules import RuleInput
-from ha.pe.model.values import integer, integer_range
 
 _DURATION_PARTS = ("years", "months", "weeks", "days", "hours", "minutes", "seconds")
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from ha.cib.model.values import boolean, milliseconds
 from ha.pe.model.scores import parse
-from ha.pe.model.values import boolean, milliseconds
 
 
 class Option:

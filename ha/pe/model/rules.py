@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 
+from ha.cib.model.values import compare_versions, integer, interval_ms
 from ha.pe.model.element import Element
-from ha.pe.model.values import compare_versions, integer, interval_ms
 
 Resolve = Callable[[Element], "Element | None"]
 """Follows an id-ref: gives the element itself if it has none, None if it leads nowhere."""

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from ha.cib.model.stop_chain import stop_order
 from ha.lrm.model.execution import (
     AdoptAgents,
     AgentResult,
@@ -28,10 +29,12 @@ from ha.lrm.model.execution import (
     MetadataRead,
     ProcessUnknown,
     ReadMetadata,
+    ReadStopOrder,
     RunAgent,
     RunAlertAgent,
 )
 from ha.runner.model import Adopted, AdoptedJob
+from ha.sim.adapters.cib import segments
 from ha.sim.agenda import MS
 from ha.sim.agents import FAILED, OK, AgentCall, AgentOutcome
 
@@ -116,6 +119,9 @@ def serve(process: Process, operation: str, request: object) -> None:
             process.finish(operation, read)
         case FindAgents():
             process.finish(operation, AgentsFound(("Dummy",)))
+        case ReadStopOrder():
+            shown = segments(process.node)
+            process.finish(operation, stop_order(shown.kept[shown.newest].xml) if shown.newest else FileNotFoundError())
         case RunAlertAgent():
             _alert(process, operation, request)
         case _:
@@ -210,7 +216,7 @@ def _keep(found: Spool, request: KeepRecord) -> None:
 
 REQUESTS: tuple[type, ...] = (
     RunAgent, AwaitAgent, KillAgent, DropJob, KeepRecord, AdoptAgents, ReadMetadata, FindAgents, RunAlertAgent,
-    FindProcess, GatherEvidence,
+    FindProcess, GatherEvidence, ReadStopOrder,
 )  # fmt: skip
 
 SERVICES: dict[type, Service] = dict.fromkeys(REQUESTS, serve)

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from ha.cib.model.options import cluster_options
 from ha.cib.model.query import select
+from ha.cib.model.stop_chain import longest_stop_chain_ms, stop_order
 from ha.cib.msg import Changed, Version
 from ha.crm.core.ground import MAX_WRITES
 from ha.crm.core.traits import read_traits
@@ -26,7 +27,6 @@ from ha.crm.model.history import (
 )
 from ha.crm.model.priorities import priorities, weight_of
 from ha.crm.model.status import ResourceRecord, Status, xpath_literal
-from ha.crm.model.stop_chain import longest_stop_chain_ms, stop_order
 from ha.crm.model.unmanaged import left_running
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import ExecutionStatus, OperationResult, Resource, RunOperation
@@ -659,6 +659,6 @@ def test_an_ordered_clone_stops_on_one_cut_off_node_after_another(count: int, ex
 def test_the_order_of_stops_follows_groups_and_constraints_and_has_no_circle() -> None:
     resources = f'<group id="g">{primitive("A")}{primitive("B")}</group>{primitive("C", "7s")}{primitive("D")}'
     orders = '<rsc_order id="o" first="g" then="C"/><rsc_order id="within" first="A" then="B"/>'
-    found = stop_order(configuration(resources, orders))
+    found = stop_order(b"<cib>%s</cib>" % etree.tostring(configuration(resources, orders)))
     assert found.waits_for == {"g": ["A"], "A": ["B"], "B": ["o", "within"], "o": ["C"], "within": [], "C": [], "D": []}
     assert found.timeouts_ms["C"]["stop"] == 7_000

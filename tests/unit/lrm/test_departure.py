@@ -5,9 +5,10 @@ from __future__ import annotations
 
 import pytest
 
+from ha.cib.model.stop_chain import StopOrder
 from ha.lrm.core.departure import ORDER_WAIT_MS, OURS
 from ha.lrm.model.execution import AgentResult, RunAgent
-from ha.lrm.msg import ForgetResource, RunOperation, StopOrder
+from ha.lrm.msg import ForgetResource, RunOperation
 from ha.machine import Client, Received
 from ha.rmd.msg import ResourcesStopped, StopResources
 from tests.unit.lrm.world import Behaviour, World, lasting, order, told
@@ -32,7 +33,7 @@ def leave(world: World, within_ms: int = 100_000) -> list[str]:
     return world.ran()
 
 
-def test_without_a_crmd_the_latest_started_is_stopped_first_and_one_after_another() -> None:
+def test_without_a_cib_the_latest_started_is_stopped_first_and_one_after_another() -> None:
     world = started(*(order(name, "start", parameters={"of": name}) for name in ("disk", "database", "web")))
     world.behave = lasting({"stop": 500})
     world.rmd_says(StopResources())
@@ -141,8 +142,8 @@ def test_fence_devices_and_a_node_without_resources_are_done_at_once() -> None:
 def test_the_order_is_repeated_without_harm() -> None:
     world = started(order("web", "start"))
     world.behave = lasting({"stop": 500})
+    world.stop_order = StopOrder()
     world.rmd_says(StopResources())
-    world.crmd_says(StopOrder())
     world.rmd_says(StopResources())
     world.advance(1_000)
     world.rmd_says(StopResources())
@@ -152,12 +153,12 @@ def test_the_order_is_repeated_without_harm() -> None:
 def test_an_lrmd_that_dies_meanwhile_goes_on_when_rmd_asks_its_successor() -> None:
     world = started(order("disk", "start"), order("web", "start"))
     world.behave = lasting({"stop": 500})
+    world.stop_order = StopOrder()
     world.rmd_says(StopResources())
-    world.crmd_says(StopOrder())
     world.advance(100)
     world.restart()
     leave(world)
-    assert world.ran() == ["web stop", "web stop", "disk stop"]
+    assert world.ran() == ["web stop", "disk stop"]
     assert world.to_rmd == DONE
 
 
@@ -180,14 +181,14 @@ def test_what_was_forgotten_and_not_probed_since_is_stopped(is_restarted: bool) 
     assert world.to_rmd == DONE
 
 
-def test_by_the_crmds_word_all_stops_at_once_that_need_not_wait() -> None:
+def test_by_the_configuration_all_stops_at_once_that_need_not_wait() -> None:
     """One after another they would outlast the takeover grace."""
     world = started(*(order(name, "start") for name in ("web", "ip:0", "ip:1", "disk", "mail", "deleted")))
     world.behave = lasting({"stop": 30_000})
-    world.rmd_says(StopResources())
     waits_for = {"disk": ["ip"], "ip": ["elsewhere"], "elsewhere": ["web"], "web": [], "mail": []}
     timeouts_ms = {name: {"stop": 60_000} for name in (*waits_for, "deleted")}
-    world.crmd_says(StopOrder(waits_for=waits_for, timeouts_ms=timeouts_ms))
+    world.stop_order = StopOrder(waits_for=waits_for, timeouts_ms=timeouts_ms)
+    world.rmd_says(StopResources())
     for wave in (["deleted", "mail", "web"], ["ip:0", "ip:1"], ["disk"]):
         assert sorted(world.ran()) == [f"{name} stop" for name in wave]
         world.runs.clear()

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
+from ha.cib.model.stop_chain import StopOrder
 from ha.lrm.core import build
 from ha.lrm.model.execution import (
     AdoptAgents,
@@ -32,6 +33,7 @@ from ha.lrm.model.execution import (
     ProcessFound,
     ProcessUnknown,
     ReadMetadata,
+    ReadStopOrder,
     RunAgent,
     UnwatchProcess,
     WatchProcess,
@@ -98,6 +100,7 @@ class World:
     sent: list[AnyMessage] = field(default_factory=list)
     to_stonithd: list[AnyMessage] = field(default_factory=list)
     to_rmd: list[AnyMessage] = field(default_factory=list)
+    stop_order: StopOrder | None = None
     replies: list[AnyMessage] = field(default_factory=list)
     notes: list[Note] = field(default_factory=list)
     runs: list[Run] = field(default_factory=list)
@@ -231,6 +234,8 @@ class World:
                 self.forks.append((request.job, request))
                 if not self.forks_lag:
                     self.fork_all()
+            case ReadStopOrder():
+                self.events.append(Finished(operation, self.stop_order or FileNotFoundError("no CIB")))
             case AwaitAgent(job=job):
                 self.awaited[job] = operation
                 run = self.jobs[job].run

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.cib.model.values import ms_to_s
 from ha.pe.core.actions.orders import cluster_action, new_ordering, order_actions
 from ha.pe.core.configuration.digests import Match, compare_fence_device
 from ha.pe.model.action import (
@@ -15,7 +16,6 @@ from ha.pe.model.action import (
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
-from ha.pe.model.values import ms_to_s
 
 
 def can_fence(cluster: Cluster, node: Node | None, guests: tuple[Node, ...] = ()) -> bool:

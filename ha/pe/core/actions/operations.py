@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.cib.model.digits import number
 from ha.pe.core.actions.fencing import can_fence, fence_node
 from ha.pe.core.actions.orders import next_action_id
 from ha.pe.core.configuration.operations import (
@@ -22,7 +23,6 @@ from ha.pe.model.action import (
     Requires,
     operation_key,
 )
-from ha.pe.model.digits import number
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role

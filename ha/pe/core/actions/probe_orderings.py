@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.cib.model.values import is_true
 from ha.pe.core.actions.orders import order_actions
 from ha.pe.core.placement.instance_search import find_compatible_instance
 from ha.pe.model.action import (
@@ -23,7 +24,6 @@ from ha.pe.model.action import (
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
-from ha.pe.model.values import is_true
 
 
 def order_probes(cluster: Cluster) -> None:

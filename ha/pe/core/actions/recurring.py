@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.cib.model.values import interval_ms
 from ha.pe.core.actions.fencing import trigger_unfencing
 from ha.pe.core.actions.operations import expect_result, make_action, start_action
 from ha.pe.core.actions.orders import new_ordering, order_actions
@@ -22,7 +23,6 @@ from ha.pe.model.history import NOT_RUNNING, RUNNING_PROMOTED
 from ha.pe.model.node import Candidate, Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role, parse_role
-from ha.pe.model.values import interval_ms
 
 _NEVER_RECURRING = frozenset((
     "stop", "start", "demote", "promote", "reload-agent", "migrate_to", "migrate_from",

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.cib.model.values import integer
 from ha.pe.core.actions.fencing import trigger_unfencing
 from ha.pe.core.actions.operations import delete_action, make_action, stop_action
 from ha.pe.core.actions.orders import new_ordering, order_tasks
@@ -17,7 +18,6 @@ from ha.pe.model.element import Element
 from ha.pe.model.history import ResourceHistory
 from ha.pe.model.node import Node, available
 from ha.pe.model.resource import Resource
-from ha.pe.model.values import integer
 
 
 def handle_changes(cluster: Cluster) -> None:

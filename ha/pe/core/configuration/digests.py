@@ -12,6 +12,7 @@ from enum import IntEnum
 from functools import lru_cache
 from types import MappingProxyType
 
+from ha.cib.model.values import MEMO_SIZE, compare_versions, integer
 from ha.pe.core.configuration.operations import (
     find_operation,
     is_fencing_class,
@@ -23,7 +24,6 @@ from ha.pe.model.cluster import FEATURE_SET
 from ha.pe.model.element import Element
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
-from ha.pe.model.values import MEMO_SIZE, compare_versions, integer
 
 _PRIVATE_BY_DEFAULT = ("passwd", "password", "user")
 _FENCE_PARAMETERS = frozenset((

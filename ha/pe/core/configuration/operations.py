@@ -3,11 +3,11 @@
 
 from __future__ import annotations
 
+from ha.cib.model.values import INT_MAX, boolean, interval_ms, milliseconds, ms_to_s
 from ha.pe.model.action import OnFail, Requires
 from ha.pe.model.element import Element
 from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role
-from ha.pe.model.values import INT_MAX, boolean, interval_ms, milliseconds, ms_to_s
 
 DEFAULT_TIMEOUT_MS = 20_000
 """Timeout of an operation that names none."""
@@ -120,7 +120,7 @@ def _set_start_delay(resource: Resource, interval: int, meta: dict[str, str]) ->
         return
     if interval == 0 or "interval-origin" not in meta:
         return
-    from ha.pe.model.dates import parse_moment
+    from ha.cib.model.dates import parse_moment
 
     origin = parse_moment(meta["interval-origin"])
     if origin is None:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.cib.model.values import boolean, integer, interval_ms, is_true
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.placement.node_scores import SYMMETRIC_DEFAULT, add_score_everywhere
 from ha.pe.model import scores
@@ -11,7 +12,6 @@ from ha.pe.model.element import Element, children
 from ha.pe.model.resource import MultiplyActive, Resource
 from ha.pe.model.roles import Role, parse_role
 from ha.pe.model.scores import INFINITY
-from ha.pe.model.values import boolean, integer, interval_ms, is_true
 
 INSTANCE_NUMBER = "clone"
 """The attribute by which a clone tells its instances their number."""

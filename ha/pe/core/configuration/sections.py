@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from bisect import insort
 
+from ha.cib.model.values import integer, interval_ms, is_true
 from ha.pe.core.configuration.resources import contains_remote_connection, unpack_resource
 from ha.pe.core.placement.health import read_health_colours
 from ha.pe.model import scores
@@ -12,7 +13,6 @@ from ha.pe.model.cluster import Cluster
 from ha.pe.model.element import Element, add, children
 from ha.pe.model.node import Node, by_name
 from ha.pe.model.resource import Resource
-from ha.pe.model.values import integer, interval_ms, is_true
 
 
 def read_configuration(cluster: Cluster) -> None:

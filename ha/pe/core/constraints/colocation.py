@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from itertools import pairwise
 
+from ha.cib.model.values import boolean
 from ha.pe.core.actions.orders import order_tasks
 from ha.pe.core.constraints.sets import ResourceSet, constrained_resource, has_sets, pair_of_sets, read_sets
 from ha.pe.model import scores
@@ -16,7 +17,6 @@ from ha.pe.model.element import Element
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role, parse_role
 from ha.pe.model.scores import MINUS_INFINITY
-from ha.pe.model.values import boolean
 
 UNAME = "#uname"
 """The node attribute by which a place is a node."""

@@ -6,6 +6,7 @@ from __future__ import annotations
 from enum import Enum, auto
 from itertools import pairwise
 
+from ha.cib.model.values import boolean, integer_at_least
 from ha.pe.core.actions.orders import new_ordering, order_tasks, pseudo_action
 from ha.pe.core.constraints.sets import ResourceSet, constrained_resource, has_sets, pair_of_sets, read_sets
 from ha.pe.model import scores
@@ -24,7 +25,6 @@ from ha.pe.model.action import (
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.element import Element
 from ha.pe.model.resource import Resource
-from ha.pe.model.values import boolean, integer_at_least
 
 _INVERSE = {
     "start": "stop",

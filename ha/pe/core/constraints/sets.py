@@ -5,10 +5,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.cib.model.values import boolean
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.element import Element, children
 from ha.pe.model.resource import Resource
-from ha.pe.model.values import boolean
 
 
 class ResourceSet:

@@ -10,6 +10,7 @@ import re
 from functools import lru_cache
 from itertools import starmap
 
+from ha.cib.model.values import integer
 from ha.pe.core.actions.orders import pseudo_action
 from ha.pe.core.actions.remote import add_guest_meta, router_of, with_connection_address
 from ha.pe.core.configuration.digests import meta_name, xml_attribute
@@ -30,7 +31,6 @@ from ha.pe.model.action import (
 from ha.pe.model.cluster import FEATURE_SET, Cluster
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
-from ha.pe.model.values import integer
 
 _ATTRIBUTE_NAME = re.compile(r"[A-Za-z_][-A-Za-z0-9_.]{0,4095}")
 """What every reader of the graph takes; libxml2 refuses names of more than 50,000 letters."""

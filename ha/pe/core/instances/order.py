@@ -7,13 +7,13 @@ operation keys and must come out the same every time.
 
 from __future__ import annotations
 
+from ha.cib.model.values import integer
 from ha.pe.core.constraints.colocation import has_influence, this_with_colocations, with_this_colocations
 from ha.pe.core.placement.assignment import top_allowed
 from ha.pe.model import scores
 from ha.pe.model.node import CandidateTable, Node, available, candidate_of
 from ha.pe.model.resource import Resource, Select
 from ha.pe.model.table_order import merge_sorted
-from ha.pe.model.values import integer
 
 
 def instance_number(resource: Resource) -> int:

@@ -6,6 +6,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable
 
+from ha.cib.model.values import integer_at_least, is_true
 from ha.pe.core.actions import probes
 from ha.pe.core.actions.orders import order_starts, order_stops, order_tasks
 from ha.pe.core.configuration.digests import meta_name
@@ -28,7 +29,6 @@ from ha.pe.model.node import CandidateTable, Discovery, Node
 from ha.pe.model.resource import MAX_INSTANCES, Place, Resource
 from ha.pe.model.roles import Role
 from ha.pe.model.scores import INFINITY
-from ha.pe.model.values import integer_at_least, is_true
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from ha.cib.model.values import is_true
 from ha.pe.core.actions import probes, relations
 from ha.pe.core.actions.operations import resource_mark, set_next_role
 from ha.pe.core.actions.orders import order_starts, order_stops, order_tasks
@@ -35,7 +36,6 @@ from ha.pe.model.node import Candidate, CandidateTable, Node
 from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role
 from ha.pe.model.scores import INFINITY
-from ha.pe.model.values import is_true
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import re
 
+from ha.cib.model.values import integer, interval_ms, ms_to_s
 from ha.pe.core.actions.operations import make_action
 from ha.pe.core.status.history_facts import expected_exit_code, histories_of
 from ha.pe.model import scores
@@ -12,7 +13,6 @@ from ha.pe.model.action import Action, operation_key
 from ha.pe.model.element import Element, children
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
-from ha.pe.model.values import integer, interval_ms, ms_to_s
 
 
 def base_name(id: str) -> str:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.cib.model.values import integer, ms_to_s
 from ha.pe.core.actions.fencing import fence_node
 from ha.pe.core.actions.operations import (
     clear_resource_history,
@@ -27,7 +28,6 @@ from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
 from ha.pe.model.scores import MINUS_INFINITY
-from ha.pe.model.values import integer, ms_to_s
 
 
 def read_node_history(cluster: Cluster, state: Element, node: Node) -> None:

@@ -7,6 +7,7 @@ works them out anew only where a diff has touched the text.
 
 from __future__ import annotations
 
+from ha.cib.model.values import integer
 from ha.pe.core.configuration.operations import is_probe
 from ha.pe.core.status.history_order import active_span, sorted_operations
 from ha.pe.model.cluster import Cluster
@@ -20,7 +21,6 @@ from ha.pe.model.history import (
     Recorded,
     ResourceHistory,
 )
-from ha.pe.model.values import integer
 
 STATE_TASKS = frozenset((
     "monitor", "start", "stop", "promote", "demote", "migrate_to", "migrate_from", "asyncmon",

@@ -3,9 +3,9 @@
 
 from __future__ import annotations
 
+from ha.cib.model.values import integer
 from ha.pe.model.element import Element, children
 from ha.pe.model.table_order import merge_sorted
-from ha.pe.model.values import integer
 
 
 def _transition(operation: Element) -> tuple[str, int] | None:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.cib.model.values import integer, ms_to_s
 from ha.pe.core.actions.fencing import can_fence, fence_action
 from ha.pe.core.actions.operations import set_next_role, stop_action
 from ha.pe.core.actions.orders import order_actions
@@ -45,7 +46,6 @@ from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
 from ha.pe.model.scores import MINUS_INFINITY
-from ha.pe.model.values import integer, ms_to_s
 
 
 class Findings:

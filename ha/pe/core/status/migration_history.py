@@ -8,6 +8,7 @@ announced (see `arrivals`): then each node's last entry tells how it is there.
 
 from __future__ import annotations
 
+from ha.cib.model.values import integer
 from ha.pe.core.placement.node_scores import add_node_score
 from ha.pe.core.status import history_order
 from ha.pe.core.status.failcounts import lrm_entries
@@ -18,7 +19,6 @@ from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
 from ha.pe.model.scores import INFINITY
-from ha.pe.model.values import integer
 
 
 def _find(

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.cib.model.values import boolean, integer, is_true, ms_to_s
 from ha.pe.core.actions.fencing import fence_node
 from ha.pe.core.actions.operations import set_next_role, stop_action
 from ha.pe.core.configuration.sections import read_node_attributes
@@ -14,7 +15,6 @@ from ha.pe.model.node import Node
 from ha.pe.model.roles import Role
 from ha.pe.model.scores import MINUS_INFINITY
 from ha.pe.model.ticket import Ticket
-from ha.pe.model.values import boolean, integer, is_true, ms_to_s
 
 
 def read_status(cluster: Cluster) -> None:

@@ -12,12 +12,21 @@ from __future__ import annotations
 from itertools import pairwise
 
 from lxml import etree
+from msgspec import Struct
 
-from ha.crm.model.resource_tree import CONTAINERS, homes, outermost, templates
-from ha.lrm.msg import StopOrder
-from ha.pe.model.values import boolean, integer, milliseconds
+from ha.cib.model.parse import parse
+from ha.cib.model.resource_tree import CONTAINERS, homes, outermost, spell_out, templates
+from ha.cib.model.values import boolean, integer, milliseconds
 
 DEFAULT_STOP_TIMEOUT_MS = 20_000  # Pacemaker's default-action-timeout
+
+
+class StopOrder(Struct, frozen=True, kw_only=True):
+    """What the configuration says of stops. `waits_for` is a graph without circles, of all primitives and of what
+    stands between them (groups, constraints). `timeouts_ms`: by primitive, of its stop and its demote."""
+
+    waits_for: dict[str, list[str]] = {}
+    timeouts_ms: dict[str, dict[str, int]] = {}
 
 
 def longest_stop_chain_ms(configuration: etree._Element, cut_off: int = 1) -> int:
@@ -30,8 +39,11 @@ def longest_stop_chain_ms(configuration: etree._Element, cut_off: int = 1) -> in
     return max(_longest_paths(weights, _orders(configuration, homes(configuration))).values(), default=0)
 
 
-def stop_order(configuration: etree._Element) -> StopOrder:
-    """The same chains, for an LRM that has to stop everything by itself. References are spelled out already."""
+def stop_order(cib: bytes) -> StopOrder:
+    """The same chains, for an LRM that has to stop everything by itself, from a CIB as it is published."""
+    configuration = parse(cib, is_own=True).find("configuration")
+    assert configuration is not None, "the schema asks for it"
+    spell_out(configuration)
     timeouts = _Timeouts(configuration)
     edges = _orders(configuration, homes(configuration))
     timeouts_ms: dict[str, dict[str, int]] = {}
