@@ -26,8 +26,11 @@ from ha.crm.model.history import (
     TransitionKey,
     call_id,
     changed_s,
+    ending_entry,
     entries,
+    is_ending,
     is_failure,
+    is_held,
     leaves_active,
     lock_after,
     parse_transition_key,
@@ -343,11 +346,23 @@ class StatusKeeper:
 
     def record_under_way(self, node: str, order: RunOperation) -> None:
         """An operation that the next decision does not wait for. What is not recorded is ordered again if need be."""
-        mine = self.copy.node(node, self.node_id(node)).resources.get(order.resource.id)
-        operations = mine.operations if mine is not None else {}
-        order = _as_taken(order, operations)
-        if order.operation not in LEAVES_THE_LAST_RESULT or not operations:
-            self.record_order(node, order)
+        record = self.copy.node(node, self.node_id(node))
+        mine = record.resources.get(order.resource.id)
+        last = record.newest if record.resources else 0
+        if entry := self._under_way(node, order, mine.operations if mine is not None else {}, last + 1):
+            self.copy.put(node, order.resource, [entry])
+
+    def _under_way(
+        self, node: str, order: RunOperation, history: Mapping[str, Mapping[str, str]], number: int
+    ) -> dict[str, str] | None:
+        """Its entry in the history of its resource; None for one that would hide more than it tells."""
+        if order.operation == "stop" and not leaves_active(history.values()):
+            # It has come by a live migration, say, and until the stop has succeeded it is there (P1).
+            order = replace(order, operation="start")
+        elif order.operation in ("stop", "demote") and is_held(history.values()):
+            return ending_entry(order, node, number, self.context.unix_s())
+        entry = pending_entry(order, node, number, self.context.unix_s())
+        return None if order.operation in LEAVES_THE_LAST_RESULT and history else entry
 
     def record_order(self, node: str, order: RunOperation) -> None:
         """An operation that may be under way from now on."""
@@ -372,7 +387,8 @@ class StatusKeeper:
                 and ordered.te_uuid == ended.te_uuid
                 and ordered.transition_id < ended.transition_id
             )
-            if entry.get("transition-key") == result.user_data or (has_stopped and is_earlier):
+            has_ended = is_ending(entry) and result.operation in ("stop", entry["operation"])  # for whoever it was
+            if entry.get("transition-key") == result.user_data or has_ended or (has_stopped and is_earlier):
                 dropped = self.copy.drop_operation(node, name, number)
         return dropped
 
@@ -443,11 +459,8 @@ class StatusKeeper:
             last += 1
             resources[order.resource.id] = order.resource
             history = wanted.setdefault(order.resource.id, {})
-            order = _as_taken(order, history)
-            entry = pending_entry(order, node, last, self.context.unix_s())
-            if order.operation in LEAVES_THE_LAST_RESULT and entry["id"] in history:
-                continue
-            history[entry["id"]] = entry
+            if entry := self._under_way(node, order, history, last):
+                history[entry["id"]] = entry
         known = self.copy.nodes[node].resources
         for name in [n for n in known if n not in wanted]:
             if not known[name].is_locked or leaves_active(known[name].operations.values()):
@@ -503,10 +516,3 @@ class StatusKeeper:
                 self.crmd.ground.write("delete-all", xpath=write.xpath)
             else:
                 self.crmd.ground.write("modify", scope="status", xml=write.xml, durable=durable)
-
-
-def _as_taken(order: RunOperation, operations: Mapping[str, Mapping[str, str]]) -> RunOperation:
-    """A stop where nothing says that the resource runs is taken for a start that is under way: the resource has come by
-    a live migration, say, and until the stop has succeeded it is there (P1)."""
-    hidden = order.operation == "stop" and not leaves_active(operations.values())
-    return replace(order, operation="start") if hidden else order

@@ -18,7 +18,7 @@ from ha.cib.model.characters import NOT_XML
 from ha.crm.model import FEATURE_SET
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import ARRIVES_FROM, FINDS_INACTIVE, OperationResult, RunOperation
-from ha.pe.model.history import ANNOUNCED, ARRIVAL
+from ha.pe.model.history import ANNOUNCED, ARRIVAL, ENDING
 
 STATUS_CODES: Mapping[str, int] = {
     "pending": -1,
@@ -133,7 +133,7 @@ def is_promoted(operations: Iterable[Mapping[str, str]]) -> bool:
 
 def _last(operations: Iterable[Mapping[str, str]]) -> Mapping[str, str]:
     """The newest that is not repeated, rather than its copy as the last failure; empty if there is none."""
-    once = (entry for entry in operations if entry.get("interval", "0") == "0")
+    once = (entry for entry in operations if entry.get("interval", "0") == "0" and not is_ending(entry))
     return max(once, key=lambda entry: (call_id(entry), entry.get("id", "").endswith("_last_0")), default={})
 
 
@@ -211,6 +211,17 @@ def pending_entry(order: RunOperation, node: str, number: int, now_s: int) -> di
         "op-digest": digest(digested(order.parameters, order.meta, order.interval_ms)),
         **_migration(order.operation, order.meta),
     }
+
+
+def ending_entry(order: RunOperation, node: str, number: int, now_s: int) -> dict[str, str]:
+    """A stop or demote that is under way. The resource may still be what the entry beside it says (P1), but nothing is
+    to be built on that."""
+    entry = pending_entry(order, node, number, now_s)
+    return {**entry, "id": entry["operation_key"], "crm-debug-origin": ENDING}
+
+
+def is_ending(entry: Mapping[str, str]) -> bool:
+    return entry.get("crm-debug-origin") == ENDING
 
 
 def recorded_task(result: OperationResult) -> str:

@@ -49,6 +49,8 @@ class Execution(IntEnum):
     NO_SECRETS = 11
 
 
+ENDING = "ending"
+"""The crm-debug-origin of a stop or demote that is under way, beside the entry that says how the resource was."""
 ARRIVAL = "arrival"
 """The crm-debug-origin of a probe or stop after which the resource may have come by a live migration."""
 ANNOUNCED = "announced"

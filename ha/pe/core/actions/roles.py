@@ -76,12 +76,27 @@ def create_role_actions(resource: Resource) -> None:
     if not moving:
         more, promote = _needs_restart(resource, current)
         stop = stop or more
+    if resource.ending and target is not None:
+        is_stopping, is_demoting = _finish_ending(resource, target.node)
+        stop, promote = stop or is_stopping, promote or is_demoting
     _schedule_restart(resource, current, stop, promote)
     _schedule_role_change(resource)
     create_recurring_actions(resource)
     if migrate:
         assert current is not None
         create_migration_actions(resource, current)
+
+
+def _finish_ending(resource: Resource, node: Node) -> tuple[bool, bool]:
+    """Whether it is being (stopped, demoted) where it is wanted. That cannot be called off: it is brought back
+    afterwards, and what needs it waits until then. Ours, not Pacemaker's, which decides nothing meanwhile."""
+    is_stopping = ("stop", node) in resource.ending
+    is_demoting = ("demote", node) in resource.ending and resource.orig_role is P
+    if is_stopping:
+        resource.stop_unexpected = False
+    if is_demoting:
+        demote_action(resource, node, False)
+    return is_stopping, is_demoting
 
 
 def _handle_multiply_active(resource: Resource, multiply_active: bool) -> bool:

@@ -29,6 +29,7 @@ from ha.pe.model.element import Element
 from ha.pe.model.history import (
     DEGRADED,
     DEGRADED_PROMOTED,
+    ENDING,
     FAILED_PROMOTED,
     INSUFFICIENT_PRIVILEGES,
     INVALID_PARAMETER,
@@ -296,9 +297,11 @@ def _mask_probe_failure(entry: Entry, findings: Findings) -> None:
 
 
 def _note_pending(entry: Entry, last_failure: Element | None) -> None:
+    resource = entry.resource
+    if entry.element.get("crm-debug-origin") == ENDING and not entry.node.out_of_reach:
+        resource.ending += ((entry.task, entry.node),)
     if _failure_is_newer(entry, last_failure):
         return
-    resource = entry.resource
     if entry.task == "start":
         resource.start_pending = True
         set_active(resource)
