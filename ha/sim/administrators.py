@@ -57,6 +57,8 @@ def _for_a_while(trouble: Trouble, name: str, value: str) -> None:
     if trouble.resources:
         resource_id = trouble.chance.choice(trouble.resources)
         _set_meta(trouble, resource_id, name, value)
+        if name == "is-managed":
+            trouble.unmanaged.add(resource_id)
         trouble.later(500, 15_000, lambda: _set_meta(trouble, resource_id, name, USUAL[name]))
 
 

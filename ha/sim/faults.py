@@ -38,6 +38,8 @@ class Trouble(Struct):
     chance: Random
     resources: tuple[str, ...]
     undone_us: int = 0
+    unmanaged: set[str] = set()
+    """Resources that somebody has taken from the cluster, if only for a while."""
 
     def node(self) -> Node:
         """Rather one that runs something than an idle one: there is more to break."""

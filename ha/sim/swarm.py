@@ -142,7 +142,7 @@ class Swarm:
         ambush = turmoil.Ambush(trouble, troublemakers, self.plan.faults if self.plan.turmoil else 0)
         self.world.watch(ambush, turmoil.NoSpinning())
         if self.plan.chained:
-            self.world.watch(turmoil.InOrder("ip", "fs"), turmoil.InOrder("fs", "web"))
+            self.world.watch(turmoil.InOrder(trouble, "ip", "fs"), turmoil.InOrder(trouble, "fs", "web"))
         if self.plan.casualty:
             trouble.later(0, self.plan.faults * 1_000, self._lose_for_good)
         for number in range(self.plan.faults):

@@ -199,14 +199,20 @@ class GuestLives(Watcher):
 
 
 class InOrder(Watcher):
-    """On one node nothing is taken away from under what needs it, and nothing starts on what is not there yet."""
+    """On one node nothing is taken away from under what needs it, and nothing starts on what is not there yet.
 
-    def __init__(self, first: str, then: str) -> None:
+    What is not managed may be left without its ground, as by Pacemaker.
+    """
+
+    def __init__(self, trouble: Trouble, first: str, then: str) -> None:
+        self.trouble = trouble
         self.first, self.then = first, then
         self._stuck: set[str] = set()
         """Nodes where the last stop of `then` has failed: one that has to leave goes on all the same."""
 
     def agent_begins(self, node: Node, call: AgentCall) -> None:
+        if self.then in self.trouble.unmanaged:
+            return
         first, then = node.agents.state(self.first), node.agents.state(self.then)
         action = (call.operation, call.resource_id)
         if action == ("start", self.then) and first in ("starting", "stopping"):

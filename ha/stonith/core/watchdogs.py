@@ -65,10 +65,13 @@ class Watchdogs:
             for node, life in self._members.items()
             if node not in former or former[node] != life or node == self._node
         ]
+        # The others' words hold in this view too. Else a newcomer that has not heard them would seem to know better,
+        # and the next stonithd here would take them for words of the past.
+        held = [
+            replace(each, view=max(view.id, each.view)) for each in self._known.values() if each.node in self._members
+        ]
         # A newcomer may have spoken before our ccm did.
-        effects = self._learn([each for each in news if not self._has_said(each)])
-        for node in self._members:  # else a newcomer that has not heard its word yet would seem to know better
-            self._known[node] = replace(self._known[node], view=max(view.id, self._known[node].view))
+        effects = self._learn([*held, *(each for each in news if not self._has_said(each))])
         if self._members.keys() == former.keys() or not self.armed():
             return effects
         return [*effects, Send(EVERY_STONITHD, self.report())]
@@ -104,11 +107,9 @@ class Watchdogs:
         return said.view == known.view and said.wait_ms > known.wait_ms
 
     def _learn(self, news: list[SelfFencer]) -> list[Effect]:
-        before = {node: (known.life, known.wait_ms) for node, known in self._known.items()}
-        was_armed = self.armed()
+        before, was_armed = dict(self._known), self.armed()
         self._known.update({each.node: each for each in news})
-        same = before == {node: (known.life, known.wait_ms) for node, known in self._known.items()}
-        if same or not (was_armed or self.armed()):
+        if before == self._known or not (was_armed or self.armed()):
             return []
         known = [self._known[node] for node in sorted(self._known)]
         return [Persist(WATCHDOGS, encode(KnownWatchdogs(known)))]
