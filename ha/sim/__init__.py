@@ -7,6 +7,7 @@ process      one run of one worker: what the shell is in production
 agenda, clock, disk, links, network, agents, power, supervision, programs      the twins
 stack        the production cores, and the twins of their io adapters
 promises     the checkers of P1 to P4
+constraints  those of what is configured: orders and colocations
 cluster      an operator's hands: power off, cut, freeze, configure, wait until idle
 scenario     files in operators' words with their golden trace
 swarm        random faults by seed: safety, then heal and demand convergence

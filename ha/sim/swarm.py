@@ -22,10 +22,13 @@ from ha.attrd.msg import Attributes, QueryAttributes, UpdateAttribute
 from ha.cib.msg import Operation, Write, Written
 from ha.crm.model.status import GRACE, SHUTDOWN
 from ha.machine import Message
+from ha.pe.core.engine import schedule
 from ha.sim import turmoil
+from ha.sim.adapters.cib import segments
 from ha.sim.administrators import EXTRA, as_it_was
 from ha.sim.cluster import Cluster, NotIdle, OperatorError
 from ha.sim.configuration import to_xml
+from ha.sim.constraints import constraints_of
 from ha.sim.disaster import lose_most, take_back
 from ha.sim.faults import (
     FAULT_PAUSE_US,
@@ -140,9 +143,7 @@ class Swarm:
             troublemakers = turmoil.few_of(troublemakers, chance, promotions=self.plan.promotions)
         troublemakers += (turmoil.banish,) * self.plan.exile
         ambush = turmoil.Ambush(trouble, troublemakers, self.plan.faults if self.plan.turmoil else 0)
-        self.world.watch(ambush, turmoil.NoSpinning())
-        if self.plan.chained:
-            self.world.watch(turmoil.InOrder(trouble, "ip", "fs"), turmoil.InOrder(trouble, "fs", "web"))
+        self.world.watch(ambush, turmoil.NoSpinning(), *constraints_of(self.plan, trouble))
         if self.plan.casualty:
             trouble.later(0, self.plan.faults * 1_000, self._lose_for_good)
         for number in range(self.plan.faults):
@@ -269,7 +270,7 @@ class Swarm:
             left_ms = max((limit_us - self.world.agenda.now_us) // 1000, 1)
             self.cluster.run_until_idle(left_ms)
             self._switch_on()
-            wrong = self._wrong(resources)
+            wrong = self._wrong(resources) or self._left_undone()
             if not wrong:
                 return
             if self.world.agenda.now_us >= limit_us:
@@ -283,6 +284,22 @@ class Swarm:
             *self._wrong_membership(),
             *self._wrong_dc(),
             *(self._wrong_places() + self._unwatched() if resources else ()),
+        ]
+
+    def _left_undone(self) -> list[str]:
+        """A DC that is idle has missed no news, and its status tells of no operation that has long ended."""
+        dcs = [node for node in self.cluster.powered() if "pengine" in node.processes]
+        if not dcs:
+            return []
+        shown, clock, now_us = segments(dcs[0]), dcs[0].clock, self.world.agenda.now_us
+        cib = shown.kept[shown.newest].xml
+        graph = schedule(cib, (clock.instant(now_us) + clock.wall_offset_ms(now_us)) // 1000).graph_xml
+        due = etree.fromstring(graph).iterfind("synapse/action_set/rsc_op")
+        pending = etree.fromstring(cib).iterfind(".//lrm_rsc_op[@op-status='-1']")
+        return [
+            f"{each.get('operation_key')} on {each.get('on_node')} is left undone"
+            for each in (*due, *pending)
+            if each.get("on_node") in self.counted()
         ]
 
     def _wrong_membership(self) -> list[str]:

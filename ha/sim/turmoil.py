@@ -13,7 +13,7 @@ from typing import Literal
 from ha.machine import Effect, Event, Received
 from ha.sim.administrators import LIVE, clean_up, restart_node, strike_at_migration
 from ha.sim.agenda import MS, SECOND
-from ha.sim.agents import AgentCall, AgentOutcome, Misbehaviour
+from ha.sim.agents import AgentCall, Misbehaviour
 from ha.sim.faults import (
     Trouble,
     Troublemaker,
@@ -61,8 +61,9 @@ VARIATIONS = (
     f"colocation beside 500: db {LIVE}",
 )
 """Of the configuration. None leaves a resource without a place when all is well."""
+AFTER_PROMOTION = "order leads replicas site first-action=promote then-action=start"
 WITH_REPLICAS = (
-    "order leads replicas site first-action=promote then-action=start",
+    AFTER_PROMOTION,
     "colocation follows inf: site replicas with-rsc-role=Promoted",
     "clone replicas meta ordered=true",
     "clone replicas meta notify=false interleave=true",
@@ -196,33 +197,6 @@ class GuestLives(Watcher):
 
     def powered_off(self, node: Node) -> None:
         raise Violation("P4", f"{node.name} is fenced after faults of workers only")
-
-
-class InOrder(Watcher):
-    """On one node nothing is taken away from under what needs it, and nothing starts on what is not there yet.
-
-    What is not managed may be left without its ground, as by Pacemaker.
-    """
-
-    def __init__(self, trouble: Trouble, first: str, then: str) -> None:
-        self.trouble = trouble
-        self.first, self.then = first, then
-        self._stuck: set[str] = set()
-        """Nodes where the last stop of `then` has failed: one that has to leave goes on all the same."""
-
-    def agent_begins(self, node: Node, call: AgentCall) -> None:
-        if self.then in self.trouble.unmanaged:
-            return
-        first, then = node.agents.state(self.first), node.agents.state(self.then)
-        action = (call.operation, call.resource_id)
-        if action == ("start", self.then) and first in ("starting", "stopping"):
-            raise Violation("order", f"{self.then} starts on {node.name} while {self.first} is {first} there")
-        if action == ("stop", self.first) and "stopped" not in (first, then) and node.name not in self._stuck:
-            raise Violation("order", f"{self.first} is stopped on {node.name} while {self.then} is {then} there")
-
-    def agent_ended(self, node: Node, call: AgentCall, outcome: AgentOutcome) -> None:
-        if (call.operation, call.resource_id) == ("stop", self.then):
-            self._stuck = self._stuck | {node.name} if outcome.rc else self._stuck - {node.name}
 
 
 class Ambush(Watcher):

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from ha.cib.io.reader import MAX_STEPS_BY_DIFF
 from ha.cib.model.acl import User
 from ha.cib.model.store import AppendRecords, CheckpointCib, FindUser, KeepDropped, LoadCib, LoadedCib, PublishCib
 from ha.cib.msg import CibCopy, CibGone, ReadCib
@@ -84,6 +85,7 @@ class Segments(Struct):
 
     newest: int = 0
     kept: dict[int, CibCopy] = {}
+    diffs: dict[int, tuple[bytes, ...]] = {}
     requests: bytes = b""
 
 
@@ -183,6 +185,8 @@ def _publish(process: Process, operation: str, request: PublishCib) -> None:
         shown.kept[request.generation] = CibCopy(
             request.generation, request.version, b"".join(request.parts), request.term
         )
+        shown.diffs[request.generation] = request.diffs
+        shown.diffs.pop(request.generation - MAX_STEPS_BY_DIFF, None)
         for generation in [g for g in shown.kept if g <= request.generation - KEPT_GENERATIONS]:
             del shown.kept[generation]
         process.finish(operation, None)

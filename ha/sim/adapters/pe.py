@@ -1,14 +1,25 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twin of `ha.pe.io`: the policy engine decides at once and its answer takes a fixed time; inputs are not saved."""
+"""Twin of `ha.pe.io`: the policy engine decides at once and its answer takes a fixed time; inputs are not saved.
+
+It keeps its model by diffs, as in production. Each decision that has looked at a part only is held against the text's.
+"""
 
 from __future__ import annotations
 
+from itertools import chain
 from typing import TYPE_CHECKING
 
-from ha.pe.core.engine import schedule
+from ha.cib.model.diff import apply_diff
+from ha.cib.model.document import Document
+from ha.cib.model.edit import Transaction
+from ha.cib.model.parse import parse
+from ha.pe.core.engine import Decision, schedule
+from ha.pe.core.kept.model import KeptModel
 from ha.pe.model.document import CibError
 from ha.pe.model.requests import Decide, Decided
+from ha.sim.adapters.cib import segments
 from ha.sim.agenda import MS
+from ha.sim.world import Violation
 
 if TYPE_CHECKING:
     from ha.sim.process import Process
@@ -18,15 +29,51 @@ DECIDE_US = 8 * MS
 """Median of the conformance cases in one process (design section 11)."""
 
 
+MEMORY = "pengine"
+
+
+class Kept:
+    """Twin of `KeptCib`, for one run of the worker."""
+
+    def __init__(self, process: Process, request: Decide) -> None:
+        self.process, self.generation = process, request.generation
+        self.document = Document.from_bytes(request.cib_xml)
+        self.model = KeptModel(self.document.root)
+        self.model.share = 1  # of so few resources any part would be too large to be worth it
+
+    def follow(self, generation: int) -> bool:
+        """False where diffs do not lead there."""
+        steps = [segments(self.process.node).diffs.get(each, ()) for each in range(self.generation + 1, generation + 1)]
+        if generation < self.generation or not all(steps):
+            return False
+        for diff in chain.from_iterable(steps):
+            transaction = Transaction(self.document)
+            apply_diff(transaction, parse(diff, is_own=True))
+            self.model.touch(transaction.parts(), transaction.altered())
+        self.generation = generation
+        return True
+
+
+def _schedule(process: Process, request: Decide) -> Decision:
+    kept = process.node.memory.get(MEMORY)
+    if not (isinstance(kept, Kept) and kept.process is process and kept.follow(request.generation)):
+        kept = process.node.memory[MEMORY] = Kept(process, request)
+    partial = kept.model.partial
+    decision = kept.model.schedule(request.now_s)
+    if kept.model.partial > partial and decision.graph_xml != schedule(request.cib_xml, request.now_s).graph_xml:
+        raise Violation("P6", f"{process!r} decides otherwise by diffs than by the text of {request.generation}")
+    return decision
+
+
 def serve(process: Process, operation: str, request: object) -> None:
     assert isinstance(request, Decide)
-    decided = decide(request)
+    decided = _decide(process, request)
     process.world.agenda.after(DECIDE_US, lambda: process.finish(operation, decided))
 
 
-def decide(request: Decide) -> Decided:
+def _decide(process: Process, request: Decide) -> Decided:
     try:
-        decision = schedule(request.cib_xml, request.now_s)
+        decision = _schedule(process, request)
     except CibError as error:
         return Decided(error=str(error))
     return Decided(
