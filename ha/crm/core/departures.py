@@ -60,7 +60,9 @@ class Departures:
         return True
 
     def node_fenced(self, node: str) -> None:
-        """Not news for a running transition: it ordered the fence, or the change of quorum tells."""
+        """Not news for a running transition: it ordered the fence, or the change of quorum tells. But it may have
+        left alone what was in maintenance there, or blocked."""
+        self.crmd.scheduling.follow_up = f"{node} was fenced"
         self.crmd.takeover_grace.confirmed_down(node)
         self.crmd.migrations.source_is_down(node)
         self.crmd.status.set_fenced(node)

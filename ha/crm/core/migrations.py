@@ -31,7 +31,6 @@ class Migrations:
     def __init__(self, crmd: Crmd) -> None:
         self.crmd = crmd
         self._begun: set[str] = set()
-        self._is_one_resumed = False
 
     def requested(self, request: RequestAction) -> None:
         """Any action of the running transition."""
@@ -41,15 +40,12 @@ class Migrations:
             self._begun.add(request.resource["id"])
         elif request.task == "stop" and request.resource["id"] not in self._begun:
             there = self.crmd.status.copy.find(request.node, request.resource["id"])
-            self._is_one_resumed |= there is not None and has_migrated(there.operations.values())
-
-    def transition_done(self) -> None:
-        """The policy engine finishes a migration that it finds half done, wherever the resource is wanted by now."""
-        if self._is_one_resumed:
-            self.crmd.scheduling.news("a migration is finished that an earlier transition began")
+            if there is not None and has_migrated(there.operations.values()):
+                # The policy engine finishes what it finds half done, wherever the resource is wanted by now.
+                self.crmd.scheduling.follow_up = "a migration is finished that an earlier transition began"
 
     def transition_begins(self) -> None:
-        self._begun, self._is_one_resumed = set(), False
+        self._begun = set()
 
     def on_their_way(self, resource_id: str = "", *, source: str = "", target: str = "") -> list[Migration]:
         """By the status; "" stands for any."""

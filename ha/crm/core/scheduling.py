@@ -52,6 +52,8 @@ class Scheduling:
         self.asked_at: Instant = 0
         self.may_join = False
         """Only changes of the CIB are the reason to decide."""
+        self.follow_up = ""
+        """Why one more decision is due when the running transition is complete."""
 
     def begin(self) -> None:
         """A new term of ours."""
@@ -138,7 +140,7 @@ class Scheduling:
 
     def _ask(self) -> None:
         self.needed = self.is_void = self.may_join = False
-        self.asked, self.asked_at = True, self.context.now
+        self.asked, self.asked_at, self.follow_up = True, self.context.now, ""
         self.request_id += 1
         if self.crmd.fsm.state == "S_INTEGRATION":
             self.crmd.fsm.become("S_FINALIZE_JOIN", "all members are in")
@@ -169,12 +171,10 @@ class Scheduling:
             self._rest()
             return
         self._arm_recheck(message.recheck_at_s)
-        self.crmd.timeline.mark(
-            "decided",
-            f"generation {message.generation} in {message.took_ms} ms"
-            + (f", input saved in {message.saved_as}" if message.saved_as else ""),
-        )
-        if "<synapse" not in message.graph:
+        has_work = "<synapse" in message.graph
+        saved = f", input saved in {message.saved_as}" if message.saved_as else ""
+        self.crmd.timeline.decided(f"generation {message.generation} in {message.took_ms} ms{saved}", has_work=has_work)
+        if not has_work:
             self.failed_in_row = 0
             if not self.needed:
                 self._become_idle("nothing to do")
@@ -199,7 +199,8 @@ class Scheduling:
                 else:
                     self.news(self.reason)
         elif message.outcome == "complete":
-            self.crmd.migrations.transition_done()
+            if self.follow_up:
+                self.news(self.follow_up)
             self.failed_in_row = 0
         if not self.needed:
             self._become_idle(f"transition {message.transition_id} is {message.outcome}")

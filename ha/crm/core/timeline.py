@@ -61,6 +61,11 @@ class Timeline:
         if what == "done":
             self.open = False
 
+    def decided(self, detail: str, *, has_work: bool) -> None:
+        """A last look that finds nothing to do is no phase."""
+        if has_work or not (self.phases and self.phases[-1].what in ("fenced", "started")):
+            self.mark("decided", detail)
+
     def action(self, request: RequestAction) -> None:
         """An order leaves."""
         if request.task in ("start", "promote") and request.kind == "rsc_op":

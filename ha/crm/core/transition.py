@@ -21,6 +21,7 @@ import msgspec
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
+from ha.cib.model.values import is_true
 from ha.crm.core.context import Context
 from ha.crm.core.migrations import announcement
 from ha.crm.core.vetoes import Vetoes
@@ -127,7 +128,7 @@ class Transition:
     def may_run_on(self) -> bool:
         """Whether all that is under way has begun for certain, and is nothing that must not be cut in two."""
         return all(
-            order.seen and isinstance(order.what, RunOperation) and order.what.operation in UNDISTURBED
+            order.seen and isinstance(order.what, RunOperation) and _is_undisturbed(order.what)
             for order in self.outstanding.values()
         )
 
@@ -499,6 +500,12 @@ class Transition:
                 if not order.seen:
                     self._send(order)
             self.context.arm("transition/repeat", ORDER_REPEAT_MS)
+
+
+def _is_undisturbed(order: RunOperation) -> bool:
+    """Only the transition that has ordered a start or stop tells the other instances afterwards."""
+    is_announced = order.operation in ("start", "stop") and is_true(order.meta.get("notify"))
+    return order.operation in UNDISTURBED and not is_announced
 
 
 def _resource(request: RequestAction) -> Resource:

@@ -18,7 +18,7 @@ from ha.cib.model.characters import NOT_XML
 from ha.crm.model import FEATURE_SET
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import ARRIVES_FROM, FINDS_INACTIVE, OperationResult, RunOperation
-from ha.pe.model.history import ANNOUNCED, ARRIVAL, ENDING
+from ha.pe.model.history import ANNOUNCED, ARRIVAL, UNDER_WAY
 
 STATUS_CODES: Mapping[str, int] = {
     "pending": -1,
@@ -195,7 +195,7 @@ def pending_entry(order: RunOperation, node: str, number: int, now_s: int) -> di
         "id": key if order.interval_ms or order.operation in ("promote", "migrate_to") else f"{name}_last_0",
         "operation_key": key,
         "operation": order.operation,
-        "crm-debug-origin": "crmd",
+        "crm-debug-origin": UNDER_WAY,
         "crm_feature_set": FEATURE_SET,
         "transition-key": order.user_data,
         "transition-magic": f"-1:{RC_UNKNOWN};{order.user_data}",
@@ -217,11 +217,11 @@ def ending_entry(order: RunOperation, node: str, number: int, now_s: int) -> dic
     """A stop or demote that is under way. The resource may still be what the entry beside it says (P1), but nothing is
     to be built on that."""
     entry = pending_entry(order, node, number, now_s)
-    return {**entry, "id": entry["operation_key"], "crm-debug-origin": ENDING}
+    return {**entry, "id": entry["operation_key"]}
 
 
 def is_ending(entry: Mapping[str, str]) -> bool:
-    return entry.get("crm-debug-origin") == ENDING
+    return entry.get("op-status") == "-1" and entry.get("id", "").endswith(("_stop_0", "_demote_0"))
 
 
 def recorded_task(result: OperationResult) -> str:

@@ -27,7 +27,7 @@ KEEPS_RECURRING = TELLS_NO_STATE | {"monitor"}
 """Operations that leave the resource's state alone. Any other ends the recurring ones: a monitor of the old state
 must not report a failure of the new one. The scheduler orders them anew. (Pacemaker's controller does likewise.)"""
 
-RUN_ONCE = frozenset({"monitor", "start", "stop", "migrate_to", "migrate_from"})
+RUN_ONCE = frozenset({"monitor", "start", "stop", "promote", "demote", "migrate_to", "migrate_from"})
 """Operations that a second orderer need not have run again: what is under way does what it wants. A second migrate_to
 would even fail, for the resource has gone, and have it restarted; and slow probes would pile up."""
 

@@ -10,6 +10,7 @@ from ha.pe.core.actions.orders import new_ordering, order_actions, order_after_e
 from ha.pe.core.actions.probes import schedule_probes
 from ha.pe.core.actions.remote import order_remote_actions
 from ha.pe.core.actions.shutdown import shutdown_action
+from ha.pe.core.actions.under_way import await_beginnings
 from ha.pe.core.configuration.changes import handle_changes, run_deferred_checks
 from ha.pe.core.constraints.location import apply_locations, apply_node_health
 from ha.pe.core.constraints.section import read_constraints
@@ -36,6 +37,8 @@ def decide(cluster: Cluster) -> None:
     order_remote_actions(cluster)
     schedule_fencing_and_shutdowns(cluster)
     apply_orderings(cluster)
+    for resource in cluster.resources:
+        await_beginnings(resource)
 
 
 # Stage 4: what speaks for and against single nodes -----------------------------------------------------------------

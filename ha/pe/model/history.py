@@ -49,8 +49,8 @@ class Execution(IntEnum):
     NO_SECRETS = 11
 
 
-ENDING = "ending"
-"""The crm-debug-origin of a stop or demote that is under way, beside the entry that says how the resource was."""
+UNDER_WAY = "under-way"
+"""The crm-debug-origin of a pending operation that our crmd has recorded: it decides anew without waiting for it."""
 ARRIVAL = "arrival"
 """The crm-debug-origin of a probe or stop after which the resource may have come by a live migration."""
 ANNOUNCED = "announced"

@@ -82,7 +82,7 @@ class Resource(ABC):
         "ban_after_failures", "children", "cluster", "dangling_sources", "failure_expiration_ms", "history_id", "id",
         "launched", "launcher", "locations", "lock_node", "lock_time", "meta", "multiply_active", "next_role",
         "operation_metas", "operations", "orig_role", "orig_xml", "parameter_cache", "parent", "pending_action",
-        "ending", "pending_node", "priority", "probed", "promotion_priority", "remote_reconnect_ms", "stickiness",
+        "under_way", "pending_node", "priority", "probed", "promotion_priority", "remote_reconnect_ms", "stickiness",
         "this_with", "tickets", "migration_source", "migration_target", "utilization", "wishes", "with_this", "xml",
     )  # fmt: skip
 
@@ -148,8 +148,8 @@ class Resource(ABC):
         self.history_id: str | None = None
         self.pending_action: str | None = None
         self.pending_node: Node | None = None
-        self.ending: tuple[tuple[str, Node], ...] = ()
-        """Stops and demotions that are under way, and where."""
+        self.under_way: tuple[tuple[str, Node], ...] = ()
+        """Tasks that an earlier transition has begun, and where (`core.actions.under_way`)."""
         self.lock_node: Node | None = None
         self.lock_time = 0
         self.launcher: Resource | None = None

@@ -26,7 +26,7 @@ def can_migrate(resource: Resource, current: Node | None) -> bool:
         and not resource.failed
         and not resource.start_pending
         and current is not None
-        and ("stop", current) not in resource.ending
+        and ("stop", current) not in resource.under_way
         and not current.unclean
         and resource.assigned is not None
         and not resource.assigned.node.unclean

@@ -16,6 +16,7 @@ from ha.pe.core.actions.operations import (
 )
 from ha.pe.core.actions.orders import order_actions
 from ha.pe.core.actions.recurring import create_recurring_actions
+from ha.pe.core.actions.under_way import finish_endings
 from ha.pe.model.action import (
     ALWAYS_IN_GRAPH,
     FIRST_IMPLIES_THEN,
@@ -76,8 +77,8 @@ def create_role_actions(resource: Resource) -> None:
     if not moving:
         more, promote = _needs_restart(resource, current)
         stop = stop or more
-    if resource.ending and target is not None:
-        is_stopping, is_demoting = _finish_ending(resource, target.node)
+    if resource.under_way and target is not None:
+        is_stopping, is_demoting = finish_endings(resource, target.node)
         stop, promote = stop or is_stopping, promote or is_demoting
     _schedule_restart(resource, current, stop, promote)
     _schedule_role_change(resource)
@@ -85,18 +86,6 @@ def create_role_actions(resource: Resource) -> None:
     if migrate:
         assert current is not None
         create_migration_actions(resource, current)
-
-
-def _finish_ending(resource: Resource, node: Node) -> tuple[bool, bool]:
-    """Whether it is being (stopped, demoted) where it is wanted. That cannot be called off: it is brought back
-    afterwards, and what needs it waits until then. Ours, not Pacemaker's, which decides nothing meanwhile."""
-    is_stopping = ("stop", node) in resource.ending
-    is_demoting = ("demote", node) in resource.ending and resource.orig_role is P
-    if is_stopping:
-        resource.stop_unexpected = False
-    if is_demoting:
-        demote_action(resource, node, False)
-    return is_stopping, is_demoting
 
 
 def _handle_multiply_active(resource: Resource, multiply_active: bool) -> bool:

@@ -29,7 +29,6 @@ from ha.pe.model.element import Element
 from ha.pe.model.history import (
     DEGRADED,
     DEGRADED_PROMOTED,
-    ENDING,
     FAILED_PROMOTED,
     INSUFFICIENT_PRIVILEGES,
     INVALID_PARAMETER,
@@ -38,6 +37,7 @@ from ha.pe.model.history import (
     NOT_RUNNING,
     OK,
     RUNNING_PROMOTED,
+    UNDER_WAY,
     UNIMPLEMENTED,
     Entry,
     Execution,
@@ -298,8 +298,8 @@ def _mask_probe_failure(entry: Entry, findings: Findings) -> None:
 
 def _note_pending(entry: Entry, last_failure: Element | None) -> None:
     resource = entry.resource
-    if entry.element.get("crm-debug-origin") == ENDING and not entry.node.out_of_reach:
-        resource.ending += ((entry.task, entry.node),)
+    if entry.element.get("crm-debug-origin") == UNDER_WAY and not entry.node.out_of_reach:
+        resource.under_way += ((entry.task, entry.node),)
     if _failure_is_newer(entry, last_failure):
         return
     if entry.task == "start":

@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Operations that an earlier transition has begun: what is ordered after them waits for them in this one, too.
+
+Each is put into the graph once more, and its node lets the end of the first answer the second. Ours, not Pacemaker's,
+which decides nothing until they have ended.
+"""
+
+from __future__ import annotations
+
+from ha.pe.core.actions.operations import demote_action
+from ha.pe.model.action import ALWAYS_IN_GRAPH, PSEUDO, Action
+from ha.pe.model.node import Node
+from ha.pe.model.resource import Resource
+from ha.pe.model.roles import Role
+
+_ENDS = {"start": "running", "promote": "promoted"}
+"""The mark by which a collection says that all its members have done it."""
+
+
+def finish_endings(resource: Resource, node: Node) -> tuple[bool, bool]:
+    """Whether it is being (stopped, demoted) where it is wanted. That cannot be called off: it is brought back
+    afterwards."""
+    is_stopping = ("stop", node) in resource.under_way
+    is_demoting = ("demote", node) in resource.under_way and resource.orig_role is Role.PROMOTED
+    if is_stopping:
+        resource.stop_unexpected = False
+    if is_demoting:
+        demote_action(resource, node, False)
+    return is_stopping, is_demoting
+
+
+def await_beginnings(resource: Resource) -> None:
+    """When all is ordered. It counts as started or promoted already, so these actions are optional, and the marks of
+    its group or clone with them: to require them would mean a restart."""
+    for child in resource.children:
+        await_beginnings(child)
+    for task, node in resource.under_way:
+        if task in _ENDS:
+            for action in resource.actions_exactly(resource.key(task), node):
+                _keep_with_marks(action, resource.outermost, _ENDS[task])
+
+
+def _keep_with_marks(action: Action, outermost: Resource, end: str) -> None:
+    """Also those of the notifications after `end`, which is what others wait for where there are any."""
+    kept = [action]
+    for each in kept:
+        each.set(ALWAYS_IN_GRAPH)
+        for then in (relation.action for relation in each.after):
+            is_own = then.resource is not None and then.resource.outermost is outermost
+            if is_own and then.has(PSEUDO) and then.uuid.endswith(f"_{end}_0") and then not in kept:
+                kept.append(then)
