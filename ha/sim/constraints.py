@@ -11,7 +11,7 @@ from ha.sim.agents import AgentCall, AgentOutcome
 from ha.sim.faults import Trouble
 from ha.sim.node import Node
 from ha.sim.plan import REPLICA, Plan
-from ha.sim.turmoil import AFTER_PROMOTION
+from ha.sim.turmoil import ON_THE_PROMOTED
 from ha.sim.world import Violation, Watcher
 
 
@@ -20,7 +20,7 @@ def constraints_of(plan: Plan, trouble: Trouble) -> list[Watcher]:
     found: list[Watcher] = [Apart(trouble, "db", "web")]
     if plan.chained:
         found += [InOrder(trouble, "ip", "fs"), InOrder(trouble, "fs", "web")]
-    if AFTER_PROMOTION in plan.variations:
+    if set(ON_THE_PROMOTED) <= set(plan.variations):  # by the order alone, the group stays when the role moves
         found.append(InOrder(trouble, REPLICA, "ip", up="promote", down="demote"))
     return found
 

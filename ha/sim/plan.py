@@ -77,6 +77,9 @@ GIVING_UP_SEEDS = 8_000_000
 EXILE_SEEDS = 9_000_000
 """From here on one cut outlasts the takeover grace, and disks keep nothing that was not synced."""
 
+HASTY_SEEDS = 10_000_000
+"""From here on there is no exile: agents are slow, and operators keep changing their minds."""
+
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 
@@ -177,6 +180,8 @@ class Plan(Struct, frozen=True):
 
 def plan(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= HASTY_SEEDS:
+        return _hasty(chance)
     if seed >= EXILE_SEEDS:
         return _exile(chance)
     if seed >= TURMOIL_SEEDS:
@@ -213,6 +218,12 @@ def plan(seed: int) -> Plan:
         tie_breaker=chance.choice(TIE_BREAKER_CHOICES) if nodes % 2 == 0 and seed % 7 in TIE_BREAKER_SEEDS else "",
         detector="adaptive" if seed % 11 in ADAPTIVE_SEEDS else "fixed",
     )
+
+
+def _hasty(chance: Random) -> Plan:
+    drawn = _turmoil(chance)
+    variations = tuple(dict.fromkeys(turmoil.ON_THE_PROMOTED * drawn.promotions + drawn.variations))
+    return replace(drawn, profile="hasty", casualty=False, variations=variations)
 
 
 def _exile(chance: Random) -> Plan:

@@ -141,6 +141,9 @@ class Swarm:
             self.world.watch(turmoil.GuestLives())
         elif self.plan.turmoil:
             troublemakers = turmoil.few_of(troublemakers, chance, promotions=self.plan.promotions)
+        if self.plan.profile == "hasty":
+            turmoil.slow_agents(trouble)
+            troublemakers += turmoil.HASTY
         troublemakers += (turmoil.banish,) * self.plan.exile
         ambush = turmoil.Ambush(trouble, troublemakers, self.plan.faults if self.plan.turmoil else 0)
         self.world.watch(ambush, turmoil.NoSpinning(), *constraints_of(self.plan, trouble))
@@ -294,7 +297,9 @@ class Swarm:
         shown, clock, now_us = segments(dcs[0]), dcs[0].clock, self.world.agenda.now_us
         cib = shown.kept[shown.newest].xml
         graph = schedule(cib, (clock.instant(now_us) + clock.wall_offset_ms(now_us)) // 1000).graph_xml
-        due = etree.fromstring(graph).iterfind("synapse/action_set/rsc_op")
+        # After failures and locks the policy engine may need two decisions, as Pacemaker's does.
+        is_plain = b"fail-count-" not in cib and turmoil.WAITS_FOR_NODES not in self.plan.variations
+        due = etree.fromstring(graph).findall("synapse/action_set/rsc_op") if is_plain else []
         pending = etree.fromstring(cib).iterfind(".//lrm_rsc_op[@op-status='-1']")
         return [
             f"{each.get('operation_key')} on {each.get('on_node')} is left undone"

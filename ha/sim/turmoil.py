@@ -11,7 +11,7 @@ from random import Random
 from typing import Literal
 
 from ha.machine import Effect, Event, Received
-from ha.sim.administrators import LIVE, clean_up, restart_node, strike_at_migration
+from ha.sim.administrators import LIVE, clean_up, restart_node, stop_resource, strike_at_migration
 from ha.sim.agenda import MS, SECOND
 from ha.sim.agents import AgentCall, Misbehaviour
 from ha.sim.faults import (
@@ -61,10 +61,12 @@ VARIATIONS = (
     f"colocation beside 500: db {LIVE}",
 )
 """Of the configuration. None leaves a resource without a place when all is well."""
-AFTER_PROMOTION = "order leads replicas site first-action=promote then-action=start"
-WITH_REPLICAS = (
-    AFTER_PROMOTION,
+ON_THE_PROMOTED = (
+    "order leads replicas site first-action=promote then-action=start",
     "colocation follows inf: site replicas with-rsc-role=Promoted",
+)
+WITH_REPLICAS = (
+    *ON_THE_PROMOTED,
     "clone replicas meta ordered=true",
     "clone replicas meta notify=false interleave=true",
 )
@@ -170,6 +172,28 @@ def _move(trouble: Trouble, how: Literal["slow", "fails"]) -> None:
     trouble.tell(f"location wish-{LIVE} {LIVE} 1000: {chance.choice(list(trouble.cluster.world.nodes))}")
 
 
+def slow_agents(trouble: Trouble) -> None:
+    """Until all is healed, half of all operations outlast the DC's patience; none its timeout."""
+    for resource_id in trouble.resources:
+        for operation in ("start", "stop", "monitor", "promote", "demote", "migrate_from"):
+            if trouble.chance.random() < 0.5:
+                extra_ms = trouble.chance.randrange(500, 1_900)
+                trouble.cluster.misbehave(Misbehaviour("slow", resource_id, operation, extra_ms=extra_ms))
+
+
+def think_again(trouble: Trouble) -> None:
+    """A standby that is taken back while it is carried out."""
+    name = trouble.node().name
+    trouble.tell(f"node {name} standby=on")
+    trouble.later(100, 3_000, lambda: trouble.tell(f"node {name} standby=off"))
+
+
+def unseat_dc(trouble: Trouble) -> None:
+    for node in trouble.cluster.powered():
+        if {"crmd", "tengine"} <= node.processes.keys():
+            trouble.cluster.kill(node.name, trouble.chance.choice(("crmd", "crmd", "tengine")))
+
+
 TAKERS = (isolate_node, isolate_node, flap_link, pull_the_plug, restart_node, regroup, regroup)
 MOVERS = (move_slowly, move_slowly, move_badly, strike_at_migration, prefer_elsewhere, change_parameter)
 ROLE_MOVERS = (move_promoted, move_promoted, slow_roles) * 2
@@ -180,6 +204,13 @@ GENTLE: tuple[Troublemaker, ...] = (
     prefer_elsewhere, clean_up, limit_batches, turn_clock,
 )  # fmt: skip
 """None of these is a reason to fence a node, or to restart what can move live."""
+
+
+HASTY: tuple[Troublemaker, ...] = (
+    think_again, think_again, think_again, unseat_dc, unseat_dc, prefer_elsewhere, change_parameter, stop_resource,
+    clean_up, break_resource,
+)  # fmt: skip
+"""Reasons to decide anew while `slow_agents` are at work."""
 
 
 def few_of(troublemakers: tuple[Troublemaker, ...], chance: Random, *, promotions: bool) -> tuple[Troublemaker, ...]:

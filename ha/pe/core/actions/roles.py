@@ -90,7 +90,8 @@ def create_role_actions(resource: Resource) -> None:
 
 def _handle_multiply_active(resource: Resource, multiply_active: bool) -> bool:
     """Whether being active more than once asks for a stop."""
-    resource.stop_unexpected = multiply_active and resource.multiply_active is MultiplyActive.UNEXPECTED
+    may_stay = not resource.cluster.stops_everything  # ours, not Pacemaker's (P1)
+    resource.stop_unexpected = multiply_active and may_stay and resource.multiply_active is MultiplyActive.UNEXPECTED
     return multiply_active and resource.multiply_active in (
         MultiplyActive.RESTART,
         MultiplyActive.UNEXPECTED,
