@@ -8,7 +8,7 @@ which decides nothing until they have ended.
 from __future__ import annotations
 
 from ha.pe.core.actions.operations import demote_action
-from ha.pe.model.action import ALWAYS_IN_GRAPH, PSEUDO, Action
+from ha.pe.model.action import ALWAYS_IN_GRAPH, MIN_RUNNABLE, PSEUDO, Action
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
@@ -41,11 +41,13 @@ def await_beginnings(resource: Resource) -> None:
 
 
 def _keep_with_marks(action: Action, outermost: Resource, end: str) -> None:
-    """Also those of the notifications after `end`, which is what others wait for where there are any."""
+    """Also those of the notifications after `end`, and that of "enough of these" (clone-min, require-all=false)."""
     kept = [action]
     for each in kept:
         each.set(ALWAYS_IN_GRAPH)
-        for then in (relation.action for relation in each.after):
+        for relation in each.after:
+            then = relation.action
             is_own = then.resource is not None and then.resource.outermost is outermost
-            if is_own and then.has(PSEUDO) and then.uuid.endswith(f"_{end}_0") and then not in kept:
+            tells_of_it = (is_own and then.uuid.endswith(f"_{end}_0")) or bool(relation.flags & MIN_RUNNABLE)
+            if tells_of_it and then.has(PSEUDO) and then not in kept:
                 kept.append(then)
