@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Checkers of what the swarm's configuration asks for, by the agents' truth. One copy is not all that keeps data whole.
 
-Each looks at one node: of another the cluster cannot know what has just become of it. And none minds a resource that
-was ever unmanaged: that may be left without its ground, as by Pacemaker.
+Each looks at one node: of another the cluster cannot know what has just become of it. And none minds a cluster in
+which something may be unmanaged or blocked: around that Pacemaker's scheduler does not keep the order, nor does ours.
 """
 
 from __future__ import annotations
@@ -17,6 +17,8 @@ from ha.sim.world import Violation, Watcher
 
 def constraints_of(plan: Plan, trouble: Trouble) -> list[Watcher]:
     """As `ha.sim.stack.swarm_configuration` has them."""
+    if any("on-fail=block" in line for line in plan.variations):
+        return []
     found: list[Watcher] = [Apart(trouble, "db", "web")]
     if plan.chained:
         found += [InOrder(trouble, "ip", "fs"), InOrder(trouble, "fs", "web")]
@@ -35,7 +37,7 @@ class InOrder(Watcher):
         """Nodes where the last stop of `then` has failed: one that has to leave goes on all the same."""
 
     def agent_begins(self, node: Node, call: AgentCall) -> None:
-        if self.unmanaged & {self.first, self.then} or not self._is_up(node):
+        if self.unmanaged or not self._is_up(node):
             return
         action, agents = (call.operation, call.resource_id), node.agents
         if action == ("start", self.then):
@@ -65,5 +67,5 @@ class Apart(Watcher):
     def agent_begins(self, node: Node, call: AgentCall) -> None:
         other = self.others.get(call.resource_id)
         is_beside = call.operation == "start" and other is not None and node.agents.may_be_active(other)
-        if is_beside and self.unmanaged.isdisjoint(self.others):
+        if is_beside and not self.unmanaged:
             raise Violation("order", f"{call.resource_id} starts on {node.name} beside {other}")

@@ -416,7 +416,8 @@ def _fence_by_hand(scenario: Scenario, match: re.Match[str], more: list[str]) ->
 
 @verb(r"refresh (?P<resource>[\w:-]+) on (?P<at>\w+)")
 def _refresh(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
-    answer = scenario.cluster.clean_up(match["resource"], match["at"], only_failed=False)
+    resource_id = "" if match["resource"] == "everything" else match["resource"]
+    answer = scenario.cluster.clean_up(resource_id, match["at"], only_failed=False)
     scenario.note(f"refresh {match['resource']}: {answer}")
 
 

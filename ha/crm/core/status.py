@@ -39,11 +39,12 @@ from ha.crm.model.history import (
 from ha.crm.model.status import Status
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import OperationResult, RunOperation
+from ha.pe.model.history import JOIN
 
 if TYPE_CHECKING:
     from ha.crm.core.crmd import Crmd
 
-MEMBER = {"in_ccm": "true", "crmd": "online", "join": "member", "expected": "member", "crm-debug-origin": "join"}
+MEMBER = {"in_ccm": "true", "crmd": "online", "join": "member", "expected": "member", "crm-debug-origin": JOIN}
 ARRIVING = {"in_ccm": "true", "crmd": "offline", "join": "down", "crm-debug-origin": "view"}
 LOST = {"in_ccm": "false", "crmd": "offline", "join": "down", "crm-debug-origin": "view"}
 GONE = {"in_ccm": "false", "crmd": "offline", "join": "down", "expected": "down", "crm-debug-origin": "view"}

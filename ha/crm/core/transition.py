@@ -25,7 +25,7 @@ from ha.cib.model.values import is_true
 from ha.crm.core.context import Context
 from ha.crm.core.migrations import announcement
 from ha.crm.core.vetoes import Vetoes
-from ha.crm.model.history import has_ended, is_failure, operation_key
+from ha.crm.model.history import RC_OK, RC_PROMOTED, has_ended, is_failure, operation_key
 from ha.crm.msg import JoinConfirm, Leave, Order, OrderDone, OrderSeen
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, Resource, RunOperation
 from ha.te.msg import AbortTransition, ActionDone, RequestAction, StartTransition, TransitionDone
@@ -74,6 +74,8 @@ class Transition:
         self.vetoes = Vetoes(crmd)
         self.running: int | None = None
         self.aborting = False
+        self.has_found_active = False
+        """A probe of this transition has: after a refresh, say."""
         self.outstanding: dict[str, Outstanding] = {}
         self.held: dict[str, Outstanding] = {}
         self.running_on: dict[tuple[str, str, str], RunOperation] = {}
@@ -104,7 +106,7 @@ class Transition:
         self.number += 1
         self.crmd.migrations.transition_begins()
         self.vetoes.transition_begins()
-        self.running, self.aborting = self.number, False
+        self.running, self.aborting, self.has_found_active = self.number, False, False
         self.context.disarm("transition/patience")
         self.context.send(
             "tengine",
@@ -132,11 +134,16 @@ class Transition:
             for order in self.outstanding.values()
         )
 
+    @property
+    def _knows_half(self) -> bool:
+        """What has not answered yet would count as stopped, and what has would be moved to suit that."""
+        return self.has_found_active and any(_is_probe(order.what) for order in self.outstanding.values())
+
     def _wait_no_longer(self) -> None:
         """Something is under way for long: of an aborted transition, or of one that has ended."""
         assert self.aborting or self.running is None, "a transition that nobody has aborted is not ended"
         # While a fence is under way most starts would wait for it, and stops would come too early.
-        if not self.may_run_on or (self.running is not None and self.crmd.fencing.is_under_way):
+        if not self.may_run_on or self._knows_half or (self.running is not None and self.crmd.fencing.is_under_way):
             self.context.arm("transition/patience", PATIENCE_MS)
         elif self.running is None:
             self._hand_over_to_status()
@@ -407,6 +414,7 @@ class Transition:
             return False
         ok = not is_failure(result) and result.status != "cancelled"
         reason = "" if ok else f"rc {result.rc}, {result.status}, {order.request.target_rc} was expected"
+        self.has_found_active |= _is_probe(order.what) and result.rc in (RC_OK, RC_PROMOTED)
         orphan = order.orphan
         self._end(order, ok, f"{reason} ({result.exit_reason})" if result.exit_reason else reason)
         if ok:
@@ -500,6 +508,10 @@ class Transition:
                 if not order.seen:
                     self._send(order)
             self.context.arm("transition/repeat", ORDER_REPEAT_MS)
+
+
+def _is_probe(what: What) -> bool:
+    return isinstance(what, RunOperation) and (what.operation, what.interval_ms) == ("monitor", 0)
 
 
 def _is_undisturbed(order: RunOperation) -> bool:

@@ -64,8 +64,8 @@ class Cluster:
         "fence_remote_without_quorum", "fencing_enabled", "have_fencing", "have_remote_nodes", "health_colours",
         "histories", "in_maintenance", "kind_of", "locations", "lrm_index", "next_action_id", "no_quorum_policy",
         "node_pending_ms", "nodes", "now", "on_fail_block", "op_defaults", "options", "orderings", "parameter_checks",
-        "placement_strategy", "priority_fencing_ms", "probe_resources", "quorate", "recheck_by", "reporter",
-        "resources", "restart_marks", "roles_in_doubt", "rsc_defaults", "sanitized", "shutdown_lock",
+        "placement_strategy", "priority_fencing_ms", "probe_resources", "quorate", "recheck_by", "refreshed",
+        "reporter", "resources", "restart_marks", "roles_in_doubt", "rsc_defaults", "sanitized", "shutdown_lock",
         "shutdown_lock_ms", "singletons", "start_failure_fatal", "startup_fencing", "stop_all", "stop_needed",
         "stop_removed_resources", "symmetric", "tags", "templates", "tickets", "turns", "unfencing", "unsettled",
         "wants_tables",
@@ -101,6 +101,8 @@ class Cluster:
         """Sentences about resources that get fewer instances than they ask for."""
         self.parameter_checks: list[ParameterCheck] = []
         self.stop_needed: list[Resource] = []
+        self.refreshed: dict[str, list[Node]] = {}
+        """By resource: where its history was forgotten while it may have been active."""
         self.arrivals: list[tuple[Resource, Node]] = []
         """Where a live migration that is over may have left a resource, and nobody has looked since."""
         self.roles_in_doubt: set[str] = set()

@@ -49,6 +49,8 @@ class Execution(IntEnum):
     NO_SECRETS = 11
 
 
+JOIN = "join"
+"""The crm-debug-origin of a node_state of one of our members. An empty lrm_resource there may still be active."""
 UNDER_WAY = "under-way"
 """The crm-debug-origin of a pending operation that our crmd has recorded: it decides anew without waiting for it."""
 ARRIVAL = "arrival"

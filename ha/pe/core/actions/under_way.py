@@ -13,8 +13,9 @@ from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
 
-_ENDS = {"start": "running", "promote": "promoted"}
-"""The mark by which a collection says that all its members have done it."""
+_ENDS = {"start": "running", "promote": "promoted", "monitor": "stopped"}
+"""The mark by which a collection says that all its members have done it. What is being probed may be active: what
+it needs is not to be stopped or demoted before the answer."""
 
 
 def finish_endings(resource: Resource, node: Node) -> tuple[bool, bool]:
@@ -34,7 +35,8 @@ def await_beginnings(resource: Resource) -> None:
     its group or clone with them: to require them would mean a restart."""
     for child in resource.children:
         await_beginnings(child)
-    for task, node in resource.under_way:
+    refreshed = resource.cluster.refreshed.get(resource.xml_id, ()) if resource.cluster.refreshed else ()
+    for task, node in (*resource.under_way, *(("monitor", node) for node in refreshed)):
         if task in _ENDS:
             for action in resource.actions_exactly(resource.key(task), node):
                 _keep_with_marks(action, resource.outermost, _ENDS[task])

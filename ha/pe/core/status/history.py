@@ -23,7 +23,7 @@ from ha.pe.core.status.running import add_running
 from ha.pe.model.action import OPTIONAL, OnFail, operation_key
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.element import Element
-from ha.pe.model.history import ResourceHistory
+from ha.pe.model.history import JOIN, ResourceHistory
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
@@ -35,6 +35,8 @@ def read_node_history(cluster: Cluster, state: Element, node: Node) -> None:
     orphaned_launch = False
     histories = histories_of(cluster, state)
     for history in histories:
+        if not history.operations and state.get("crm-debug-origin") == JOIN:
+            cluster.refreshed.setdefault(base_name(history.id or ""), []).append(node)
         resource = _read_resource_history(cluster, node, history)
         orphaned_launch = orphaned_launch or (resource is not None and resource.removed_launched)
     if orphaned_launch:
