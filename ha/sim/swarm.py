@@ -297,9 +297,10 @@ class Swarm:
         shown, clock, now_us = segments(dcs[0]), dcs[0].clock, self.world.agenda.now_us
         cib = shown.kept[shown.newest].xml
         graph = schedule(cib, (clock.instant(now_us) + clock.wall_offset_ms(now_us)) // 1000).graph_xml
-        # After failures and locks the policy engine may need two decisions, as Pacemaker's does.
-        is_plain = b"fail-count-" not in cib and turmoil.WAITS_FOR_NODES not in self.plan.variations
-        due = etree.fromstring(graph).findall("synapse/action_set/rsc_op") if is_plain else []
+        due = etree.fromstring(graph).findall("synapse/action_set/rsc_op")
+        tasks = {each.get("operation") for each in due}
+        if b"fail-count-" in cib or (tasks & {"stop", "demote"} and tasks & {"start", "promote", "migrate_to"}):
+            due = []  # the policy engine may have second thoughts on a place or a failure, as Pacemaker's has
         pending = etree.fromstring(cib).iterfind(".//lrm_rsc_op[@op-status='-1']")
         return [
             f"{each.get('operation_key')} on {each.get('on_node')} is left undone"

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.sim.plan import GIVING_UP_SEEDS
+from ha.sim.plan import EXILE_SEEDS, GIVING_UP_SEEDS, HASTY_SEEDS
 
 ROOT = Path(__file__).parents[2]
 SEEDS = int(os.environ.get("HA_SIM_SEEDS", "200"))
@@ -56,7 +56,9 @@ def sim(*arguments: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.parametrize(("first", "count"), [(1, SEEDS), (GIVING_UP_SEEDS, SEEDS // 2)])
+@pytest.mark.parametrize(
+    ("first", "count"), [(1, 3 * SEEDS), (GIVING_UP_SEEDS, SEEDS), (EXILE_SEEDS, SEEDS), (HASTY_SEEDS, SEEDS)]
+)
 def test_the_swarm_is_green(first: int, count: int) -> None:
     done = sim("swarm", "--seeds", f"{first}..{first + count - 1}", "--jobs", "2")
     assert done.returncode == 0, done.stdout[-20_000:] + done.stderr[-5_000:]

@@ -59,7 +59,7 @@ class Watchdogs:
 
     def new_view(self, view: View) -> list[Effect]:
         former, self._members = self._members, lives(view.members)
-        self._view = view.id
+        is_new, self._view = view.id != self._view, view.id
         news = [
             SelfFencer(node, life, view.id, self._own_ms if node == self._node else 0)
             for node, life in self._members.items()
@@ -72,8 +72,9 @@ class Watchdogs:
         ]
         # A newcomer may have spoken before our ccm did.
         effects = self._learn([*held, *(each for each in news if not self._has_said(each))])
-        if self._members.keys() == former.keys() or not self.armed():
+        if not is_new or not self.armed():
             return effects
+        # Also to the same members: they may have had a view without us since, and take us for a newcomer.
         return [*effects, Send(EVERY_STONITHD, self.report())]
 
     def _has_said(self, newcomer: SelfFencer) -> bool:
