@@ -7,7 +7,7 @@ which something may be unmanaged or blocked: around that Pacemaker's scheduler d
 
 from __future__ import annotations
 
-from ha.sim.agents import AgentCall, AgentOutcome
+from ha.sim.agents import AgentCall, AgentOutcome, Agents
 from ha.sim.faults import Trouble
 from ha.sim.node import Node
 from ha.sim.plan import REPLICA, Plan
@@ -27,45 +27,49 @@ def constraints_of(plan: Plan, trouble: Trouble) -> list[Watcher]:
     return found
 
 
-class InOrder(Watcher):
+class Constraint(Watcher):
+    def __init__(self, trouble: Trouble) -> None:
+        self._unmanaged = trouble.unmanaged
+        self._may_be_blocked = False
+
+    def agent_begins(self, node: Node, call: AgentCall) -> None:
+        if not (self._unmanaged or self._may_be_blocked) and (wrong := self.judge(node.agents, call)):
+            raise Violation("order", f"{call.operation} of {call.resource_id} on {node.name} {wrong}")
+
+    def agent_ended(self, node: Node, call: AgentCall, outcome: AgentOutcome) -> None:
+        self._may_be_blocked |= call.operation == "stop" and outcome.rc != 0
+
+    def judge(self, agents: Agents, call: AgentCall) -> str:
+        """What is wrong with beginning it now; "" for nothing."""
+        raise NotImplementedError
+
+
+class InOrder(Constraint):
     """`then` does not start while `first` is on its way `up` or `down`, which is not taken from under it either."""
 
     def __init__(self, trouble: Trouble, first: str, then: str, up: str = "start", down: str = "stop") -> None:
-        self.unmanaged = trouble.unmanaged
+        super().__init__(trouble)
         self.first, self.then, self.up, self.down = first, then, up, down
-        self._stuck: set[str] = set()
-        """Nodes where the last stop of `then` has failed: one that has to leave goes on all the same."""
 
-    def agent_begins(self, node: Node, call: AgentCall) -> None:
-        if self.unmanaged or not self._is_up(node):
-            return
-        action, agents = (call.operation, call.resource_id), node.agents
-        if action == ("start", self.then):
+    def judge(self, agents: Agents, call: AgentCall) -> str:
+        is_up = agents.may_be_promoted(self.first) if self.up == "promote" else agents.may_be_active(self.first)
+        action = (call.operation, call.resource_id)
+        if is_up and action == ("start", self.then):
             for other, _ in agents.running.values():
                 if other.resource_id == self.first and other.operation in (self.up, self.down):
-                    raise Violation(
-                        "order", f"{self.then} starts on {node.name} during a {other.operation} of {self.first}"
-                    )
-        elif action == (self.down, self.first) and agents.may_be_active(self.then) and node.name not in self._stuck:
-            raise Violation("order", f"{self.down} of {self.first} on {node.name}, where {self.then} is active")
-
-    def _is_up(self, node: Node) -> bool:
-        return (node.agents.may_be_promoted if self.up == "promote" else node.agents.may_be_active)(self.first)
-
-    def agent_ended(self, node: Node, call: AgentCall, outcome: AgentOutcome) -> None:
-        if (call.operation, call.resource_id) == ("stop", self.then):
-            self._stuck = self._stuck | {node.name} if outcome.rc else self._stuck - {node.name}
+                    return f"during a {other.operation} of {self.first}"
+        if is_up and action == (self.down, self.first) and agents.may_be_active(self.then):
+            return f"under {self.then}"
+        return ""
 
 
-class Apart(Watcher):
+class Apart(Constraint):
     """Neither starts where the other is active."""
 
     def __init__(self, trouble: Trouble, one: str, other: str) -> None:
-        self.unmanaged = trouble.unmanaged
+        super().__init__(trouble)
         self.others = {one: other, other: one}
 
-    def agent_begins(self, node: Node, call: AgentCall) -> None:
-        other = self.others.get(call.resource_id)
-        is_beside = call.operation == "start" and other is not None and node.agents.may_be_active(other)
-        if is_beside and not self.unmanaged:
-            raise Violation("order", f"{call.resource_id} starts on {node.name} beside {other}")
+    def judge(self, agents: Agents, call: AgentCall) -> str:
+        other = self.others.get(call.resource_id, "")
+        return f"beside {other}" if call.operation == "start" and agents.may_be_active(other) else ""

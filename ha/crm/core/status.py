@@ -356,7 +356,10 @@ class StatusKeeper:
     def _under_way(
         self, node: str, order: RunOperation, history: Mapping[str, Mapping[str, str]], number: int
     ) -> dict[str, str] | None:
-        """Its entry in the history of its resource; None for one that would hide more than it tells."""
+        """Its entry in the history of its resource; None for one that would hide more than it tells, and for a
+        recurring one, which may be called off without a result."""
+        if order.interval_ms:
+            return None
         if order.operation == "stop" and not leaves_active(history.values()):
             # It has come by a live migration, say, and until the stop has succeeded it is there (P1).
             order = replace(order, operation="start")
@@ -458,10 +461,9 @@ class StatusKeeper:
             if order.operation == "notify":
                 continue
             last += 1
-            resources[order.resource.id] = order.resource
-            history = wanted.setdefault(order.resource.id, {})
-            if entry := self._under_way(node, order, history, last):
-                history[entry["id"]] = entry
+            if entry := self._under_way(node, order, wanted.get(order.resource.id, {}), last):
+                resources[order.resource.id] = order.resource
+                wanted.setdefault(order.resource.id, {})[entry["id"]] = entry
         known = self.copy.nodes[node].resources
         for name in [n for n in known if n not in wanted]:
             if not known[name].is_locked or leaves_active(known[name].operations.values()):
