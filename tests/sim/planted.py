@@ -17,6 +17,7 @@ from ha.ccm.model.register import Written as Granted
 from ha.ccm.model.register import decode as decode_grant
 from ha.ccm.model.register import encode as encode_grant
 from ha.ccm.msg import Accept, Casts, MembershipEvent
+from ha.cib.model.stop_chain import StopOrder
 from ha.cib.model.store import PublishCib
 from ha.cib.msg import Answer, Lead, Write, Written
 from ha.heartbeat.msg import Deliver, NothingRuns
@@ -38,6 +39,7 @@ from ha.machine import (
     Started,
     Stopping,
 )
+from ha.pe.model.history import UNDER_WAY
 from ha.runner.model import Adopted
 from ha.stonith.model.execution import FenceAgentResult
 from ha.stonith.msg import Fenced, FenceNode, FencesItself
@@ -382,6 +384,30 @@ class ExpectsNobody(Planted):
         return event
 
 
+class HidesWhatRunsOn(Planted):
+    """Records what is under way as Pacemaker does, whose DC would wait for it."""
+
+    worker = "crmd"
+
+    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+        return [
+            Send(each.to, replace(each.message, xml=each.message.xml.replace(UNDER_WAY, "crmd")))
+            if isinstance(each, Send) and isinstance(each.message, Write)
+            else each
+            for each in effects
+        ]
+
+
+class PloddingLrmd(Planted):
+    """When its node has to leave it stops one resource after another."""
+
+    worker = "lrmd"
+
+    def hears(self, event: Event) -> Event | None:
+        is_order = isinstance(event, Finished) and isinstance(event.outcome, StopOrder)
+        return None if is_order else event
+
+
 PLANTS: tuple[Plant, ...] = (
     Plant("view ids used twice", ForgetfulCcm, "P2", ground=True, likely=25),
     Plant("quorum that only one node believes in", EverQuorateCcm, "P2", ground=True, likely=4),
@@ -402,6 +428,8 @@ PLANTS: tuple[Plant, ...] = (
     Plant("a start before the watchdog has acted", ImpatientCrmd, "P1", likely=1006),
     Plant("a fence before the watchdog has acted", ImpatientStonith, "P1", likely=73),
     Plant("the target of a migration that expects nobody", ExpectsNobody, "P1", likely=8000620),
+    Plant("a start on top of what is still under way", HidesWhatRunsOn, "order", likely=10000011),
+    Plant("stops that outlast the grace", PloddingLrmd, "P1", likely=9000237),
     Plant("an LRM that begins anew", TidyLrmd, "P4", likely=8),
     Plant("a failure that nobody hears of", DeafLrmd, "liveness", likely=9),
 )

@@ -8,6 +8,7 @@ knows them by their transition key.
 A start may take minutes. When there is news meanwhile it is awaited for PATIENCE_MS only, and after the loss of a node
 not at all: the status tells what is under way, the transition ends, and the policy engine decides with that in view.
 What it orders again is not done again: the node's LRM, or Fencing, lets the end of the first answer the second.
+The policy engine's side is `ha.pe.core.actions.under_way`.
 
 What an order may make active must not be started elsewhere when its node is lost before it answers, by this DC or by
 another (P1). Fencing sees to that. Where there is none the status tells that the order was given before it is given.
