@@ -226,8 +226,7 @@ def _serve(
     if takeover is not None:
         supervisor.critical(f"a new rmd (pid {os.getpid()}) was started by apphbd: the former one: {takeover}")
         supervisor.give_head_start()
-        if (root.run_dir / STOP_ASKED).exists():
-            supervisor.stop()
+        supervisor.resumes_stop = (root.run_dir / STOP_ASKED).exists()
     if former is not None:
         supervisor.succeed_to(former)
     if ready_pipe is not None:

@@ -19,7 +19,6 @@ from ha.ipc.client import Connection, NotConnected
 from ha.ipc.frames import frame
 from ha.ipc.hello import PROTOCOL, Hello
 from ha.machine import Message
-from ha.rmd.io.loop import STOP_ASKED
 from ha.rmd.msg import GetWorkers, LeaveCluster, ResetNode, StartWorker, StopWorker, Workers
 from tests.real.rmd_node import Node, alive, children_of, stat_of
 from tests.real.waiting import wait_for
@@ -192,10 +191,12 @@ def test_a_stop_goes_on_although_rmd_dies_meanwhile() -> None:
         former = node.rmd_pid
         assert former is not None
         stopping = subprocess.Popen(node.command("--stop"), env=node.environment)
-        wait_for((node.root.run_dir / STOP_ASKED).exists, "the stop is noted")
+        asked = "asked the crmd to leave the cluster"
+        wait_for(lambda: asked in node.log(), "the stop has begun")
         os.kill(former, signal.SIGKILL)
         wait_for(lambda: node.rmd_pid not in {None, former}, "apphbd has become the new rmd")
-        wait_for(lambda: node.log().count("asked the crmd to leave the cluster") == 2, "it goes on with the stop")
+        wait_for(lambda: node.log().count(asked) == 2, "it goes on with the stop")
+        assert "spawned: 'apphbd'" in node.log().split(asked)[1], "its workers come first: the node is silent"
         assert stopping.poll() is None
         stopping.kill()
         stopping.wait()

@@ -23,3 +23,5 @@ def test_what_is_stopped_to_the_last_node_starts_again(nodes: int) -> None:
             c.run(node, "rmd")
         wait_for(lambda: c.where("service"), "it runs again")
         c.settle()
+        for node in c.layout.nodes:  # these were not started by the playground's power, and would not end with it
+            c.run(node, "rmd", "--stop")

@@ -70,12 +70,12 @@ class Manager:
         while not self._stopped:
             try:
                 message = self.connection.receive(timeout=0.05)
+                if message.header.message_type is MessageType.method_call:
+                    self._answer(message)
             except TimeoutError:
                 continue
-            except (ConnectionError, OSError):
+            except OSError:  # the bus is gone
                 return
-            if message.header.message_type is MessageType.method_call:
-                self._answer(message)
 
     def _answer(self, message: Message) -> None:
         method = message.header.fields[HeaderFields.member]

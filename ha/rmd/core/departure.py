@@ -3,7 +3,7 @@
 
     HERE ──begin, given up──► LEAVING ──the crmd has left──────────────────────────────► GONE: the workers end
       │                          │ no crmd any more, too late, asked to stop again         ▲
-      └──────────────────────────┴────► STOPPING ──the lrmd has stopped them, one by one───┘
+      └──────────────────────────┴────► STOPPING ──the lrmd has stopped them───────────────┘
                                             └──it cannot──► reset of the node
 
 Rules of this file

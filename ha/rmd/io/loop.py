@@ -96,6 +96,8 @@ class RootSupervisor(Supervisor):
         self._trial_until: Instant = 0
         self._is_tried = False
         self._reload_is_due = False
+        self.resumes_stop = False
+        """The rmd before was asked to stop, and has died."""
         self._kept_channel: int | None = None
         self._silent_since: Instant | None = None
         self._watchdog_at: Instant = 0
@@ -248,6 +250,8 @@ class RootSupervisor(Supervisor):
             self._guard.listen()
             self.channel.beat()  # on a busy machine ten forks may take longer than the pair's deadline
         become_ordinary()
+        if self.resumes_stop:
+            self.stop()  # only now: in that mood nothing is started, and the peers are waiting for a heartbeat
         while True:
             self._judge_mood()
             self._turn()
