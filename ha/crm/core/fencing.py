@@ -232,9 +232,8 @@ class Fencing:
         )
         if configuration.priority_fencing_delay_ms and ours != theirs:
             return (configuration.priority_fencing_delay_ms if theirs > ours else 0), 0
-        return 0, (
-            0 if self.crmd.membership.was_dc_before else RANK_DELAY_DEADTIMES * self.context.settings.deadtime_ms
-        )
+        rank_delay_ms = RANK_DELAY_DEADTIMES * self.context.settings.deadtime_ms
+        return 0, (0 if self.crmd.membership.was_dc_before else rank_delay_ms)
 
     @property
     def is_under_way(self) -> bool:

@@ -391,8 +391,11 @@ class StatusKeeper:
                 and ordered.te_uuid == ended.te_uuid
                 and ordered.transition_id < ended.transition_id
             )
-            has_ended = is_ending(entry) and result.operation in ("stop", entry["operation"])  # for whoever it was
-            if entry.get("transition-key") == result.user_data or has_ended or (has_stopped and is_earlier):
+            if (
+                entry.get("transition-key") == result.user_data
+                or _answers(result, entry)
+                or (has_stopped and is_earlier)
+            ):
                 dropped = self.copy.drop_operation(node, name, number)
         return dropped
 
@@ -519,3 +522,10 @@ class StatusKeeper:
                 self.crmd.ground.write("delete-all", xpath=write.xpath)
             else:
                 self.crmd.ground.write("modify", scope="status", xml=write.xml, durable=durable)
+
+
+def _answers(result: OperationResult, pending: Mapping[str, str]) -> bool:
+    """Of those that stand beside the last result. Ordered again, an operation ends under the later order's key."""
+    if is_ending(pending):
+        return result.operation in ("stop", pending["operation"])
+    return result.operation == pending.get("operation") == "promote" and result.status != "cancelled"

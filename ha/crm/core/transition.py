@@ -131,14 +131,23 @@ class Transition:
     def may_run_on(self) -> bool:
         """Whether all that is under way has begun for certain, and is nothing that must not be cut in two."""
         return all(
-            order.seen and isinstance(order.what, RunOperation) and _is_undisturbed(order.what)
+            order.seen and isinstance(order.what, RunOperation) and self._is_undisturbed(order.what)
             for order in self.outstanding.values()
         )
+
+    def _is_undisturbed(self, order: RunOperation) -> bool:
+        """Only the transition that has ordered a start or stop tells the other instances afterwards. But the grace has
+        no time for one chain of stops to wait for another (P1)."""
+        if order.operation in STOPS and self.crmd.membership.is_cut_off:
+            return True
+        is_announced = order.operation in ("start", "stop") and is_true(order.meta.get("notify"))
+        return order.operation in UNDISTURBED and not is_announced
 
     @property
     def _knows_half(self) -> bool:
         """What has not answered yet would count as stopped, and what has would be moved to suit that."""
-        return self.has_found_active and any(_is_probe(order.what) for order in self.outstanding.values())
+        is_probing = any(_is_probe(order.what) for order in self.outstanding.values())
+        return self.has_found_active and is_probing and not self.crmd.membership.is_cut_off
 
     def _wait_no_longer(self) -> None:
         """Something is under way for long: of an aborted transition, or of one that has ended."""
@@ -513,12 +522,6 @@ class Transition:
 
 def _is_probe(what: What) -> bool:
     return isinstance(what, RunOperation) and (what.operation, what.interval_ms) == ("monitor", 0)
-
-
-def _is_undisturbed(order: RunOperation) -> bool:
-    """Only the transition that has ordered a start or stop tells the other instances afterwards."""
-    is_announced = order.operation in ("start", "stop") and is_true(order.meta.get("notify"))
-    return order.operation in UNDISTURBED and not is_announced
 
 
 def _resource(request: RequestAction) -> Resource:
