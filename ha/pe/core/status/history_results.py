@@ -27,6 +27,7 @@ from ha.pe.model.action import FIRST_IMPLIES_THEN, OnFail
 from ha.pe.model.cluster import FailedOperation, ParameterCheck
 from ha.pe.model.element import Element
 from ha.pe.model.history import (
+    ANNOUNCED,
     DEGRADED,
     DEGRADED_PROMOTED,
     FAILED_PROMOTED,
@@ -108,6 +109,8 @@ def _check_expiry(entry: Entry) -> bool:
     resource, node, cluster = entry.resource, entry.node, entry.resource.cluster
     if entry.execution is Execution.NOT_INSTALLED:
         return False
+    if entry.execution is Execution.PENDING and entry.element.get("crm-debug-origin") in (UNDER_WAY, ANNOUNCED):
+        return False  # ours, not Pacemaker's: it has not failed, and goes on however long it takes (P1)
     is_last_failure = entry.id.endswith(LAST_FAILURE)
     timeout_s = ms_to_s(resource.failure_expiration_ms)
     last_run = integer(entry.element.get("last-rc-change"))

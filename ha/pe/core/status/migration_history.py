@@ -164,7 +164,7 @@ def _read_announced_source(entry: Entry, target: str) -> None:
         _lose(resource)
     elif last:
         add_running(resource, node, failed=False)
-        if entry.node.online:
+        if entry.node.online and not resource.cluster.stops_everything:  # else the target would not be stopped (P1)
             resource.migration_source, resource.migration_target = entry.node, node
 
 

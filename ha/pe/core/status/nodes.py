@@ -82,6 +82,8 @@ def _read_node_state(cluster: Cluster, element: Element) -> None:
         # Ours, not Pacemaker's. Who has to stop everything cannot wait for it. It answers no probe.
         node.awaited = node.maintenance = True
         node.probes_allowed = False
+    elif node.out_of_reach:
+        node.maintenance = False  # else a guest that has come from there would be left alone here, too (P1)
     _judge_node(cluster, element, node)
     if not cluster.quorate and node.online and cluster.no_quorum_policy == "fence":
         fence_node(cluster, node, "cluster does not have quorum")
