@@ -7,6 +7,8 @@ which something may be unmanaged or blocked: around that Pacemaker's scheduler d
 
 from __future__ import annotations
 
+from abc import abstractmethod
+
 from ha.sim.agents import AgentCall, AgentOutcome, Agents
 from ha.sim.faults import Trouble
 from ha.sim.node import Node
@@ -39,9 +41,9 @@ class Constraint(Watcher):
     def agent_ended(self, node: Node, call: AgentCall, outcome: AgentOutcome) -> None:
         self._may_be_blocked |= call.operation == "stop" and outcome.rc != 0
 
+    @abstractmethod
     def judge(self, agents: Agents, call: AgentCall) -> str:
         """What is wrong with beginning it now; "" for nothing."""
-        raise NotImplementedError
 
 
 class InOrder(Constraint):
