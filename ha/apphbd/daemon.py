@@ -12,7 +12,7 @@ from ha.apphbd.core import build
 from ha.apphbd.io import in_force, lease_file
 from ha.apphbd.io.beats import inherited_line
 from ha.apphbd.io.loop import Loop, boot_time_ms
-from ha.apphbd.io.realtime import become_realtime
+from ha.apphbd.io.realtime import PRIORITY, lock_memory, stop_collecting, take_priority
 from ha.apphbd.io.rmd import Rmd, Succession, short_lives
 from ha.apphbd.io.watchdog import Watchdog, WatchdogError
 from ha.apphbd.model import Settings, read_apphbd_cf, watchdog_of_ha_cf
@@ -61,12 +61,17 @@ def main(root: Root) -> int:
         lease_until=lease_until,
     )
     loop = Loop(machine, root=root, line=inherited_line(), rmd=rmd, watchdog=watchdog)
-    for warning in (*settings.warnings, *(become_realtime() if settings.realtime else [])):
+    if settings.realtime:
+        stop_collecting()
+    for warning in (*settings.warnings, *(take_priority(PRIORITY) if settings.realtime else [])):
         loop.note("info", warning)
     if watchdog is not None:
         loop.note("info", watchdog.identity())
         if reasons := watchdog.boot_reasons():
             loop.note("warning", f"watchdog {watchdog.device} on the machine's last reset: {', '.join(reasons)}")
+    loop.begin()
+    for warning in lock_memory() if settings.realtime else []:
+        loop.note("info", warning)
     status = loop.run()
     in_force.keep(root, None)
     return status

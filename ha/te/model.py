@@ -41,6 +41,8 @@ _UNITS_MS: Mapping[str, float] = {
 }
 _DURATION = re.compile(r"\s*(\d{1,15})\s*([a-z]*)\s*")
 
+_NUMBER = re.compile(r"-?\d{1,15}")
+
 
 class GraphError(ValueError):
     """The graph cannot be carried out; the text names the element and the rule it breaks."""
@@ -216,7 +218,7 @@ def _integer(element: etree._Element, name: str, default: int | None = None) -> 
 def _number(value: str, element: etree._Element, name: str) -> int:
     if value == "INFINITY":
         return 1_000_000
-    if re.fullmatch(r"-?\d{1,15}", value) is None:
+    if _NUMBER.fullmatch(value) is None:
         raise GraphError(f"line {element.sourceline}: {name}={value!r} of <{element.tag}> is no number")
     return int(value)
 

@@ -149,8 +149,8 @@ class Loop:
 
     # The life of apphbd ----------------------------------------------------------------------------------------------
 
-    def run(self) -> int:
-        """Until SIGTERM; returns the exit status. Raises Succession when rmd has to be replaced."""
+    def begin(self) -> None:
+        """The first step: rmd hears of us, and the watchdog is petted."""
         read, write = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.signal(signal.SIGTERM, self._asked_to_stop)
         signal.signal(signal.SIGINT, self._asked_to_stop)
@@ -158,6 +158,9 @@ class Loop:
         self.watch(read, lambda: self._woken(read))
         self._events.append(Started(self._incarnation, int.from_bytes(os.urandom(7)), {}))
         self._drain()
+
+    def run(self) -> int:
+        """After `begin`, until SIGTERM; returns the exit status. Raises Succession when rmd has to be replaced."""
         while not self._stopping:
             self.turn()
         if self._rmd is not None:

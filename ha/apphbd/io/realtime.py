@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Real-time scheduling and locked memory, where the system permits them.
 
-Source: sched(7), mlock(2). Measured: with both, a 100 ms tick under 40 busy processes is late by 1.5 ms at most.
+Source: sched(7), mlock(2). Measured: with both, a 100 ms tick under 40 busy processes is late by 1.5 ms at most, and by
+15 ms without.
 """
 
 from __future__ import annotations
@@ -10,47 +11,93 @@ import contextlib
 import ctypes
 import gc
 import os
+import resource
+from collections.abc import Iterator
 
 PRIORITY = 2
-"""Of SCHED_RR: above ccm, which has the lowest, and so above everything that is not real-time."""
+"""apphbd's, of SCHED_RR: above ccm, which has the lowest, and so above everything that is not real-time."""
 
 HURRIED = os.SCHED_FIFO | os.SCHED_RESET_ON_FORK
-"""No process of a node has this policy but while it starts."""
+"""No worker has this policy but while it starts."""
 
 MCL_CURRENT = 1
 MCL_FUTURE = 2
 MCL_ONFAULT = 4
 """Lock pages as they are first used: the image of the process that forked us is not pulled in as a whole."""
 
+CAP_IPC_LOCK = 14
 
-def become_realtime() -> list[str]:
-    """Returns what could not be had, as sentences. Turns the garbage collector off: its pauses are the longest."""
+_libc = ctypes.CDLL(None, use_errno=True)
+
+
+def stop_collecting() -> None:
+    """The garbage collector's pauses are the longest."""
     gc.freeze()
     gc.disable()
-    refused = []
+
+
+def take_priority(priority: int) -> list[str]:
+    """Of SCHED_RR, for this thread alone. Returns what could not be had, as sentences."""
     try:
-        os.sched_setscheduler(0, os.SCHED_RR | os.SCHED_RESET_ON_FORK, os.sched_param(PRIORITY))
+        os.sched_setscheduler(0, os.SCHED_RR | os.SCHED_RESET_ON_FORK, os.sched_param(priority))
     except PermissionError:
-        refused.append("no right to real-time scheduling (CAP_SYS_NICE or RLIMIT_RTPRIO)")
-    libc = ctypes.CDLL(None, use_errno=True)
-    if libc.mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0:
-        refused.append(f"memory is not locked: {os.strerror(ctypes.get_errno())} (CAP_IPC_LOCK or RLIMIT_MEMLOCK)")
-    return refused
+        return ["no right to real-time priority (RLIMIT_RTPRIO, CAP_SYS_NICE): under load we may be late"]
+    return []
+
+
+def lock_memory() -> list[str]:
+    """Only where no limit can make a later allocation fail. Returns what could not be had, as sentences.
+
+    It takes 3 ms: a worker that is missed lets the others hear of it first."""
+    refused = "no right to lock memory (RLIMIT_MEMLOCK, CAP_IPC_LOCK): if the node swaps we may be late"
+    with contextlib.suppress(ValueError, OSError):
+        resource.setrlimit(resource.RLIMIT_MEMLOCK, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
+    if resource.getrlimit(resource.RLIMIT_MEMLOCK)[0] != resource.RLIM_INFINITY and not _is_capable(CAP_IPC_LOCK):
+        return [refused]
+    if _libc.mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0:
+        return [f"{refused}: {os.strerror(ctypes.get_errno())}"]
+    return []
+
+
+def _is_capable(capability: int) -> bool:
+    with open("/proc/self/status", "rb") as status:
+        return any(int(line.split()[1], 16) >> capability & 1 for line in status if line.startswith(b"CapEff:"))
 
 
 def become_ordinary() -> None:
     """Give both up: in an rmd that apphbd has become, say, once its workers run."""
-    if os.sched_getscheduler(0) & ~os.SCHED_RESET_ON_FORK != os.SCHED_OTHER:
+    _leave_real_time()
+    _libc.munlockall()
+
+
+def _leave_real_time() -> None:
+    if os.sched_getscheduler(0) & ~os.SCHED_RESET_ON_FORK == os.SCHED_OTHER:
+        return
+    try:
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
-    ctypes.CDLL(None).munlockall()
+    except PermissionError:  # only root may clear the flag
+        os.sched_setscheduler(0, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))
 
 
-def hurry(apphbd_pid: int) -> None:
+def hurry(apphbd_pid: int, policy: int = HURRIED) -> bool:
     """For a worker that is missed, until its first beat: nothing ordinary holds it up. Only below an apphbd that has
     real-time priority, and so would find it hung. What it forks, and its threads, are ordinary."""
     with contextlib.suppress(PermissionError, ProcessLookupError):
         if apphbd_pid and os.sched_getparam(apphbd_pid).sched_priority == PRIORITY:
-            os.sched_setscheduler(0, HURRIED, os.sched_param(PRIORITY - 1))
+            os.sched_setscheduler(0, policy, os.sched_param(PRIORITY - 1))
+            return True
+    return False
+
+
+@contextlib.contextmanager
+def hurried_fork(apphbd_pid: int) -> Iterator[None]:
+    """In rmd, which hands the priority down: on a busy machine the fork would wait long for its turn to take it."""
+    is_raised = os.sched_getscheduler(0) == os.SCHED_OTHER and hurry(apphbd_pid, os.SCHED_FIFO)
+    try:
+        yield
+    finally:
+        if is_raised:
+            _leave_real_time()
 
 
 def slow_down(pid: int = 0) -> None:

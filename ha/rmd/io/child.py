@@ -16,7 +16,6 @@ import ctypes
 import fcntl
 import gc
 import os
-import random
 import signal
 import sys
 import traceback
@@ -47,9 +46,11 @@ _libc = ctypes.CDLL(None, use_errno=True)
 """Loaded in rmd, so that nothing has to be looked up in the fork."""
 
 
-def block_signals() -> set[signal.Signals]:
-    """Before the fork. Returns what was blocked, for `signal.pthread_sigmask` in the parent."""
-    return {signal.Signals(number) for number in signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())}
+def block_signals() -> set[int | signal.Signals]:
+    """Before the fork. Returns what was blocked, for `signal.pthread_sigmask` in the parent.
+
+    The other signals do the same in both processes, and to name all 64 takes Python a millisecond on each side."""
+    return signal.pthread_sigmask(signal.SIG_BLOCK, HANDLED_BY_RMD)
 
 
 def begin(*, executes: bool) -> None:
@@ -98,7 +99,6 @@ def bind_to_parent(parent: int) -> None:
 def run(name: str, node: str, main: Callable[[Root], int], root: Root) -> NoReturn:
     """Call the worker's main and leave with its status."""
     setproctitle(f"ha-{name} {node}")
-    random.seed()
     status = EXIT_CRASHED
     try:
         status = main(root)

@@ -21,7 +21,7 @@ from supervisor.process import Subprocess
 from supervisor.states import RUNNING_STATES, ProcessStates
 
 from ha.apphbd.io.pulse import make_page
-from ha.apphbd.io.realtime import hurry, slow_down
+from ha.apphbd.io.realtime import hurried_fork, hurry, slow_down
 from ha.apphbd.io.rmd import CHANNEL_VARIABLE
 from ha.apphbd.msg import BEATS_VARIABLE, PULSE_VARIABLE
 from ha.machine import Instant
@@ -142,10 +142,16 @@ class Worker(Subprocess):
             self.supervisor.beat_line.drain()
         elif self.watched:
             self._open_pulse()
-        pid: int | None = super().spawn()
+        with hurried_fork(self._hurried_below()):
+            pid: int | None = super().spawn()
         if self.state == ProcessStates.BACKOFF:
             self._not_started()
         return pid
+
+    def _hurried_below(self) -> int:
+        """The pid of apphbd if this is a worker that is missed, else 0."""
+        apphbd = self.supervisor.worker(APPHBD)
+        return apphbd.pid if apphbd is not None and self.was_ready and self.watched else 0
 
     def open_notify_socket(self) -> None:
         """Before the fork. Raises OSError for a program that has to be heard; any other runs without."""
@@ -195,8 +201,7 @@ class Worker(Subprocess):
         return result
 
     def _spawn_as_child(self, filename: str, argv: list[str]) -> None:
-        if self.was_ready and self.watched and not self.recovery.rtprio and (apphbd := self.supervisor.worker(APPHBD)):
-            hurry(apphbd.pid)
+        hurry(self._hurried_below())
         child.begin(executes=self.function is None)
         if self.function is not None:
             self._become_worker()
