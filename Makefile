@@ -63,8 +63,9 @@ compiled: setup ## the same cases against the scheduler as machine code, built i
 	COMPILED=1 $(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --target build/compiled .
 	PYTHONSAFEPATH=1 PYTHONPATH=build/compiled:. $(MAKE) conformance
 
-fuzz: setup ## spoilt input for every parser: make fuzz EXAMPLES=1000000
+fuzz: setup ## spoilt input for every parser, senseless requests for every core: make fuzz EXAMPLES=1000000
 	$(BIN)/python -m tests.fuzz --examples $(EXAMPLES)
+	$(BIN)/python -m tests.fuzz.programs
 
 chaos: setup ## kill, freeze and cut for a while: lab hosts with fencing (root, HA_LAB), else a playground: make chaos MINUTES=30
 	@if [ "$$(id -u)" = 0 ] && [ -f "$(HA_LAB)/lab.py" ]; then HA_LAB='$(HA_LAB)' $(BIN)/python -m tests.real.lab_chaos --minutes $(MINUTES); \

@@ -99,6 +99,8 @@ def _become_server(end: socket.socket, spool: Spool, title: str) -> NoReturn:
         signal.pthread_sigmask(signal.SIG_SETMASK, set())
         setproctitle.setproctitle(title)
         _Server(socket.socket(fileno=descriptor), spool).serve()
+    except ConnectionError:
+        os._exit(0)  # the worker has ended before it read an answer
     except BaseException:
         traceback.print_exc()
         raise

@@ -53,7 +53,7 @@ class PowerSwitch:
         duration_ms = SWITCH_MS + (fault.extra_ms if fault and fault.kind == "slow" else 0)
         timed_out = bool(fault and fault.kind == "hangs") or duration_ms >= timeout_ms
         duration_ms = min(duration_ms, timeout_ms) if not (fault and fault.kind == "hangs") else timeout_ms
-        ok = not timed_out and not (fault and fault.kind == "fails")
+        ok = not timed_out and not (fault and fault.kind == "fails") and target in self.world.nodes
         lies = fault is not None and fault.kind == "lies"
         late_ms = fault.extra_ms if fault and fault.kind == "late" else 0
         boot = executor.boot

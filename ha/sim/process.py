@@ -154,7 +154,7 @@ class Process:
 
     def _from_socket(self, sender: Local | Client, data: bytes) -> Event:
         message = codec.decode(data)
-        if isinstance(message, Deliver):
+        if isinstance(message, Deliver) and isinstance(sender, Local):
             assert sender in ground.CARRIERS, f"{self!r}: only the ground delivers, not {sender}"
             return Received(Remote(message.from_node, message.from_module), codec.decode(message.body))
         return Received(sender, message)

@@ -19,6 +19,7 @@ from ha.ccm.msg import MembershipEvent, Synchronized, View
 from ha.crm.model import FEATURE_SET
 from ha.heartbeat import core as heartbeat_core
 from ha.heartbeat.model import AuthKeys, HaCf, parse, parse_authkeys
+from ha.heartbeat.model.api import ApiHangUp, ApiSend
 from ha.machine import Client, Effect, Event, Instant, Local, Machine, Members, Received, Send
 from ha.recording import Header, RecordingError
 from ha.sim.adapters import cib, lrm, pe, register, stonith
@@ -26,7 +27,7 @@ from ha.sim.administrators import LIVE
 from ha.sim.network import PING_ADDRESS
 from ha.sim.plan import REPLICA, Plan
 from ha.sim.promises import all_promises
-from ha.sim.world import Setup, Stack, WorkerKind, World, Wrap
+from ha.sim.world import Service, Setup, Stack, WorkerKind, World, Wrap
 
 OLDER_FEATURE_SET = "3.1.0"
 KEYS = f"auth 1\n1 chacha20-poly1305 {bytes(range(32)).hex()}\n"
@@ -131,6 +132,12 @@ class Listener:
         return []
 
 
+CLASSIC_API: dict[type, Service] = dict.fromkeys(
+    (ApiSend, ApiHangUp), lambda process, operation, request: process.finish(operation, None)
+)
+"""Nobody is connected to heartbeat's classic socket here."""
+
+
 def production(options: dict[str, str]) -> Stack:
     """Options: `profile`, `media`, `tie_breaker`, `deadtime`, `detector`, `older` (the node that runs an older
     release); `layers=ground` leaves all above ccm out.
@@ -153,7 +160,7 @@ def production(options: dict[str, str]) -> Stack:
         WorkerKind("pengine", _pengine, on_demand=True),
         WorkerKind("tengine", _tengine, on_demand=True),
     )
-    twins = (cib.SERVICES, lrm.SERVICES, stonith.SERVICES, pe.SERVICES, register.SERVICES)
+    twins = (CLASSIC_API, cib.SERVICES, lrm.SERVICES, stonith.SERVICES, pe.SERVICES, register.SERVICES)
     return Stack((*ground, *above), {kind: serve for services in twins for kind, serve in services.items()})
 
 

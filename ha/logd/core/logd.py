@@ -61,6 +61,9 @@ MAX_BATCH_LINES = 2_000
 MAX_MODULES = 200
 """Modules with a level or a count of their own; a name beyond that shares the level of all."""
 
+MAX_COUNT = 2**63 - 1
+"""Of dropped lines, whatever a sender claims: a greater number could not be put into a message."""
+
 GATHER_MS = 50
 """After a write, lines below "error" wait so long for others: a recovery says much, and needs the processors."""
 
@@ -253,7 +256,7 @@ class Logd:
 
     def _count(self, module: str, number: int) -> None:
         if module in self._dropped or len(self._dropped) < MAX_MODULES:
-            self._dropped[module] = self._dropped.get(module, 0) + number
+            self._dropped[module] = max(0, min(self._dropped.get(module, 0) + number, MAX_COUNT))
 
     # logd's own words ------------------------------------------------------------------------------------------------
 

@@ -8,6 +8,7 @@ import json
 
 import pytest
 
+from ha.ipc import codec
 from ha.logd.core import build
 from ha.logd.core.logd import GATHER_MS, MAX_QUEUED_LINES
 from ha.logd.model import Settings, Write, Written
@@ -149,6 +150,15 @@ def test_lines_a_worker_dropped_are_counted_and_told() -> None:
     assert "17 lines of cib were dropped: its queue was full" in written(effects)[0][1]
     replies = logd.step(Received(PROGRAM, GetLevels()), 10)
     assert replies == [Reply(PROGRAM, Levels(levels={"": "info"}, dropped={"cib": 17}))]
+
+
+@pytest.mark.parametrize("claimed", [2**64 - 1, -(2**63)])
+def test_no_claim_of_dropped_lines_makes_a_count_that_cannot_be_told(claimed: int) -> None:
+    logd = machine()
+    take(logd, *[record("x", dropped=claimed)] * 2)
+    (reply,) = logd.step(Received(PROGRAM, GetLevels()), 10)
+    assert isinstance(reply, Reply)
+    assert codec.decode(codec.encode(reply.message)) == reply.message
 
 
 def test_a_flood_is_bounded_counted_and_told() -> None:

@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
+import select
 import signal
 import socket
 import subprocess
@@ -157,6 +158,14 @@ def test_a_spare_runner_ends_with_its_server(bench: Bench) -> None:
         assert not has_ended(life.fileno())
         bench.server.kill()
         wait_for(lambda: has_ended(life.fileno()), "it ends")
+
+
+def test_a_server_ends_in_peace_when_its_worker_leaves_an_answer_unread(tmp_path: Path) -> None:
+    server = ForkServer.start(Spool(tmp_path), "ha-runners test")
+    server.request("unknown")
+    assert select.select([server.socket], [], [], 10)[0]
+    server.socket.close()
+    assert os.waitpid(server.pid, 0)[1] == 0
 
 
 def test_kill(bench: Bench, tmp_path: Path) -> None:
