@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 HERE = Path(__file__).parent
-NEED_THE_LAB = {"failover", "false_alarms", "held_up", "lab_stack", "service_gaps"}
+NEED_THE_LAB = {"at_rest", "failover", "false_alarms", "held_up", "lab_stack", "service_gaps"}
 
 
 def names() -> list[str]:

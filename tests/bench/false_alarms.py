@@ -20,7 +20,6 @@ from __future__ import annotations
 import argparse
 import contextlib
 import datetime
-import os
 import random
 import re
 import subprocess
@@ -34,6 +33,7 @@ from typing import Any
 
 from tests.bench.lab_stack import load_lab, prepare
 from tests.bench.restart_latency import pause
+from tests.real.hogs import hogs
 
 HOSTS = 5
 HOGS_PER_CORE = 40
@@ -169,16 +169,6 @@ class Figures:
 
 
 @contextlib.contextmanager
-def hogs(_labs: list[Any]) -> Iterator[None]:
-    """Each in a session of its own, as a host's daemons are: the kernel may share the processors out by sessions."""
-    with contextlib.ExitStack() as running:
-        for _ in range(HOGS_PER_CORE * (os.cpu_count() or 1)):
-            hog = running.enter_context(subprocess.Popen(["sh", "-c", "while :; do :; done"], start_new_session=True))
-            running.callback(hog.kill)
-        yield
-
-
-@contextlib.contextmanager
 def memory(_labs: list[Any]) -> Iterator[None]:
     with subprocess.Popen([sys.executable, "-c", TAKE_MEMORY]) as taker:
         try:
@@ -199,7 +189,7 @@ def loss(percent: int) -> Callable[[Any], contextlib.AbstractContextManager[None
 
 TROUBLES = {
     "none": lambda _labs: contextlib.nullcontext(),
-    "hogs": hogs,
+    "hogs": lambda _labs: hogs(HOGS_PER_CORE),
     "memory": memory,
     "loss-1": loss(1),
     "loss-5": loss(5),

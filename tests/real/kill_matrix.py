@@ -2,13 +2,16 @@
 """Every worker is killed, frozen and crashed in turn, on every node: no service may notice, every worker must be back.
 
     python -m tests.real.kill_matrix [--mode idle] [--rounds 3] [--nodes 3] [--profile default] [--worker W] [--seed 1]
+                                     [--clusters 1]
 
 idle        nothing else happens
+load        every processor is kept busy
 transition  a slow service is moved by an operator's order, and the blow falls while its stop or start is running
 dc-change   the DC's crmd is killed at the same time
 
 Judged by the agents' own append-only log, not by our status: nothing is started twice, stopped or moved without an
-order, and what was ordered is done once. Prints a table of how long each worker was away.
+order, and what was ordered is done once. Prints a table of how long each worker was away. Most of a blow is
+waiting: several clusters side by side share the rounds, at the price of some of each other's noise in the times.
 """
 
 from __future__ import annotations
@@ -24,17 +27,20 @@ import sys
 import time
 from collections import defaultdict
 from collections.abc import Callable, Sequence
+from concurrent.futures import ProcessPoolExecutor
 from datetime import datetime
+from functools import partial
 from typing import Literal, TypeAlias
 
 from ha.crm.core.engines import ENGINES
 from ha.ipc.links import WORKERS
 from ha.rmd.core.restarts import WELL_MS
 from tests.real import cluster
+from tests.real.hogs import hogs
 from tests.real.waiting import wait_for
 
-Mode: TypeAlias = Literal["idle", "transition", "dc-change"]
-MODES: tuple[Mode, ...] = ("idle", "transition", "dc-change")
+Mode: TypeAlias = Literal["idle", "load", "transition", "dc-change"]
+MODES: tuple[Mode, ...] = ("idle", "load", "transition", "dc-change")
 SIGNALS = (signal.SIGKILL, signal.SIGSTOP, signal.SIGSEGV)
 Figures: TypeAlias = dict[tuple[str, str], list[float]]
 """(signal, worker) -> seconds until a new process was ready."""
@@ -47,6 +53,9 @@ BACK_TIMEOUT_S = 20
 DONE_TIMEOUT_S = 60
 MAX_DELAY_S = 0.4
 """Between what else is going on and the blow."""
+
+BUDGET_MS = 20
+"""From a worker's death until the next one is ready, by the median (design section 11)."""
 
 CRMD_REST_S = 4.5
 """Between two deaths of the DC's crmd by this mode, which may be followed by its own turn: more than 30 in 60 s are too
@@ -203,6 +212,23 @@ def print_table(figures: Figures) -> None:
     print(f"{'worker':<12}{'signal':<10}{'median ms':>10}{'worst ms':>10}{'times':>7}")
     for (hit, worker), took in sorted(figures.items(), key=lambda item: (item[0][1], item[0][0])):
         print(f"{worker:<12}{hit:<10}{statistics.median(took) * 1000:>10.0f}{max(took) * 1000:>10.0f}{len(took):>7}")
+    deaths = [took for (hit, _), times in figures.items() if hit != signal.SIGSTOP.name for took in times]
+    if deaths:
+        print(f"after a death, of all together: median {statistics.median(deaths) * 1000:.1f} ms (budget {BUDGET_MS})")
+    print(f"{sum(map(len, figures.values()))} blows: all came back, and no service was touched without an order")
+
+
+def share_of_cluster(options: argparse.Namespace, number: int) -> Figures:
+    with cluster.running(options.nodes, options.profile) as c:
+        return run(
+            c,
+            len(range(number, options.rounds, options.clusters)),
+            tell=lambda text: print(text, flush=True),
+            workers=options.worker or WORKERS,
+            signals=[signal.Signals[name] for name in options.signal] if options.signal else SIGNALS,
+            mode=options.mode,
+            seed=options.seed + number,
+        )
 
 
 def main() -> int:
@@ -214,18 +240,13 @@ def main() -> int:
     parser.add_argument("--signal", action="append", choices=[s.name for s in SIGNALS], help="only this one")
     parser.add_argument("--profile", default="default", choices=["default", "fast"])
     parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--clusters", type=int, default=1, help="side by side")
     options = parser.parse_args()
-    signals = [signal.Signals[name] for name in options.signal] if options.signal else SIGNALS
-    with cluster.running(options.nodes, options.profile) as c:
-        figures = run(
-            c,
-            options.rounds,
-            tell=lambda text: print(text, flush=True),
-            workers=options.worker or WORKERS,
-            signals=signals,
-            mode=options.mode,
-            seed=options.seed,
-        )
+    figures: Figures = defaultdict(list)
+    with hogs(per_core=int(options.mode == "load")), ProcessPoolExecutor(options.clusters) as pool:
+        for share in pool.map(partial(share_of_cluster, options), range(options.clusters)):
+            for cell, times in share.items():
+                figures[cell] += times
     print_table(figures)
     return 0
 

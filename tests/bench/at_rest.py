@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Memory, processor time and packets of a node at rest, beside Pacemaker with Corosync in one run (root, the lab).
+
+    python -m tests.bench.at_rest [--hosts 3] [--seconds 60]
+
+Both clusters stand side by side with one service each, and are watched in the same seconds. Means of the hosts; memory
+is the number of distinct pages of the cluster manager's processes, processor time that of the whole host, agents
+included. `tests.bench.footprint` tells ours process by process, without a lab.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+from tests.bench.lab_stack import prepare
+
+STACKS = ("ours", "pacemaker")
+SETTLE_S = 30
+"""Corosync says more while its links are new."""
+COLUMNS = {"distinct": "MB", "cpu%": "% of a core", "tx p/s": "packets/s sent", "tx B/s": "bytes/s sent"}
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--hosts", type=int, default=3)
+    parser.add_argument("--seconds", type=float, default=60)
+    options = parser.parse_args()
+    if not prepare():
+        return 0
+    import measure
+
+    settle, watch = measure.footprint(argparse.Namespace(settle=SETTLE_S, watch=options.seconds))
+    with contextlib.ExitStack() as labs, ThreadPoolExecutor(len(STACKS)) as pool:
+        rigs = []
+        for stack in STACKS:
+            print(f"starting {stack}", file=sys.stderr, flush=True)
+            wanted = argparse.Namespace(stack=stack, hosts=options.hosts, settings=[], daemon=None, resource=True)
+            rigs.append(measure.Rig(wanted, 0))
+            labs.callback(rigs[-1].lab.destroy)
+        list(pool.map(settle, rigs))
+        samples = list(pool.map(watch, rigs))
+    print(f"| {options.hosts} hosts | {' | '.join(COLUMNS.values())} |\n{'|---' * (len(COLUMNS) + 1)}|")
+    for stack, sample in zip(STACKS, samples, strict=True):
+        figures = [f"{sample[f'mean {column}']:.1f}" for column in COLUMNS]
+        print(f"| {stack} | {' | '.join(figures)} |")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
