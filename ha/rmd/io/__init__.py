@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What rmd touches. Everything that overrides supervisor's inner methods is in three files: options, process, loop.
+"""What rmd touches. Everything that overrides supervisor's inner methods is in options, process, loop and rpc.
 
 options      where supervisor's configuration comes from
 process      one worker or program: forked, reaped, restarted
@@ -7,6 +7,7 @@ child        what happens in the fork until the worker's main is called
 loop         the supervisor itself: waits, reaps, restarts, stops in good order
 guard        dealings with apphbd, and what becomes of the hung
 requests     rmd.sock: what the crmd and programs ask
+rpc          what supervisorctl calls
 pair         rmd's end of the channel to apphbd
 evidence     what is known of a worker before it is killed
 reset        resets the machine

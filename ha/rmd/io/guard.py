@@ -78,7 +78,7 @@ class Guard:
             self.channel.send(Gone(module=worker.name, pid=pid))
             return
         self.close()
-        if worker.state == ProcessStates.STOPPED and not self.supervisor.stopping:
+        if worker.state == ProcessStates.STOPPED and not worker.is_wanted and not self.supervisor.stopping:
             self.supervisor.warn("apphbd is stopped: nobody watches the workers, and nobody pets the watchdog")
 
     def _tell_everything(self, apphbd: Worker) -> None:

@@ -34,6 +34,7 @@ from ha.machine import Instant, Level
 from ha.rmd.core.departure import Alive, AskCrmd, AskLrmd, Departure, EndWorkers, Order, Phase, ResetNode, Tell
 from ha.rmd.core.dependants import dependants_of
 from ha.rmd.core.handover import Handover, rounds
+from ha.rmd.core.vital import StopsByHand
 from ha.rmd.io import evidence, handover, image
 from ha.rmd.io.guard import UNCONFIRMED_KILL_MS, Guard
 from ha.rmd.io.lease import LeaseKeeper
@@ -86,6 +87,7 @@ class RootSupervisor(Supervisor):
         self._guard = Guard(self, settings, self._reset)
         self._departure = Departure(settings.leave_timeout_ms)
         self.recoveries = RecoveryRunner(self, settings.recoveries)
+        self.stops_by_hand = StopsByHand()
         self._requests: Requests | None = None
         self._journal = Journal("rmd", node, root)
         self._readers: dict[int, Callable[[], None]] = {}
@@ -164,6 +166,14 @@ class RootSupervisor(Supervisor):
     def stop(self) -> None:
         """As an operator's order."""
         self.options.mood = SupervisorStates.SHUTDOWN
+
+    def stop_by_hand(self, worker: Worker) -> None:
+        """On an operator's word, not the crmd's: a vital worker is started again as soon as it has ended."""
+        comes_back = worker.recovery.vital and worker.is_wanted
+        worker.ensure_stopped()
+        if comes_back:
+            worker.start_after_stop = True
+            self.stops_by_hand.stopped(worker.name, self.now())
 
     def escalate(self, kind: Escalation, worker: str, text: str) -> None:
         """The worker is given up, unless `kind` is KEEP."""
@@ -273,6 +283,8 @@ class RootSupervisor(Supervisor):
         self.tick()
         self._judge_readiness()
         self._judge_root()
+        for warning in self.stops_by_hand.warnings(self.now()):
+            self.critical(warning)
         self._journal.flush()
         self._guard.turn()
         self.recoveries.turn()

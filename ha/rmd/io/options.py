@@ -62,7 +62,7 @@ file={socket}
 chmod=0700
 
 [rpcinterface:supervisor]
-supervisor.rpcinterface_factory=supervisor.rpcinterface:make_main_rpcinterface
+supervisor.rpcinterface_factory=ha.rmd.io.rpc:RootInterface
 
 [include]
 files={stanzas}/*.conf

@@ -129,6 +129,8 @@ class Requests:
             self._door.complain(f"{sender} asks for {name}, which is in no stanza")
         elif start and self.supervisor.accepts_starts:
             worker.ensure_started()
+        elif not start and isinstance(sender, Client):
+            self.supervisor.stop_by_hand(worker)
         elif not start:
             worker.ensure_stopped()
 

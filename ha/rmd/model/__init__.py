@@ -10,6 +10,7 @@ worker that is forked from rmd's own image. What supervisor has no key for stand
     HA_RESTART_WITH       other stanzas, separated by commas: when one of them dies, this one is started anew too,
                           after it                                                                         (none)
     HA_RTPRIO             real-time priority of a worker and its threads, where permitted; 0: none         (0)
+    HA_VITAL              yes: the node is not safe without it; stopped by hand, it is started again       (no)
 
 What a program's stanza may say beyond that is in ha.rmd.model.notify.
 """
@@ -72,6 +73,7 @@ class Recovery(Struct, frozen=True):
     escalation: Escalation = Escalation.LEAVE
     restart_with: frozenset[str] = frozenset()
     rtprio: int = 0
+    vital: bool = False
 
     @property
     def beats(self) -> bool:
@@ -107,7 +109,10 @@ def recovery(environment: Mapping[str, str], worker: str) -> Recovery:
     rtprio = environment.get("HA_RTPRIO", "0")
     if not is_number(rtprio, 0, 99):
         raise ConfigError(f"{worker}: HA_RTPRIO is 0 to 99, not {rtprio!r}")
-    return replace(result, rtprio=int(rtprio))
+    vital = environment.get("HA_VITAL", "no")
+    if vital not in ("yes", "no"):
+        raise ConfigError(f"{worker}: HA_VITAL is yes or no, not {vital!r}")
+    return replace(result, rtprio=int(rtprio), vital=vital == "yes")
 
 
 def is_number(text: str, low: int, high: int) -> bool:

@@ -44,6 +44,7 @@ def test_the_variables_of_a_stanza() -> None:
         ("HA_RESTARTS", "5/0"),
         ("HA_ESCALATION", "panic"),
         ("HA_RTPRIO", "100"),
+        ("HA_VITAL", "very"),
         ("HA_RESTART_WITH", " , "),
         ("HA_RESTART_WITH", "ccm,cib"),
     ],

@@ -9,7 +9,7 @@ from __future__ import annotations
 import inspect
 
 import pytest
-from supervisor import loggers, options, process, supervisord
+from supervisor import loggers, options, process, rpcinterface, supervisord
 from supervisor.medusa import asyncore_25
 
 
@@ -47,6 +47,11 @@ from supervisor.medusa import asyncore_25
         (supervisord.Supervisor, "ordered_stop_groups_phase_2", ["self"]),
         (supervisord.Supervisor, "shutdown_report", ["self"]),
         (supervisord.Supervisor, "get_process_map", ["self"]),
+        (supervisord.Supervisor, "diff_to_active", ["self"]),
+        (rpcinterface.SupervisorNamespaceRPCInterface, "_update", ["self", "text"]),
+        (rpcinterface.SupervisorNamespaceRPCInterface, "_getAllProcesses", ["self", "lexical"]),
+        (rpcinterface.SupervisorNamespaceRPCInterface, "_getGroupAndProcess", ["self", "name"]),
+        (rpcinterface.SupervisorNamespaceRPCInterface, "_interpretProcessInfo", ["self", "info"]),
         (loggers.Handler, "emit", ["self", "record"]),
     ],
 )

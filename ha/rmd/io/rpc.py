@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What supervisorctl calls: supervisor's own interface, but a vital worker does not stay stopped (ha.rmd.core.vital).
+
+Every method whose name begins without an underscore can be called from outside. One that returns a function is asked
+again until that returns something other than NOT_DONE_YET.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from supervisor.http import NOT_DONE_YET
+from supervisor.rpcinterface import SupervisorNamespaceRPCInterface, isNotRunning, make_allfunc
+from supervisor.states import RUNNING_STATES, ProcessStates
+from supervisor.xmlrpc import Faults, RPCError
+
+from ha.rmd.core.vital import ADVICE
+
+if TYPE_CHECKING:
+    from ha.rmd.io.loop import RootSupervisor
+    from ha.rmd.io.process import Worker
+
+ASK_AGAIN_S = 0.05
+"""As supervisor's own calls."""
+
+
+class RootInterface(SupervisorNamespaceRPCInterface):
+    supervisord: RootSupervisor
+
+    def stopProcess(self, name: str, wait: bool = True) -> Any:
+        self._update("stopProcess")
+        _, worker = self._getGroupAndProcess(name)
+        if worker is None or not worker.recovery.vital or worker.state not in RUNNING_STATES:
+            return super().stopProcess(name, wait)
+        former = worker.pid
+        self.supervisord.stop_by_hand(worker)
+        # By its number: it is never seen in the state STOPPED.
+        return self._deferred(lambda: NOT_DONE_YET if wait and former and worker.pid == former else True)
+
+    def stopProcessGroup(self, name: str, wait: bool = True) -> Any:
+        """`update` begins with this, and would go on to remove a group that runs again."""
+        _, changed, removed = self.supervisord.diff_to_active()
+        if any(config.name == name for config in (*changed, *removed)):
+            workers = self.supervisord.process_groups[name].processes.values()
+            if any(worker.recovery.vital and worker.is_wanted for worker in workers):
+                text = f"{name} is vital (HA_VITAL): rmd --reload puts its stanza in force, and resources run on"
+                raise RPCError(Faults.FAILED, text)
+        return super().stopProcessGroup(name, wait)
+
+    def startProcess(self, name: str, wait: bool = True) -> Any:
+        """The second half of a restart succeeds, although rmd has been quicker."""
+        self._update("startProcess")
+        _, worker = self._getGroupAndProcess(name)
+        if worker is None or worker.name not in self.supervisord.stops_by_hand:
+            return super().startProcess(name, wait)
+        self.supervisord.stops_by_hand.started(worker.name)
+        if not worker.is_wanted:
+            return super().startProcess(name, wait)
+
+        def runs() -> Any:
+            if worker.state == ProcessStates.BACKOFF or not worker.is_wanted:
+                raise RPCError(Faults.ABNORMAL_TERMINATION, name)
+            return NOT_DONE_YET if wait and worker.state != ProcessStates.RUNNING else True
+
+        return self._deferred(runs)
+
+    def startProcessGroup(self, name: str, wait: bool = True) -> Any:
+        self._update("startProcessGroup")
+        if name not in self.supervisord.process_groups:
+            raise RPCError(Faults.BAD_NAME, name)
+        return self._start_all([pair for pair in self._getAllProcesses() if pair[0].config.name == name], wait)
+
+    def startAllProcesses(self, wait: bool = True) -> Any:
+        self._update("startAllProcesses")
+        return self._start_all(self._getAllProcesses(), wait)
+
+    def _start_all(self, processes: list[tuple[Any, Worker]], wait: bool) -> Any:
+        def is_to_start(worker: Worker) -> bool:
+            return bool(isNotRunning(worker)) or worker.name in self.supervisord.stops_by_hand
+
+        return self._deferred(make_allfunc(processes, is_to_start, self.startProcess, wait=wait))
+
+    def _interpretProcessInfo(self, info: dict[str, Any]) -> str:
+        """supervisorctl prints nothing but "stopped" for a stop that succeeds: `status` is where it can be told."""
+        description: str = super()._interpretProcessInfo(info)
+        if info["name"] in self.supervisord.stops_by_hand:
+            return f"{description}; vital, so started again after a stop by hand: {ADVICE}"
+        return description
+
+    def _deferred(self, answer: Callable[[], Any]) -> Callable[[], Any]:
+        vars(answer).update(delay=ASK_AGAIN_S, rpcinterface=self)
+        return answer
