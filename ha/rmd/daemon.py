@@ -107,13 +107,12 @@ def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
         print(f"rmd: {error}", file=sys.stderr)  # each worker does what it can on such a disk
     tempfile.tempdir = str(root.run_dir)  # supervisor wants one, and on a read-only system nothing else is writable
     settings = read_settings(root, takeover=takeover is not None)
-    if takeover is None:
-        read_apphbd_settings(root)  # a mistake in apphbd.cf is better told here than by a dead apphbd
+    # A mistake in apphbd.cf is better told here than by a dead apphbd.
+    has_watchdog = takeover is None and bool(read_apphbd_settings(root).watchdog_device)
     configuration = _read_stanzas(root, foreground=foreground, takeover=takeover is not None)
     if takeover is None and former is None:
         (root.run_dir / STOP_ASKED).unlink(missing_ok=True)
-        # Without a CRM a worker that cannot start has the machine reset: a typing error must not do that.
-        if haresources_mode(root) and refused(root):
+        if _is_refused(root, has_watchdog=has_watchdog):
             return EXIT_CONFIG
     lock = PidFile(root.run_dir / "rmd.pid", wait_ms=TAKEOVER_WAIT_MS if takeover else 0)
     systemd = Systemd(os.environ)
@@ -137,6 +136,14 @@ def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
     if running is not None:
         raise AlreadyRunning(lock.path, running)
     return _detach(root, node, settings, systemd, configuration, lock)
+
+
+def _is_refused(root: Root, *, has_watchdog: bool) -> bool:
+    """Where a worker that cannot start has the machine reset, a typing error must not do that, boot after boot: without
+    a CRM, and with a watchdog, whose driver may not let it be stopped (nowayout). Elsewhere the workers tell of it, and
+    the start is quicker. A second rmd starts nothing: it must only find the first."""
+    resets = has_watchdog or haresources_mode(root)
+    return resets and pidfile.holder(root.run_dir / "rmd.pid") is None and refused(root)
 
 
 def _read_stanzas(root: Root, *, foreground: bool, takeover: bool) -> Path:

@@ -136,6 +136,21 @@ def test_a_typing_error_in_haresources_is_told_before_a_worker_meets_it() -> Non
         assert "auto_failback" in done.stderr
 
 
+@pytest.mark.parametrize(
+    ("ha_cf", "mistake"),
+    [("node n1 n2\nkeepalive soon\n", "keepalive"), ("node n1 n2\nucast lo 127.0.0.1\n", "authkeys")],
+)
+def test_a_mistake_is_told_before_the_watchdog_is_opened(tmp_path: Path, ha_cf: str, mistake: str) -> None:
+    """A driver with nowayout resets the machine whose rmd has ended, and after the boot the mistake is still there."""
+    device = tmp_path / "watchdog"
+    device.touch()
+    with Node({"heartbeat": {"command": "ha.heartbeat.daemon:main"}}, files={"ha.cf": ha_cf}) as node:
+        node.environment["HA_WATCHDOG"] = str(device)
+        done = node.run("--foreground")
+        assert (done.returncode, device.read_bytes(), node.log()) == (78, b"", "")
+        assert mistake in done.stderr
+
+
 def test_a_node_keeps_its_name_until_it_is_stopped() -> None:
     """Its host may get another one, by DHCP say, and a worker that is started again must be of the same node."""
     with Node({}).start() as node:
