@@ -96,12 +96,13 @@ class Clients(Message, frozen=True, kw_only=True):
 class Expect(Message, frozen=True, kw_only=True):
     """From rmd: a worker was forked and owes its first Beat within `deadline_ms`; 0: it runs and never beats.
 
-    All are repeated to a restarted apphbd.
+    All are repeated to a restarted apphbd. `program`: it is no worker, but a program that has no socket to be heard on.
     """
 
     module: str
     pid: int
     deadline_ms: int
+    program: bool = False
 
 
 class Gone(Message, frozen=True, kw_only=True):

@@ -267,6 +267,27 @@ def test_a_program_that_has_changed_its_user_does_not_keep_rmd_from_being_replac
                 os.kill(former, signal.SIGKILL)
 
 
+@pytest.mark.parametrize("notify", ["main", "none"])
+@pytest.mark.parametrize("end", ["killed", "frozen", "reset"])
+def test_what_a_program_has_started_ends_with_rmd_and_what_a_worker_has_started_does_not(end: str, notify: str) -> None:
+    wrapper = {"command": "/bin/sh -c 'sleep 1000 & echo $!; wait'", "environment": f'HA_NOTIFY="{notify}"'}
+    stanzas = {"wrapper": wrapper, "one": {"command": "tests.real.workers:with_a_child"}}
+    with Node(stanzas, rmd_cf=FAST_PAIR).start() as node:
+        child = int(wait_for(lambda: node.log("wrapper"), "the program has a child"))
+        runner = int(wait_for(lambda: node.log("one"), "the worker has a child").split()[0])
+        rmd = node.rmd_pid
+        assert rmd is not None
+        if end == "reset":
+            with Connection.open(node.root, "rmd", program="test") as connection:
+                connection.send(ResetNode(reason="the lease is lost"))
+                wait_for(lambda: not alive(child), "the program's child has ended")
+        else:
+            os.kill(rmd, signal.SIGKILL if end == "killed" else signal.SIGSTOP)
+            await_new_rmd(node, rmd)
+            assert not alive(child)
+        assert alive(runner)
+
+
 def test_no_reload_leaves_a_running_watchdog_without_pets(tmp_path: Path) -> None:
     device = tmp_path / "watchdog"
     device.touch()

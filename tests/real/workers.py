@@ -35,6 +35,12 @@ def telling_its_policy(root: Root) -> int:
     return beating(root)
 
 
+def with_a_child(root: Root) -> int:
+    """Starts a process in its own process group, and says its number before it beats."""
+    print(os.posix_spawn("/bin/sleep", ["sleep", "1000"], os.environ), flush=True)
+    return beating(root)
+
+
 def crashing(root: Root) -> int:
     """Beats once and dies."""
     _send(_beat_of(os.environ["SUPERVISOR_PROCESS_NAME"]))

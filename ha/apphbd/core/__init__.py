@@ -199,6 +199,8 @@ class Apphbd:
             client = Watched(expect.module, expect.pid, "starting", now, deadline_ms=expect.deadline_ms)
             self._clients[key] = client
         client.expected = True
+        if expect.program:
+            client.kind = "program"
 
     def _beat(self, beat: Beat, now: Instant, effects: list[Effect]) -> bool:
         """True when no client can have become due any earlier by it: most beats."""
@@ -416,7 +418,7 @@ class Apphbd:
         self._forget(("rmd", self._rmd_pid))
         if self._shutting_down:
             effects.append(Note("critical", "rmd died while it stopped the node: apphbd ends, the watchdog runs on"))
-            effects.append(Execute("end", End()))
+            effects.append(Execute("end", End(self._program_pids())))
         else:
             self._replace_rmd("it died", now, effects)
 
@@ -432,7 +434,7 @@ class Apphbd:
         if short_lives > MAX_SHORT_LIVES:
             text = f"rmd (pid {self._rmd_pid}): {reason}, like {self._short_lives} before it: apphbd starts no more"
             effects.append(Note("critical", text))
-            effects.append(Execute("end", End()))
+            effects.append(Execute("end", End(self._program_pids())))
             return
         # Applications are no children of rmd: they outlive it, and nobody waits for their end.
         children = (client for client in self._clients.values() if client.expected and client.kind != "application")
@@ -440,7 +442,11 @@ class Apphbd:
         effects.append(Note("critical", f"rmd (pid {self._rmd_pid}): {reason}: apphbd replaces it"))
         if self._applications.changed:
             effects.append(Execute("keep", self._applications.kept()))
-        effects.append(Execute("replace-rmd", ReplaceRmd(self._rmd_pid, workers, reason, short_lives)))
+        request = ReplaceRmd(self._rmd_pid, workers, reason, short_lives, self._program_pids())
+        effects.append(Execute("replace-rmd", request))
+
+    def _program_pids(self) -> tuple[int, ...]:
+        return tuple(client.pid for client in self._clients.values() if client.kind == "program")
 
 
 def build(

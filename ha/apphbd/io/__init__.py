@@ -6,6 +6,7 @@ beats     datagrams of beats, with the kernel's word on who sent them
 pulse     the later beats of workers, in shared memory
 notices   datagrams of programs that speak the notify protocol
 ancestry  which process descends from which
+process_groups  what programs of stanzas have started (rmd uses it too)
 applications  the classic apphb socket
 links     a listening stream socket for workers and programs (rmd uses it too)
 stderr    standard error, without ever waiting for it (rmd uses it too)

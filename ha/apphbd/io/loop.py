@@ -18,6 +18,7 @@ from ha.apphbd.io.applications import ApplicationSocket
 from ha.apphbd.io.beats import Beats
 from ha.apphbd.io.links import Door
 from ha.apphbd.io.notices import Notices
+from ha.apphbd.io.process_groups import kill_groups
 from ha.apphbd.io.pulse import TOGETHER_MS, Pulses
 from ha.apphbd.io.registrations import RegistrationFile
 from ha.apphbd.io.rmd import NotReplaced, Rmd, Succession, end_and_await
@@ -270,7 +271,8 @@ class Loop:
                 self._registrations.await_end(operation, request)
             case Execute(operation, ReplaceRmd() as request):
                 self._replace_rmd(operation, request)
-            case Execute(request=End()):
+            case Execute(request=End(programs)):
+                kill_groups(programs)
                 self._stopping = True
                 self._watchdog = None
             case _:

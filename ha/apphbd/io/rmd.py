@@ -13,7 +13,9 @@ import select
 import signal
 import socket
 import time
+from collections.abc import Iterable
 
+from ha.apphbd.io.process_groups import kill_groups, members_of
 from ha.apphbd.model import ReplaceRmd
 from ha.ipc import codec
 from ha.ipc.limits import MAX_DATAGRAM_BYTES
@@ -99,7 +101,7 @@ def short_lives() -> int:
 
 
 def end_and_await(request: ReplaceRmd, *, again: bool = False) -> None:
-    """Kill rmd and its workers and wait until they have ended. Raises NotReplaced.
+    """Kill rmd, its workers and what its programs have started, and wait until they have ended. Raises NotReplaced.
 
     `again`: they were killed seconds ago, and a number may be a stranger's by now: they are only waited for.
     """
@@ -113,14 +115,12 @@ def end_and_await(request: ReplaceRmd, *, again: bool = False) -> None:
 
 def _end_and_await(request: ReplaceRmd, watched: dict[int, int], *, again: bool) -> None:
     """`watched` is filled with descriptors of the processes."""
-    for pid in (request.pid, *request.workers):
-        try:
-            watched[os.pidfd_open(pid)] = pid
-        except ProcessLookupError:
-            continue  # it has ended
+    _watch((request.pid, *request.workers), watched)
     if not again:
         for descriptor in watched:  # a program that has changed its user has lost its PR_SET_PDEATHSIG
             _kill(descriptor)
+        kill_groups(request.programs)
+    _watch(members_of(request.programs), watched)  # after the kill: they can fork no more
     # They are waited for so that there are never two of one.
     poll = select.poll()
     for descriptor in watched:
@@ -135,6 +135,14 @@ def _end_and_await(request: ReplaceRmd, watched: dict[int, int], *, again: bool)
         for descriptor, _ in ready:
             poll.unregister(descriptor)
             del left[descriptor]
+
+
+def _watch(pids: Iterable[int], watched: dict[int, int]) -> None:
+    for pid in set(pids).difference(watched.values()):
+        try:
+            watched[os.pidfd_open(pid)] = pid
+        except ProcessLookupError:
+            continue  # it has ended
 
 
 def _kill(descriptor: int) -> None:

@@ -81,7 +81,12 @@ class ReplaceRmd(Struct, frozen=True):
     reason: str
     short_lives: int = 0
     """To be handed on to the new rmd's apphbd."""
+    programs: tuple[int, ...] = ()
+    """Those of `workers` that are programs: their process groups end, too."""
 
 
 class End(Struct, frozen=True):
     """Request of the core: apphbd has nothing left to watch. The watchdog is not disarmed: it has the last word."""
+
+    programs: tuple[int, ...] = ()
+    """Of an rmd that is not replaced: their process groups are killed, for init may start another."""

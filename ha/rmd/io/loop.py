@@ -26,6 +26,7 @@ from supervisor.states import ProcessStates, SupervisorStates
 from supervisor.supervisord import Supervisor
 
 from ha.apphbd.io import registrations
+from ha.apphbd.io.process_groups import kill_groups
 from ha.apphbd.io.realtime import become_ordinary
 from ha.apphbd.msg import ShuttingDown
 from ha.ipc.journal import Journal
@@ -631,3 +632,4 @@ class RootSupervisor(Supervisor):
         for worker in self.workers():
             if worker.pid:
                 os.kill(worker.pid, signal.SIGKILL)
+        kill_groups([worker.pid for worker in self.workers() if worker.pid and worker.function is None])

@@ -272,6 +272,15 @@ def test_an_rmd_that_died_while_it_stopped_the_node_is_not_started_again() -> No
     assert world.requests() == [End()]
 
 
+def test_the_programs_of_an_rmd_that_is_not_replaced_are_ended_too() -> None:
+    world = World()
+    world.order(Expect(module="cib", pid=5, deadline_ms=0))
+    world.order(Expect(module="player", pid=6, deadline_ms=0, program=True))
+    world.order(ShuttingDown())
+    world.step(Lost(RMD))
+    assert world.requests() == [End(programs=(6,))]
+
+
 def test_a_longer_silence_can_be_announced() -> None:
     world = World()
     world.beat_of_rmd(deadline=1000)
