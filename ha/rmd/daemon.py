@@ -80,11 +80,13 @@ def main_cli(arguments: Sequence[str] | None = None) -> int:
 def parser() -> argparse.ArgumentParser:
     p = argparse.ArgumentParser(
         prog="rmd", description="Starts and supervises every process of this cluster node.",
-        epilog=f"supervisorctl -c RUN/{CLIENT_CONFIGURATION} lists, stops and starts the workers.",
+        epilog=f"supervisorctl -c RUN/{CLIENT_CONFIGURATION} lists and restarts the workers. To stop the node with its "
+        "resources left running, put it into maintenance before --stop (crm_attribute -N NODE -n maintenance -v true), "
+        "and end that after the next start (the same with -D instead of -v true).",
     )  # fmt: skip
     p.add_argument("--root", metavar="DIR", help="the node's root directory (default: HA_ROOT, else the machine)")
     p.add_argument("--foreground", action="store_true", help="do not detach; log lines go to standard error too")
-    p.add_argument("--stop", action="store_true", help="stop the node in good order and wait for its end")
+    p.add_argument("--stop", action="store_true", help="stop resources and node in good order; wait for the end")
     p.add_argument("--status", action="store_true", help="say whether rmd runs: exit status 0 or 3, as LSB has it")
     p.add_argument("--reload", action="store_true", help="read code and stanzas anew; resources run on")
     p.add_argument("--check", action="store_true", help="say whether a start or a reload would find a mistake")

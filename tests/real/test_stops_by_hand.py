@@ -3,6 +3,9 @@
 
 from __future__ import annotations
 
+import os
+import signal
+
 import pytest
 
 from ha.ipc.client import Connection
@@ -74,3 +77,31 @@ def test_no_resource_notices_that_the_workers_of_its_node_are_stopped() -> None:
             c.settle()
         assert c.events()[before:] == []
         assert (c.where("service"), c.pid_of(home, "rmd")) == ([home], rmd)
+
+
+def test_a_node_in_maintenance_is_stopped_and_started_under_its_running_resource() -> None:
+    """As docs/operations.md has it."""
+    with cluster.running(3) as c:
+        c.add_recorder("service")
+        (home,) = wait_for(lambda: c.where("service"), "it runs")
+        others = [node for node in c.layout.nodes if node != home]
+        c.settle()
+        before = len(c.events())
+        maintenance = ("crm_attribute", "--node", home, "--name", "maintenance")
+        c.run(home, *maintenance, "--update", "true")
+        c.run(home, "rmd", "--stop")
+        c.settle(*others)
+        c.run(others[0], "crm_resource", "--wait")
+        assert (c.workers(home), c.where("service")) == ({}, [home])
+        c.run(home, "rmd")
+        try:
+            c.settle()
+            c.run(home, *maintenance, "--delete")
+            c.run(home, "crm_resource", "--wait")
+            assert c.run(home, "crm_resource", "--resource", "service", "--locate", "--quiet").stdout.split() == [home]
+            assert (c.events()[before:], c.where("service")) == ([], [home])
+            assert "reboot" not in c.run(home, "stonith_admin", "--history", "*").stdout
+            os.kill(int((c.folder / f"{home}-service.pid").read_text()), signal.SIGKILL)
+            wait_for(lambda: "started" in [event.action for event in c.events()[before:]], "it is watched again")
+        finally:
+            c.run(home, "rmd", "--stop")  # it was not started by the playground's power, and would not end with it
