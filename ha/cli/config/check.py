@@ -300,6 +300,7 @@ def _tried(trouble: Callable[[], str], owner: tuple[int, int] | None, limit_ms: 
 
 
 def _cib(data: bytes) -> Iterator[Finding]:
+    from ha.cib.model.values import milliseconds
     from ha.cli.cib_findings import fences, fences_by_watchdog, unknown_options, value_errors
     from ha.cli.config.cib_traps import traps
     from ha.cli.source.cluster import view_of
@@ -312,7 +313,7 @@ def _cib(data: bytes) -> Iterator[Finding]:
         return
     grace = cluster.options.get("takeover-grace", "auto")
     if not cluster.fencing_enabled:
-        words = "with takeover-grace 0 nothing keeps a second copy from starting" if grace in ("0", "0s") else (
+        words = "with takeover-grace 0 nothing keeps a second copy from starting" if milliseconds(grace) == 0 else (
             f"takeover-grace {grace} covers a node that is cut off, not one that hangs or whose stop fails"
         )  # fmt: skip
         yield Finding(

@@ -143,3 +143,18 @@ def test_the_cibs_grace_is_held_against_its_stops(
     errors = [finding.what for finding in examine(root) if finding.weight == "error"]
     assert len(errors) == bool(words), errors
     assert all(words in error for error in errors)
+
+
+@pytest.mark.parametrize(
+    ("grace", "is_none"), [("0", True), ("0s", True), ("0ms", True), ("auto", False), ("25s", False)]
+)
+def test_no_grace_without_fencing_is_warned_of(
+    short_path: Path, monkeypatch: pytest.MonkeyPatch, grace: str, is_none: bool
+) -> None:
+    option = f'<nvpair id="o-g" name="takeover-grace" value="{grace}"/></cluster_property_set>'
+    file = short_path / "cib.xml"
+    filled = CIB.format(quorum="1", fencing="false", n2="true", n2_crmd="online", n2_join="member")
+    file.write_text(filled.replace("</cluster_property_set>", option))
+    monkeypatch.setenv("CIB_file", str(file))
+    warnings = [finding.what for finding in examine(node(short_path)) if finding.weight == "warning"]
+    assert any("nothing keeps a second copy from starting" in warning for warning in warnings) == is_none, warnings
