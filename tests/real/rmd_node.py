@@ -174,13 +174,14 @@ class Node:
         except FileNotFoundError:
             return ""
 
+    def supervisorctl_command(self, *arguments: str) -> list[str]:
+        program = Path(sys.executable).with_name("supervisorctl")
+        return [str(program), "-c", str(self.root.run_dir / "supervisorctl.conf"), *arguments]
+
     def supervisorctl(self, *arguments: str) -> str:
         """What stock supervisorctl prints."""
-        program = Path(sys.executable).with_name("supervisorctl")
-        done = subprocess.run(
-            [str(program), "-c", str(self.root.run_dir / "supervisorctl.conf"), *arguments],
-            capture_output=True, text=True, timeout=60, check=False,
-        )  # fmt: skip
+        command = self.supervisorctl_command(*arguments)
+        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
         return done.stdout + done.stderr
 
 

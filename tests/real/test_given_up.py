@@ -119,3 +119,20 @@ def test_a_node_that_gives_a_worker_up_stops_its_resources_before_its_peers_star
         f"{worker} given up: both are stopped {(events[3].at_s - given_up_s) * 1000:.0f} ms after that,"
         f" the first start elsewhere is {(events[4].at_s - events[3].at_s) * 1000:.0f} ms later"
     )
+
+
+def test_a_stanza_can_have_the_resources_stopped_without_the_crmd(c: TestCluster) -> None:
+    """Without stonithd the crmd could leave in good order, and by default would."""
+    (node,) = wait_for(lambda: c.where("second"), "the group runs")
+    (stanza,) = c.layout.root(node).supervisor_dir.glob("*-stonithd.conf")
+    stanza.write_text(stanza.read_text().replace("environment=", 'environment=HA_ESCALATION="stop",'))
+    former = c.pid_of(node, "stonithd")
+    c.run(node, "rmd", "--reload")
+    wait_for(lambda: c.pid_of(node, "stonithd") not in (0, former), "the stanza is in force")
+    c.settle()
+    before = len(c.events())
+    kill_until_given_up(c, node, "stonithd")
+    wait_for(lambda: holder(c.layout.root(node).run_dir / "rmd.pid") is None, f"rmd of {node} has ended")
+    assert "stonithd is given up: the lrmd stops every resource of this node" in log_of(c, node)
+    assert "asked the crmd to leave" not in log_of(c, node)
+    assert [event.resource for event in c.events()[before:] if event.action == "stopped"] == ["second", "first"]

@@ -20,7 +20,7 @@ from ha.ipc.frames import frame
 from ha.ipc.hello import PROTOCOL, Hello
 from ha.machine import Message
 from ha.rmd.msg import GetWorkers, LeaveCluster, ResetNode, StartWorker, StopWorker, Workers
-from tests.real.rmd_node import Node, alive, children_of, stat_of
+from tests.real.rmd_node import Node, alive, children_of, stat_of, title_of
 from tests.real.waiting import wait_for
 
 pytestmark = pytest.mark.real
@@ -58,6 +58,31 @@ def test_update_adds_removes_and_changes_programs() -> None:
         assert "three: added process group" in answer
         assert node.state("three") == "RUNNING"
         assert node.pid("one") == one
+
+
+def test_update_starts_a_program_whose_stanza_has_changed_anew() -> None:
+    with Node({"one": BEATING, "two": {"command": "/bin/sleep 1000"}}).start() as node:
+        one, two = node.pid("one"), node.pid("two")
+        node.remove_stanza("two")
+        node.add_stanza("two", {"command": "/bin/sleep 2000"})
+        assert node.supervisorctl("update") == "two: stopped\ntwo: updated process group\n"
+        new = node.await_replacement("two", two)
+        wait_for(lambda: title_of(new) == "/bin/sleep\x002000", "the new command runs")
+        assert (alive(two), node.pid("one")) == (False, one)
+
+
+def test_tail_follows_what_a_worker_says(tmp_path: Path) -> None:
+    seen = tmp_path / "seen"
+    with Node({"one": BEATING}).start() as node, seen.open("wb") as output:
+        command, unbuffered = node.supervisorctl_command("tail", "-f", "one"), {**os.environ, "PYTHONUNBUFFERED": "1"}
+        with subprocess.Popen(command, env=unbuffered, stdin=subprocess.DEVNULL, stdout=output) as tail:
+            try:
+                wait_for(lambda: "one starts" in seen.read_text(), "what was said before is shown")
+                os.kill(node.pid("one"), signal.SIGHUP)
+                wait_for(lambda: "hup" in seen.read_text(), "and what is said now")
+            finally:
+                tail.kill()
+        assert node.supervisorctl("restart", "one") == "one: stopped\none: started\n"
 
 
 def test_a_broken_stanza_is_refused_by_update_and_changes_nothing() -> None:
@@ -300,6 +325,24 @@ def test_reset_by_sysrq_where_that_is_configured() -> None:
             connection.send(ResetNode(reason="the lease is lost"))
             wait_for(trigger.exists, "sysrq is triggered")
         wait_for(lambda: trigger.read_text() == "b", "the trigger says b")
+
+
+def test_reset_by_reboot_where_that_is_configured() -> None:
+    """In a pid namespace reboot(2) ends the namespace's first process, as if by SIGHUP, and nothing else."""
+    apart = ["unshare", "--user", "--map-root-user", "--pid", "--kill-child"]
+    if shutil.which("unshare") is None or subprocess.run([*apart, "true"], capture_output=True, check=False).returncode:
+        pytest.skip("no pid namespace can be made here")
+    stanza = {"command": "tests.real.workers:crashing", "environment": 'HA_RESTARTS="1/60",HA_ESCALATION="reset"'}
+    with Node({"one": stanza}, rmd_cf="reset reboot\n") as node:
+        first = ["sh", "-c", '[ $$ = 1 ] && "$@"; exit', "sh"]  # never in the machine's own namespace
+        done = subprocess.run(
+            [*apart, *first, *node.command("--foreground")], env=node.environment, capture_output=True, timeout=60,
+            check=False,
+        )  # fmt: skip
+        if "reboot(2): Operation not permitted" in node.log():
+            pytest.skip("reboot(2) is forbidden here, in a namespace too")
+        assert "(rmd.cf: reset reboot)" in node.log()
+        assert done.returncode == -signal.SIGHUP, done.stderr
 
 
 def test_only_the_crmd_links_as_a_worker() -> None:

@@ -202,3 +202,14 @@ def test_the_node_goes_on_without_a_misconfigured_worker_that_may_be_kept() -> N
         wait_for(lambda: node.state("one") == "FATAL", "it is given up")
         assert "test.cf:1: this is a mistake" in node.supervisorctl("status", "one")
         assert node.state("two") == "RUNNING"
+
+
+def test_a_worker_that_dies_too_often_has_the_node_reset_where_its_stanza_says_so() -> None:
+    stanza = {"command": "tests.real.workers:crashing", "environment": 'HA_RESTARTS="2/60",HA_ESCALATION="reset"'}
+    with Node({"one": stanza, "two": BEATING}, rmd_cf="reset sysrq\n") as node:
+        trigger = node.root.path("/proc/sysrq-trigger")
+        trigger.parent.mkdir()
+        assert node.run("--foreground").returncode == 75
+        assert "reset of this node: one was restarted more than 2 times in 60 s" in node.log()
+        assert trigger.read_text() == "b"
+        assert "two stops" not in node.log("two")
