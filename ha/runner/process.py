@@ -31,6 +31,8 @@ READ_BYTES = 65_536
 MAX_STAT_BYTES = 4_096
 MAX_LAST_READS = 16
 """Reads of what is left in a pipe after the agent's end; a background child may go on writing for ever."""
+MAX_POLL_MS = 2**31 - 1
+"""poll(2) takes an int: 25 days. An operation may have more time than that."""
 KILL_WAIT_MS = 1_000
 """How long a killed agent may take to disappear before the end is reported without it (uninterruptible sleep)."""
 IGNORED_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGQUIT, signal.SIGPIPE)
@@ -270,7 +272,7 @@ def _watch(child: Child, limit_ms: int, stdout: Capture, stderr: Capture) -> boo
         left_ms = deadline_ms - boottime_ms()
         if left_ms <= 0:
             return False
-        ready = dict(poll.poll(left_ms))
+        ready = dict(poll.poll(min(left_ms, MAX_POLL_MS)))
         for descriptor in sorted(captures.keys() & ready.keys()):
             if not _read_once(descriptor, captures[descriptor]):
                 poll.unregister(descriptor)

@@ -168,6 +168,11 @@ def test_a_server_ends_in_peace_when_its_worker_leaves_an_answer_unread(tmp_path
     assert os.waitpid(server.pid, 0)[1] == 0
 
 
+@pytest.mark.parametrize("timeout_ms", [30 * 24 * 3_600_000, 2**63 - 1])
+def test_a_timeout_may_be_longer_than_the_kernel_waits_at_once(bench: Bench, timeout_ms: int) -> None:
+    assert bench.run("exit 3", timeout_ms=timeout_ms).code == 3
+
+
 def test_kill(bench: Bench, tmp_path: Path) -> None:
     job = bench.start(f"echo $$ >{tmp_path}/pid; sleep 1000")
     bench.waiter.until(lambda: (tmp_path / "pid").exists() and (tmp_path / "pid").read_text())
