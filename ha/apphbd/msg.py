@@ -30,9 +30,8 @@ class Beat(Message, frozen=True, kw_only=True):
     """A worker's loop went round with its queue drained. The first Beat of a pid registers it; later ones may be words
     in shared memory, of which apphbd makes this (ha.apphbd.io.pulse).
 
-    `interval_ms` is how often it promises to beat, `deadline_ms` the silence after which it is hung. `steps` counts
-    the machine's steps so far; `queued` the events that wait. `at_ms` is the Instant at which it was sent, since beats
-    are read in heaps; 0: when it is read.
+    `interval_ms` is how often it promises to beat, `deadline_ms` the silence after which it is hung. `at_ms` is the
+    Instant at which it was sent, since beats are read in heaps; 0: when it is read.
     """
 
     module: str
@@ -40,8 +39,6 @@ class Beat(Message, frozen=True, kw_only=True):
     interval_ms: int
     warntime_ms: int
     deadline_ms: int
-    steps: int = 0
-    queued: int = 0
     at_ms: int = 0
 
 

@@ -9,6 +9,7 @@ import socket
 
 from msgspec import Struct
 
+from ha.apphbd.io.progress import Progress
 from ha.apphbd.io.pulse import Pulse
 from ha.apphbd.io.realtime import slow_down
 from ha.apphbd.msg import Beat, Goodbye
@@ -52,6 +53,7 @@ class Beater:
         self._pulse = None
         if page is not None:
             self._pulse = Pulse(page, times.interval_ms, times.warntime_ms, times.deadline_ms)
+        self.progress = Progress(self._pulse.page if self._pulse else None)
         self._is_ready = False
         self._worker = worker
         self._line = line
@@ -60,7 +62,7 @@ class Beater:
         self.welcome: Instant = 0
         """A loop that is awake from then on beats already, so that it need not wake up for it."""
 
-    def beat(self, now: Instant, steps: int, queued: int) -> None:
+    def beat(self, now: Instant) -> None:
         # Who wakes up for its beat does so at the same moment as all others of its interval.
         interval_ms = self.times.interval_ms
         self.due = now + interval_ms if now < self.due else (now // interval_ms + 1) * interval_ms
@@ -76,8 +78,6 @@ class Beater:
                 interval_ms=interval_ms,
                 warntime_ms=self.times.warntime_ms,
                 deadline_ms=self.times.deadline_ms,
-                steps=steps,
-                queued=queued,
                 at_ms=now,
             )
         )

@@ -24,6 +24,7 @@ from functools import partial
 from typing import Any
 
 from ha.apphbd.io.beats import inherited_line
+from ha.apphbd.io.progress import ACTING, DONE
 from ha.apphbd.io.pulse import inherited_page
 from ha.heartbeat.msg import Deliver
 from ha.ipc import codec, ground
@@ -145,10 +146,10 @@ class Loop:
         self._wall_at: Instant = 0
         self._last_now: Instant = 0
         self._summary_at: Instant = 0
-        self._steps = 0
         self._stopping = False
         self._journal = Journal(worker, self.node, root)
         self._beater = Beater(worker, inherited_line(), beat, inherited_page())
+        self._progress = self._beater.progress
         self._recorder = Recorder.if_wanted(worker, self.node, settings)
         self._programs_lines = Moderation("what programs' requests led to", MAX_LINES_FOR_PROGRAMS)
         self._board = Switchboard(worker, self.incarnation, root, self)
@@ -260,7 +261,7 @@ class Loop:
         self._check_wall()
         self._board.open()
         # The first beat says that the worker is ready: its sockets stand.
-        self._beater.beat(self.now(), 0, 0)
+        self._beater.beat(self.now())
 
     def _turn(self) -> None:
         for descriptor, ready in self._epoll.poll(self._patience_s()):
@@ -289,7 +290,7 @@ class Loop:
 
     def _beat(self, now: Instant) -> None:
         if now >= self._beater.welcome:
-            self._beater.beat(now, self._steps, len(self._events))
+            self._beater.beat(now)
 
     def _patience_s(self) -> float:
         if self._events:
@@ -331,8 +332,8 @@ class Loop:
                 if any(isinstance(effect, (Arm, Disarm)) and effect.timer == event.timer for effect in self._effects):
                     continue  # the same, but that waits behind a Persist
             now = self.now()
+            self._progress.deciding(event, len(self._events))
             effects = self._machine.step(event, now)
-            self._steps += 1
             if self._recorder is not None:
                 self._recorder.step(now, event, effects)
             ended = self.now()
@@ -379,6 +380,7 @@ class Loop:
 
     def _carry_out(self) -> None:
         """In order. What is said between two acts leaves together."""
+        self._progress.reached(ACTING, len(self._effects))
         while self._effects and self._persisting is None:
             effect = self._effects.popleft()
             if isinstance(effect, ACTS):
@@ -412,6 +414,7 @@ class Loop:
                 case _:
                     raise AssertionError(f"no effect: {effect!r}")
         self._board.flush()
+        self._progress.reached(DONE, len(self._effects))
 
     def _send(self, to: Local | Remote | Everyone | Members | Wire, message: Message) -> None:
         match to:

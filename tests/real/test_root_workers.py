@@ -56,6 +56,31 @@ def test_a_wedged_worker_leaves_its_stacks() -> None:
         assert "in wedged_here" in (node.root.run_dir / "stacks" / "one").read_text()
 
 
+def report_of_a_hang(toy: str) -> str:
+    """rmd's line about the kill of a real loop."""
+    with Node({"pengine": {"command": f"tests.real.toys:{toy}"}}).start() as node:
+        return wait_for(lambda: "".join(re.findall(r"pengine .* is hung: .*\n", node.log())[:1]), "it is killed")
+
+
+@pytest.mark.parametrize(
+    ("toy", "where"),
+    [
+        ("wedging_in_a_step", "; in step 3 (Fired: fatal), 2 events and 0 effects waiting; "),
+        ("wedging_in_an_effect", "; in the effects of step 3 (Fired: fatal), 2 events and 2 effects waiting; "),
+    ],
+)
+def test_the_kill_of_a_hung_worker_tells_its_last_step_and_what_waited(toy: str, where: str) -> None:
+    assert where in report_of_a_hang(toy)
+
+
+def test_the_kill_of_a_hung_worker_tells_its_kernel_stack() -> None:
+    try:
+        Path("/proc/self/stack").read_text()
+    except OSError as error:
+        pytest.skip(f"kernel stacks cannot be read here: {error.strerror}")
+    assert re.search(r"kernel stack .*sys_(pause|ppoll)\S* < ", report_of_a_hang("wedging_in_a_step"))
+
+
 def test_a_worker_that_never_beats_is_replaced_at_its_start_deadline() -> None:
     silent = {"command": "tests.real.workers:silent", "environment": 'HA_START_DEADLINE_MS="200"'}
     with Node({"two": BEATING}) as node:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import signal
 from dataclasses import dataclass, field
 
 from ha.crm.msg import Done, FailResource, GetState, State
@@ -12,6 +13,7 @@ from ha.machine import (
     Connected,
     Effect,
     Event,
+    Execute,
     Fired,
     Instant,
     Local,
@@ -24,7 +26,7 @@ from ha.machine import (
 )
 from ha.pe.msg import Schedule, Scheduled
 from ha.root import Root
-from ha.shell import run_worker
+from ha.shell import Loop, run_worker
 from ha.sim.stack import Listener
 
 
@@ -74,6 +76,44 @@ class Answerer:
                 done = Scheduled(request_id=request_id, generation=1, graph=f"<graph request='{request_id}'/>")
                 return [Note("notice", "answered"), Send(Local("crmd"), done)]
         return []
+
+
+class Wedging:
+    """Three timers run out together. It hangs in the step for the first, or in the first of that step's effects."""
+
+    requests = (str,)
+
+    def __init__(self, *, in_effect: bool) -> None:
+        self._in_effect = in_effect
+
+    def step(self, event: Event, now: Instant) -> list[Effect]:
+        match event:
+            case Started():
+                return [Arm(timer, now) for timer in ("fatal", "second", "third")]
+            case Fired("fatal") if self._in_effect:
+                return [Execute("hang", "for ever"), Note("info", "never said")]
+            case Fired("fatal"):
+                self.execute("hang", "for ever")
+        return []
+
+    def open(self, loop: Loop) -> None:
+        """It is its own adapter."""
+
+    def execute(self, operation: str, request: object) -> None:
+        while True:
+            signal.pause()
+
+    def close(self) -> None:
+        """It never comes to that."""
+
+
+def wedging_in_a_step(root: Root) -> int:
+    return run_worker("pengine", Wedging(in_effect=False), root=root)
+
+
+def wedging_in_an_effect(root: Root) -> int:
+    machine = Wedging(in_effect=True)
+    return run_worker("pengine", machine, root=root, adapters=[machine])
 
 
 def crmd(root: Root) -> int:

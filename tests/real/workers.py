@@ -8,7 +8,6 @@ import select
 import signal
 import socket
 import sys
-import time
 
 from ha.apphbd.io.loop import boot_time_ms
 from ha.apphbd.msg import BEATS_VARIABLE, Beat, Goodbye
@@ -135,7 +134,7 @@ def _beat(root: Root, name: str) -> int:
 def _beat_of(name: str) -> Beat:
     return Beat(
         module=name, pid=os.getpid(), interval_ms=INTERVAL_MS, warntime_ms=WARNTIME_MS, deadline_ms=DEADLINE_MS,
-        steps=int(time.monotonic()), at_ms=boot_time_ms(),
+        at_ms=boot_time_ms(),
     )  # fmt: skip
 
 

@@ -4,6 +4,7 @@
 loop      waits, steps the core, carries out its effects
 beats     datagrams of beats, with the kernel's word on who sent them
 pulse     the later beats of workers, in shared memory
+progress  how far a worker's loop has come, in the same page
 notices   datagrams of programs that speak the notify protocol
 ancestry  which process descends from which
 process_groups  what programs of stanzas have started (rmd uses it too)

@@ -20,7 +20,7 @@ from ha.machine import Instant
 
 AT, INTERVAL, WARNTIME, DEADLINE = range(4)
 """The words of a page, each of them of 8 bytes and aligned, so that it is read whole. The last three are written before
-the first beat, and never again."""
+the first beat, and never again. What follows them is ha.apphbd.io.progress's."""
 
 TOGETHER_MS = 120
 """Who would be called late so soon after another is looked at together with it: apphbd wakes up once for both."""
@@ -49,7 +49,8 @@ class Pulse:
     """A worker's side. The descriptor is this object's."""
 
     def __init__(self, descriptor: int, interval_ms: int, warntime_ms: int, deadline_ms: int) -> None:
-        self._words = memoryview(mmap.mmap(descriptor, mmap.PAGESIZE)).cast("Q")
+        self.page = mmap.mmap(descriptor, mmap.PAGESIZE)
+        self._words = memoryview(self.page).cast("Q")
         os.close(descriptor)
         self._words[INTERVAL], self._words[WARNTIME], self._words[DEADLINE] = interval_ms, warntime_ms, deadline_ms
 

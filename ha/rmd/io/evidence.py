@@ -2,7 +2,8 @@
 """What can be known of a worker that is late or hung.
 
 Late: it is asked to dump the stacks of its threads (SIGQUIT; faulthandler writes them without the interpreter's help).
-Hung: only what /proc gives at once; then it is killed.
+Hung: only what /proc gives at once, and what its loop has left in its page (ha.apphbd.io.progress); then it is
+killed.
 """
 
 from __future__ import annotations

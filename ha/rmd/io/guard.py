@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from supervisor.states import ProcessStates
 
+from ha.apphbd.io.progress import last_step
 from ha.apphbd.io.pulse import last_beat
 from ha.apphbd.msg import (
     Beat,
@@ -237,6 +238,8 @@ class Guard:
     def _kill_hung(self, worker: Worker, reason: str) -> None:
         self.has_news = True
         seen = evidence.of_the_hung(worker.pid)
+        if worker.pulse is not None:
+            seen = f"{last_step(worker.pulse)}; {seen}"
         self.supervisor.error(f"{worker.name} (pid {worker.pid}) is hung: {reason}; {seen}: killed and started again")
         self._kills[worker.pid] = (worker.name, self.supervisor.now() + UNCONFIRMED_KILL_MS)
         worker.kill_hung()

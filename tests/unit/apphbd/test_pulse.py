@@ -3,14 +3,17 @@
 
 from __future__ import annotations
 
+import mmap
 import os
 import socket
 
 import pytest
 
+from ha.apphbd.io.progress import DONE, STEP_OFFSET, Progress, last_step
 from ha.apphbd.io.pulse import DEADLINE, Pulse, Pulses, make_page
 from ha.apphbd.msg import Beat, Expect, Gone
 from ha.ipc import codec
+from ha.machine import Client, Event, Finished, Fired, Local, Lost, Received, Remote, Stopping, Wire
 from ha.rmd.io.pair import BeatLine
 from ha.rmd.model import APPHBD
 from ha.shell.beats import Beater, BeatTimes
@@ -29,14 +32,14 @@ def test_only_the_first_beat_is_a_datagram_and_apphbd_hears_the_last_when_it_wou
     ):
         beater = Beater("cib", end, TIMES, page)
         for now in (10_000, 10_100, 10_200):
-            beater.beat(now, 0, 0)
+            beater.beat(now)
         first = codec.decode(inbox.recv(4096))
         assert isinstance(first, Beat)
         assert first.at_ms == 10_000
         with pytest.raises(BlockingIOError):
             inbox.recv(4096)
         pulses.read(10_200)
-        beater.beat(10_300, 0, 0)
+        beater.beat(10_300)
         pulses.read(10_300)  # nobody would miss it yet
         assert [beat.at_ms for beat in heard] == [10_200]
         pulses.read_all()
@@ -66,3 +69,36 @@ def test_a_worker_can_neither_cut_its_page_short_nor_beat_without_a_promise() ->
     pulse.beat(10_000)
     Pulses(heard.append).ordered(EXPECTED, page)
     assert heard == []
+
+
+@pytest.mark.parametrize(
+    ("event", "words"),
+    [
+        (Received(Local("rmd"), EXPECTED), "Expect: rmd"),
+        (Received(Remote("n2", "cib"), EXPECTED), "Expect: n2"),
+        (Received(Wire("ucast lo"), EXPECTED), "Expect: ucast lo"),
+        (Lost(Client("crm\n\x1bmon\udcff", 1, 0)), "Lost: crm??mon?"),
+        (Fired("t" * 5000), "Fired: " + "t" * 96),
+        (Finished("start db", None), "Finished: start db"),
+        (Stopping(), "Stopping"),
+    ],
+)
+def test_rmd_reads_the_last_step_and_nothing_of_the_one_before(event: Event, words: str) -> None:
+    page = make_page("cib")
+    with open(page, "rb"):
+        progress = Progress(Pulse(os.dup(page), 400, 700, 1000).page)
+        assert last_step(page) == "no step on record"
+        progress.deciding(Fired("a timer with a long name"), 4)
+        progress.deciding(event, 3)
+        progress.reached(DONE, 7)
+        assert last_step(page) == f"after step 2 ({words}), 3 events and 7 effects waiting"
+
+
+@pytest.mark.parametrize("offset", [0, STEP_OFFSET])
+def test_whatever_a_worker_writes_into_its_page_is_one_short_line_to_rmd(offset: int) -> None:
+    page = make_page("cib")
+    with open(page, "rb"):
+        Progress(Pulse(os.dup(page), 400, 700, 1000).page).deciding(Stopping(), 0)
+        os.pwrite(page, (b"\xff\n\0\x1b" * mmap.PAGESIZE)[: mmap.PAGESIZE - offset], offset)
+        line = last_step(page)
+    assert line.isprintable() and len(line) < 300

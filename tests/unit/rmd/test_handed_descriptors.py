@@ -66,17 +66,17 @@ def test_the_line_takes_the_beats_of_many_workers_while_apphbd_is_away_and_a_ful
     with socket.socket(fileno=os.dup(line.end_of("cib"))) as end:
         beater = Beater("cib", end, BeatTimes())
         for _ in range(MORE_THAN_A_NAMED_SOCKET_QUEUES):
-            beater.beat(0, 0, 0)
+            beater.beat(0)
         assert beater.due == BeatTimes().interval_ms
         while beater.due == BeatTimes().interval_ms:
-            beater.beat(0, 0, 0)
+            beater.beat(0)
         waits = [beater.due]
         for _ in range(5):
-            beater.beat(0, 0, 0)
+            beater.beat(0)
             waits.append(beater.due)
         assert waits == [20, 40, 80, 160, 320, 400]
         line.drain()
-        beater.beat(0, 0, 0)
+        beater.beat(0)
         assert beater.due == BeatTimes().interval_ms
         with socket.socket(fileno=os.dup(line.end_of(APPHBD))) as heard:
             assert len(heard.recv(4096)) > 0

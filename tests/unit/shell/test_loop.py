@@ -76,7 +76,7 @@ class Busy:
 def test_a_worker_with_much_to_do_is_not_taken_for_hung(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     machine = Busy()
     monkeypatch.setattr(loop, "boot_time_ms", lambda: machine.now)
-    monkeypatch.setattr(Beater, "beat", lambda _, now, steps, queued: machine.beats.append(now))
+    monkeypatch.setattr(Beater, "beat", lambda _, now: machine.beats.append(now))
     root = Root.choose(short_path)
     root.config_dir.mkdir(parents=True)
     (root.config_dir / "nodeinfo").write_text("n1\n")
