@@ -9,13 +9,14 @@ import sys
 from msgspec.structs import replace
 
 from ha.apphbd.core import build
-from ha.apphbd.io import in_force, lease_file
+from ha.apphbd.io import failure_file, in_force, lease_file
 from ha.apphbd.io.beats import inherited_line
 from ha.apphbd.io.loop import Loop, boot_time_ms
 from ha.apphbd.io.realtime import PRIORITY, lock_memory, stop_collecting, take_priority
 from ha.apphbd.io.rmd import Rmd, Succession, short_lives
 from ha.apphbd.io.watchdog import Watchdog, WatchdogError
 from ha.apphbd.model import Settings, read_apphbd_cf, watchdog_of_ha_cf
+from ha.apphbd.msg import ClientEvent
 from ha.directives import ConfigError
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root
@@ -59,6 +60,7 @@ def main(root: Root) -> int:
         watchdog_timeout_ms=watchdog.timeout_ms() if watchdog else 0,
         short_lives=short_lives(),
         lease_until=lease_until,
+        failure=former_failure(root),
     )
     loop = Loop(machine, root=root, line=inherited_line(), rmd=rmd, watchdog=watchdog)
     if settings.realtime:
@@ -75,6 +77,15 @@ def main(root: Root) -> int:
     status = loop.run()
     in_force.keep(root, None)
     return status
+
+
+def former_failure(root: Root) -> ClientEvent | None:
+    """What cannot be read may be of any former boot, and would be found at every start: it resets nothing."""
+    try:
+        return failure_file.load(root)
+    except failure_file.FailureFileError as error:
+        print(f"passed over: {error}", file=sys.stderr)
+        return None
 
 
 def choose_settings(root: Root, pair: str) -> Settings:

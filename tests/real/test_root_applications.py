@@ -277,6 +277,36 @@ def test_a_failure_that_has_ended_the_node_does_not_end_it_at_each_start() -> No
         assert node.log().count("reset of this node") == 1
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root may ask for a reset")
+@pytest.mark.parametrize("end", ["rmd stays frozen", "rmd dies", "apphbd dies"])
+def test_a_failure_that_must_reset_the_node_outlives_either_of_the_pair_and_not_the_node(end: str) -> None:
+    deadline_ms = 2_000 if end == "rmd stays frozen" else 30_000
+    with Node({"one": BEATING}, rmd_cf=f"pair_deadline_ms {deadline_ms}\n").start() as node:
+        rmd, apphbd = node.rmd_pid, node.pid("apphbd")
+        assert rmd is not None and node.process is not None
+        with Connection.open(node.root, "apphbd", program="test") as watcher, dial(node) as link:
+            assert ask(link, registration(b"vital")) == ask(link, request(b"setboot", struct.pack("@L", 1))) == 0
+            os.kill(rmd, signal.SIGSTOP)
+            for _ in range(1000 if end == "apphbd dies" else 0):  # rmd's channel is full: the word waits in apphbd
+                with dial(node) as other:
+                    assert ask(other, registration(b"restless")) == ask(other, request(b"unreg")) == 0
+            watcher.ask(Subscribe(), 5000)
+            link.close()
+            wait_for(lambda: getattr(watcher.receive(20_000), "reset", False), "apphbd has seen the failure")
+        wait_for(lambda: not (node.root.run_dir / "applications").exists(), "it is registered no more")
+        if end == "rmd dies":
+            os.kill(rmd, signal.SIGKILL)
+        elif end == "apphbd dies":
+            os.kill(apphbd, signal.SIGKILL)
+            os.kill(rmd, signal.SIGCONT)
+        wait_for(lambda: "reset of this node: vital/one" in node.log(), "the node is reset")
+        wait_for(lambda: node.rmd_pid is None, "rmd has ended")
+        node.power_off()
+        node.start()
+        assert "vital/one" not in watched(node)
+        assert node.log().count("reset of this node") == 1
+
+
 def test_a_hang_is_told_to_rmd_also_when_applications_have_filled_its_channel() -> None:
     with Node({"one": BEATING}, rmd_cf="pair_deadline_ms 8000\n").start() as node, dial(node) as link:
         rmd, one = node.rmd_pid, node.pid("one")

@@ -11,6 +11,8 @@ Rules of this file
   process that rmd has reported Gone counts no more, until rmd expects that process number again.
 * The watchdog is petted only while rmd is well, and while the cluster's lease allows it (ha.apphbd.core.lease). It is
   never petted again once rmd could not be replaced.
+* The failure of an application that asked for a reset is kept before it is told. A successor pets no more either, and
+  tells its rmd again: the former one may never have read it.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from ha.apphbd.core.applications import Applications
 from ha.apphbd.core.lease import LeaseWatch
 from ha.apphbd.core.programs import RMD, Programs
 from ha.apphbd.core.watched import EventName, Key, Watched
-from ha.apphbd.model import End, ReplaceRmd
+from ha.apphbd.model import End, KeepFailure, ReplaceRmd
 from ha.apphbd.model.registrations import SAVE_DELAY_MS, Ended, KeepRegistrations, LoadRegistrations
 from ha.apphbd.msg import (
     Beat,
@@ -88,7 +90,7 @@ RMD_START_MS = 8_000
 class Apphbd:
     def __init__(
         self, *, rmd_pid: int | None, watchdog_interval_ms: int | None, watchdog_timeout_ms: int, short_lives: int,
-        lease_until: Instant | None,
+        lease_until: Instant | None, failure: ClientEvent | None,
     ) -> None:  # fmt: skip
         """See `build`."""
         self._rmd_pid = rmd_pid
@@ -104,8 +106,10 @@ class Apphbd:
         self._shutting_down = False
         self._replacing = False
         self._refused = 0
-        self._doomed = False
-        """Somebody whose failure must reset the node has failed: the watchdog is petted no more."""
+        self._failure = failure
+        """The first for which the node must be reset."""
+        self._doomed = failure is not None
+        """For that, or for an rmd that could not be replaced, the watchdog is petted no more."""
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
         effects: list[Effect] = []
@@ -189,6 +193,11 @@ class Apphbd:
             self._arm_lease(now, effects)
             if self._rmd_pid is not None and self._lease.timeout_ms:
                 effects.append(Send(RMD, Watchdog(timeout_ms=self._lease.timeout_ms)))
+        if self._failure is not None:
+            label = f"{self._failure.module} (pid {self._failure.pid})"
+            effects.append(Note("critical", f"{label} failed under a former apphbd: the node's reset is still due"))
+            if self._rmd_pid is not None:
+                effects.append(Send(RMD, self._failure))
         effects.append(Execute("registrations", LoadRegistrations()))
 
     def _expect(self, expect: Expect, now: Instant) -> None:
@@ -284,6 +293,9 @@ class Apphbd:
             uid=who.uid if who else -1,
             gid=who.gid if who else -1,
         )
+        if reset and self._failure is None:
+            self._failure = message
+            effects.append(Execute("keep-failure", KeepFailure(message)))
         if self._rmd_pid is not None and not self._is_rmd(client):
             effects.append(Send(RMD, message))
         if reset:
@@ -451,12 +463,13 @@ class Apphbd:
 
 def build(
     *, rmd_pid: int | None = None, watchdog_interval_ms: int | None = None, watchdog_timeout_ms: int = 0,
-    short_lives: int = 0, lease_until: Instant | None = None,
+    short_lives: int = 0, lease_until: Instant | None = None, failure: ClientEvent | None = None,
 ) -> Machine:  # fmt: skip
     """`rmd_pid` is None when apphbd runs alone, `watchdog_interval_ms` is None without a watchdog device, whose timeout
     may be unknown (0: then no lease is ever given); `short_lives` counts the rmds before this one that apphbds had to
-    replace soon after their start; `lease_until` is the lease that a former pair has left, None: none is in force."""
+    replace soon after their start; `lease_until` is the lease that a former pair has left, None: none is in force;
+    `failure` is one that a former apphbd has seen, and for which the node has not been reset yet."""
     return Apphbd(
         rmd_pid=rmd_pid, watchdog_interval_ms=watchdog_interval_ms, watchdog_timeout_ms=watchdog_timeout_ms,
-        short_lives=short_lives, lease_until=lease_until,
+        short_lives=short_lives, lease_until=lease_until, failure=failure,
     )  # fmt: skip

@@ -9,6 +9,7 @@ notices   datagrams of programs that speak the notify protocol
 ancestry  which process descends from which
 process_groups  what programs of stanzas have started (rmd uses it too)
 applications  the classic apphb socket
+failure_file  the failure for which the node is to be reset, for a successor
 links     a listening stream socket for workers and programs (rmd uses it too)
 stderr    standard error, without ever waiting for it (rmd uses it too)
 rmd       the other half of the root pair: its channel, its life, its replacement

@@ -20,6 +20,11 @@ class LeaseFileError(ValueError):
     """It cannot be read; the text says why."""
 
 
+def boot_id() -> str:
+    """Names this life of the machine."""
+    return BOOT_ID.read_text().strip()
+
+
 def path(root: Root) -> Path:
     return root.run_dir / "watchdog-lease"
 
@@ -29,7 +34,7 @@ def keep(root: Root, until: Instant | None) -> None:
     if until is None:
         path(root).unlink(missing_ok=True)
     else:
-        whole_file.replace(path(root), f"{BOOT_ID.read_text().strip()} {until}\n".encode(), durable=False)
+        whole_file.replace(path(root), f"{boot_id()} {until}\n".encode(), durable=False)
 
 
 def load(root: Root) -> Instant | None:
@@ -43,4 +48,4 @@ def load(root: Root) -> Instant | None:
         raise LeaseFileError(f"{path(root)}: {error.strerror}") from error
     if len(words) != 2 or not words[1].isdigit() or len(words[1]) > 18:
         raise LeaseFileError(f"{path(root)}: this is no lease of ours")
-    return int(words[1]) if words[0] == BOOT_ID.read_text().strip() else None
+    return int(words[1]) if words[0] == boot_id() else None

@@ -14,6 +14,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 
+from ha.apphbd.io import failure_file
 from ha.apphbd.io.applications import ApplicationSocket
 from ha.apphbd.io.beats import Beats
 from ha.apphbd.io.links import Door
@@ -24,7 +25,7 @@ from ha.apphbd.io.registrations import RegistrationFile
 from ha.apphbd.io.rmd import NotReplaced, Rmd, Succession, end_and_await
 from ha.apphbd.io.stderr import to_stderr
 from ha.apphbd.io.watchdog import Watchdog
-from ha.apphbd.model import End, ReplaceRmd
+from ha.apphbd.model import End, KeepFailure, ReplaceRmd
 from ha.apphbd.model.registrations import AwaitEnd, KeepRegistrations, LoadRegistrations
 from ha.apphbd.msg import Beat, ClientEvent, Expect, Gone, Goodbye, Notice, Promised
 from ha.ipc.codec import CodecError
@@ -267,6 +268,8 @@ class Loop:
                 self.finished(operation, self._registrations.load())
             case Execute(request=KeepRegistrations(registrations)):
                 self._registrations.keep(registrations)
+            case Execute(request=KeepFailure(failure)):
+                self._keep_failure(failure)
             case Execute(operation, AwaitEnd() as request):
                 self._registrations.await_end(operation, request)
             case Execute(operation, ReplaceRmd() as request):
@@ -290,6 +293,12 @@ class Loop:
     def _send_to_rmd(self) -> None:
         while self._unsent and self._rmd is not None and self._rmd.send(self._unsent[0]):
             self._unsent.popleft()
+
+    def _keep_failure(self, failure: ClientEvent) -> None:
+        try:
+            failure_file.keep(self.root, failure)
+        except OSError as error:
+            self.note("error", f"a successor would not know that the node is to be reset: {error}")
 
     def _pet(self) -> None:
         assert self._watchdog is not None

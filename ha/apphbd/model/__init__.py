@@ -9,6 +9,7 @@ from __future__ import annotations
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.apphbd.msg import ClientEvent
 from ha.directives import ConfigError, absolute_path, boolean, directives, milliseconds
 
 UNUSED_DIRECTIVES = frozenset({"debug_level", "debugfile", "logfile", "notify_plugin"})
@@ -83,6 +84,12 @@ class ReplaceRmd(Struct, frozen=True):
     """To be handed on to the new rmd's apphbd."""
     programs: tuple[int, ...] = ()
     """Those of `workers` that are programs: their process groups end, too."""
+
+
+class KeepFailure(Struct, frozen=True):
+    """Request of the core: a successor has to know that the node is to be reset for this. No outcome."""
+
+    failure: ClientEvent
 
 
 class End(Struct, frozen=True):

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import errno
 import struct
+from typing import Any
 
 import pytest
 from hypothesis import given
@@ -13,7 +14,7 @@ from msgspec.structs import replace
 
 from ha.apphbd.core.applications import FIRST_INTERVAL_MS, MAX_APPLICATIONS, MAX_PER_USER
 from ha.apphbd.core.programs import RMD
-from ha.apphbd.model import ReplaceRmd
+from ha.apphbd.model import KeepFailure, ReplaceRmd
 from ha.apphbd.model.applications import HEADER, MAGIC, ProtocolError, Requests, answer, encode, error_of
 from ha.apphbd.model.registrations import (
     MAX_FILE_BYTES,
@@ -39,7 +40,7 @@ from ha.apphbd.msg import (
     ShuttingDown,
     Subscribe,
 )
-from ha.machine import Client, Execute, Finished, Lost, Message, Received, Reply, Stopping
+from ha.machine import Client, Execute, Finished, Lost, Message, Received, Reply, Send, Stopping
 from tests.unit.apphbd.test_core import World
 
 DEMO = Client("apphb", -1, 0, 0, 4711)
@@ -48,7 +49,7 @@ DEMO = Client("apphb", -1, 0, 0, 4711)
 class Applications(World):
     """Without rmd: nothing but applications is watched."""
 
-    def __init__(self, **options: int) -> None:
+    def __init__(self, **options: Any) -> None:
         super().__init__(rmd_pid=None, **options)
 
     def say(self, message: Message, program: Client = DEMO) -> int | None:
@@ -70,7 +71,7 @@ class Applications(World):
         ]
 
 
-def subscribed(**options: int) -> Applications:
+def subscribed(**options: Any) -> Applications:
     world = Applications(**options)
     assert world.say(Subscribe(), Client("watcher", 1, 0, 0, 1)) == 0
     return world
@@ -294,6 +295,20 @@ def test_one_that_wanted_the_node_reset_still_does() -> None:
     world = successor(replace(KEPT, reset=True))
     world.step(Finished(LIFE, Ended()))
     assert world.events() == [(0, "HUP", True)]
+
+
+def test_a_failure_is_kept_before_rmd_is_told_and_a_successor_tells_it_again_and_never_pets() -> None:
+    world = World(watchdog_interval_ms=200)
+    world.step(Received(DEMO, Register(name="demo", instance="one", pid=DEMO.pid, uid=DEMO.uid, gid=DEMO.gid)))
+    world.step(Received(DEMO, AppBoot(reset=True)))
+    kept, told, *_ = world.step(Lost(DEMO))
+    assert isinstance(kept, Execute) and isinstance(kept.request, KeepFailure)
+    assert told == Send(RMD, kept.request.failure)
+    after = World(watchdog_interval_ms=200, failure=kept.request.failure)
+    after.beat_of_rmd()
+    after.run_to(900)
+    assert (0, told) in after.effects
+    assert after.pets() == []
 
 
 def test_an_orderly_stop_of_the_node_leaves_nothing_to_its_next_start() -> None:

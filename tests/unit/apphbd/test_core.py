@@ -48,10 +48,11 @@ class World:
     """Runs the core as its loop does: timers fire exactly, or later when the loop is held up."""
 
     def __init__(
-        self, *, rmd_pid: int | None = RMD_PID, watchdog_interval_ms: int | None = None, short_lives: int = 0
-    ) -> None:
+        self, *, rmd_pid: int | None = RMD_PID, watchdog_interval_ms: int | None = None, short_lives: int = 0,
+        failure: ClientEvent | None = None,
+    ) -> None:  # fmt: skip
         self.machine: Machine = build(
-            rmd_pid=rmd_pid, watchdog_interval_ms=watchdog_interval_ms, short_lives=short_lives
+            rmd_pid=rmd_pid, watchdog_interval_ms=watchdog_interval_ms, short_lives=short_lives, failure=failure
         )
         self.now = 0
         self.timers: dict[str, int] = {}

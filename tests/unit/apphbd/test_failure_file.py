@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What apphbd leaves in the run directory resets the node once, also where that directory outlives the reset."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from ha.apphbd.daemon import former_failure
+from ha.apphbd.io import failure_file, lease_file
+from ha.apphbd.msg import ClientEvent
+from ha.rmd.msg import PAIR_VARIABLE
+from ha.root import Root
+
+FAILURE = ClientEvent(event="HUP", module="vital/one", pid=7, silent_ms=5, reset=True, name="vital", instance="one")
+
+
+@pytest.fixture
+def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Root:
+    monkeypatch.setattr(lease_file, "BOOT_ID", tmp_path / "boot_id")
+    lease_file.BOOT_ID.write_text("this boot")
+    monkeypatch.setenv(PAIR_VARIABLE, "this start")
+    made = Root(str(tmp_path))
+    made.run_dir.mkdir(parents=True)
+    return made
+
+
+def test_a_failure_counts_until_the_node_is_started_anew(root: Root, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert former_failure(root) is None
+    failure_file.keep(root, FAILURE)
+    assert former_failure(root) == FAILURE
+    monkeypatch.setenv(PAIR_VARIABLE, "next start")
+    assert former_failure(root) is None
+
+
+def test_a_failure_does_not_count_after_a_boot(root: Root) -> None:
+    failure_file.keep(root, FAILURE)
+    lease_file.BOOT_ID.write_text("next boot")
+    assert former_failure(root) is None
+
+
+@pytest.mark.parametrize("data", [b"", b'{"start": "\xff', b'{"more":' + b"[" * 100_000], ids=len)
+def test_garbage_is_told_and_resets_nothing(root: Root, data: bytes, capsys: pytest.CaptureFixture[str]) -> None:
+    (root.run_dir / failure_file.FILE).write_bytes(data)
+    assert former_failure(root) is None
+    assert failure_file.FILE in capsys.readouterr().err
