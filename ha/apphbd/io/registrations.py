@@ -11,6 +11,7 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from ha import whole_file
+from ha.apphbd.io.lease_file import boot_id
 from ha.apphbd.model.registrations import (
     MAX_FILE_BYTES,
     AwaitEnd,
@@ -24,7 +25,8 @@ from ha.machine import Level
 from ha.root import Root
 
 FILE = "applications"
-"""Below the run directory: gone after a boot, like the processes that it names."""
+"""Below the run directory. Where that is on a disk it outlives a boot, and the processes that it names: then it counts
+no more, or the boot flag of one of them would reset the machine again and again."""
 
 _START_TIME = 19
 """The field of /proc/PID/stat, counted after the name. Source: proc(5), field 22."""
@@ -44,6 +46,7 @@ class RegistrationFile:
         self.path = root.run_dir / FILE
         self._host = host
         self._begun: dict[int, int] = {}
+        self._boot_id = boot_id()
 
     def load(self) -> tuple[Registration, ...]:
         """Of a former apphbd. A file that is no good is told, and is as good as none."""
@@ -55,12 +58,13 @@ class RegistrationFile:
         except (OSError, RegistrationsError) as error:
             self._host.note("error", f"{self.path}: applications of the former apphbd are forgotten: {error}")
             return ()
+        found = tuple(one for one in found if one.boot_id in {self._boot_id, ""})
         self._begun = {one.pid: one.begun for one in found}
         return found
 
     def keep(self, registrations: tuple[Registration, ...]) -> None:
         self._begun = {one.pid: self._begun.get(one.pid) or begun(one.pid) for one in registrations}
-        known = tuple(replace(one, begun=self._begun[one.pid]) for one in registrations)
+        known = tuple(replace(one, begun=self._begun[one.pid], boot_id=self._boot_id) for one in registrations)
         try:
             if known:
                 whole_file.replace(self.path, encode(known), durable=False)

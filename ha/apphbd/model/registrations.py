@@ -17,7 +17,8 @@ MAX_FILE_BYTES = 1024 * 1024
 
 
 class Registration(msgspec.Struct, frozen=True, kw_only=True):
-    """`begun` is when the process began, in the kernel's ticks since boot: its number may be another's by now."""
+    """`begun` is when the process began, in the kernel's ticks since boot: its number may be another's by now.
+    `boot_id` says since which boot; a version that did not keep it has left it empty."""
 
     name: str
     instance: str
@@ -28,6 +29,7 @@ class Registration(msgspec.Struct, frozen=True, kw_only=True):
     warntime_ms: int
     reset: bool
     begun: int = 0
+    boot_id: str = ""
 
 
 class RegistrationsError(ValueError):

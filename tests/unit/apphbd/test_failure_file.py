@@ -4,11 +4,14 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from ha.apphbd.daemon import former_failure
 from ha.apphbd.io import failure_file, lease_file
+from ha.apphbd.io.registrations import RegistrationFile
+from ha.apphbd.model.registrations import Registration
 from ha.apphbd.msg import ClientEvent
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root
@@ -45,3 +48,13 @@ def test_garbage_is_told_and_resets_nothing(root: Root, data: bytes, capsys: pyt
     (root.run_dir / failure_file.FILE).write_bytes(data)
     assert former_failure(root) is None
     assert failure_file.FILE in capsys.readouterr().err
+
+
+def test_an_application_that_ended_with_the_machine_has_not_failed(root: Root) -> None:
+    """Else one with the boot flag would have the machine reset at every boot."""
+    vital = Registration(name="vital", instance="one", pid=7, uid=0, gid=0, interval_ms=1, warntime_ms=0, reset=True)
+    nobody: Any = None
+    RegistrationFile(root, nobody).keep((vital,))
+    assert [one.name for one in RegistrationFile(root, nobody).load()] == ["vital"]
+    lease_file.BOOT_ID.write_text("next boot")
+    assert RegistrationFile(root, nobody).load() == ()
