@@ -159,6 +159,15 @@ def test_the_fake_watchdog_is_petted_and_disarmed_by_an_orderly_stop_only() -> N
         assert device.read_bytes().endswith(b"V")
 
 
+def test_the_device_is_given_the_configured_times_and_its_boot_status_is_reported() -> None:
+    configured = "watchdog_device /dev/null\nwatchdog_timeout_ms 15000\nwatchdog_pretimeout_ms 5000\n"
+    stanzas = {"apphbd": {"command": "tests.real.workers:apphbd_after_a_reset"}}
+    with Node(stanzas, files={"apphbd.cf": configured}).start() as node:
+        reported = "warning: watchdog /dev/null on the machine's last reset: a watchdog had reset it"
+        wait_for(lambda: reported in node.log("apphbd"), "the boot status is reported")
+        wait_for(lambda: "driver: timeout 15 s\ndriver: pre-timeout 5 s\n" in node.log("apphbd"), "both times are set")
+
+
 def test_a_watchdog_that_cannot_be_had_is_named() -> None:
     with Node({"one": BEATING}, environment={"HA_WATCHDOG": "/nonexistent"}) as node:
         done = node.run()

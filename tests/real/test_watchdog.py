@@ -19,8 +19,9 @@ REPOSITORY = Path(__file__).parents[2]
 TIMEOUT_S = 30
 """Long, because the guest is slow: a new rmd reads its code in ten seconds, and must have the device again by then."""
 REST_S = 40
-GRACE = 2.0
-"""The guest's clock is emulated: on a busy host it may run at half speed."""
+NOTICED_S = 2
+"""From the timeout to the end of QEMU's output. The guest's clocks are the host's, however slowly it computes; but
+softdog resets by the guest's own code, and a killed apphbd pets once more as its device is closed. Measured: 0.1 s."""
 
 APPLIANCE = """\
 export PYTHONPATH={repository}
@@ -69,4 +70,4 @@ def test_a_dead_or_frozen_pair_means_a_reset_and_an_orderly_stop_does_not(
     assert not outcome.said("up in spite of it"), outcome.console[-20:]
     took_s = outcome.ended_at - outcome.at("the pair is down")
     print(f"\n{driver}: reset {took_s:.1f} s after the pair went down (timeout {TIMEOUT_S} s)")
-    assert took_s < TIMEOUT_S * GRACE
+    assert took_s < TIMEOUT_S + NOTICED_S

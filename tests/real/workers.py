@@ -3,13 +3,17 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 import select
 import signal
 import socket
+import struct
 import sys
 
+from ha.apphbd import daemon
 from ha.apphbd.io.loop import boot_time_ms
+from ha.apphbd.io.watchdog import WDIOC_GETBOOTSTATUS, WDIOC_SETPRETIMEOUT, WDIOC_SETTIMEOUT
 from ha.apphbd.msg import BEATS_VARIABLE, Beat, Goodbye
 from ha.ipc import codec
 from ha.ipc.frames import FrameReader, frame
@@ -150,3 +154,15 @@ def misconfigured(root: Root) -> int:
     """Cannot obey its configuration."""
     print("test.cf:1: this is a mistake", file=sys.stderr)
     return 78
+
+
+def apphbd_after_a_reset(root: Root) -> int:
+    """The real one, with a driver behind its device that has reset the machine, and prints the times it is given."""
+
+    def driver(descriptor: int, request: int, argument: bytes) -> bytes:
+        if name := {WDIOC_SETTIMEOUT: "timeout", WDIOC_SETPRETIMEOUT: "pre-timeout"}.get(request):
+            print(f"driver: {name} {struct.unpack('i', argument)[0]} s", flush=True)
+        return struct.pack("i", 0x20) if request == WDIOC_GETBOOTSTATUS else argument
+
+    fcntl.ioctl = driver  # type: ignore[assignment]
+    return daemon.main(root)
