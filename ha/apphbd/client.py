@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import errno
 import os
+import select
 import socket
 import time
 from types import TracebackType
@@ -93,6 +94,17 @@ class Application:
                 return
             except OSError:
                 self._hang_up()
+        self._register_anew()
+
+    def stay_registered(self) -> None:
+        """Is no beat, but registers anew when apphbd was replaced: for who waits for long, or beats for another that
+        may hang. Silence is counted from the new registration. Raises as `beat` does."""
+        if self._link is not None:
+            poll = select.poll()
+            poll.register(self._link, select.POLLIN)
+            if not poll.poll(0):  # apphbd says nothing unasked: what can be read is the end
+                return
+            self._hang_up()
         self._register_anew()
 
     def unregister(self) -> None:

@@ -13,7 +13,7 @@ class LazyGroup(click.Group):
     """Imports a command when it is called: `ha --help` is quick."""
 
     COMMANDS = {
-        "apphb": ("ha.cli.apphb", "apphb", "Who is watched on this node, and how well everybody is."),
+        "apphb": ("ha.cli.apphb", "apphb", "Who is watched on this node and how well; have a script watched."),
         "apply": ("ha.cli.plan.commands", "apply", "Have a plan carried out, if the cluster is as it was then."),
         "cluster": ("ha.cli.cluster.commands", "cluster", "Make a cluster: the first node, and those that join it."),
         "config": ("ha.cli.config.check", "config", "The node's configuration."),
