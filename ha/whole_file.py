@@ -57,6 +57,21 @@ def sync_folder(folder: Path) -> None:
         os.close(descriptor)
 
 
+def drop_oldest(newest: Path, pattern: str, kept: int) -> None:
+    """Of the files like `pattern` beside `newest`, which was just written, `kept` stay. Raises OSError.
+
+    Those with a later date than it were written before the clock was set back: they are the oldest.
+    """
+    now_ns, dated = newest.stat().st_mtime_ns, []
+    for path in newest.parent.glob(pattern):
+        with contextlib.suppress(FileNotFoundError):  # another thread makes room, too
+            written_ns = path.stat().st_mtime_ns
+            dated.append((written_ns <= now_ns, written_ns, path == newest, path))
+    for *_, path in sorted(dated)[:-kept]:
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(path)
+
+
 def config_text(path: Path) -> str:
     """Of a configuration file; "" where it is absent.
 

@@ -23,7 +23,7 @@ from ha.cib.model.parse import MAX_DOCUMENT_BYTES
 from ha.cib.model.refusal import Refusal
 from ha.cib.model.store import CheckpointCib
 from ha.cib.msg import Version
-from ha.whole_file import sync_folder, write_all
+from ha.whole_file import drop_oldest, sync_folder, write_all
 
 MAX_BACKUPS = 100
 MAX_DROPPED = 50
@@ -85,9 +85,20 @@ class CibFiles:
         return b""
 
     def _backups(self) -> list[Path]:
-        """The newest first."""
-        found = [(int(p.stem[4:]), p) for p in self.folder.glob("cib-*.raw") if p.stem[4:].isdigit()]
-        return [path for _, path in sorted(found, key=lambda pair: pair[1].stat().st_mtime_ns, reverse=True)]
+        """The newest first: backwards through the ring of numbers, for the clock may have been set back."""
+        newest, found = self._next_backup() - 1, self._numbered_backups()
+        return [found[number] for number in sorted(found, key=lambda number: (newest - number) % MAX_BACKUPS)]
+
+    def _numbered_backups(self) -> dict[int, Path]:
+        return {int(path.stem[4:]): path for path in self.folder.glob("cib-*.raw") if path.stem[4:].isdecimal()}
+
+    def _next_backup(self) -> int:
+        """As cib.last says. Where that is lost or damaged, the files' dates are all there is to go by."""
+        try:
+            return int((self.folder / "cib.last").read_bytes()) % MAX_BACKUPS
+        except (OSError, ValueError):
+            dated = [(path.stat().st_mtime_ns, number) for number, path in self._numbered_backups().items()]
+            return (max(dated)[1] + 1) % MAX_BACKUPS if dated else 0
 
     def _load_journal(self, notes: list[str]) -> tuple[bytes, ...]:
         path = self.folder / "journal"
@@ -155,9 +166,7 @@ class CibFiles:
         self._good_bytes, self._is_torn = os.lseek(self._journal, 0, os.SEEK_END), False
 
     def _back_up(self, path: Path, sig: Path) -> None:
-        last = self.folder / "cib.last"
-        text = last.read_text(encoding="ascii", errors="replace").strip() if last.exists() else "0"
-        number = int(text) % MAX_BACKUPS if text.isascii() and text.isdigit() and len(text) < 10 else 0
+        number = self._next_backup()
         newest = self.folder / f"cib-{(number - 1) % MAX_BACKUPS}.raw"
         if newest.exists() and os.path.samefile(newest, path):
             return  # by a checkpoint that failed afterwards: repeated, it would push out all others
@@ -168,7 +177,8 @@ class CibFiles:
                     os.unlink(temporary)
                 os.link(source, temporary)
                 os.replace(temporary, self.folder / target)
-        write_file(last, f"{(number + 1) % MAX_BACKUPS}\n".encode())
+        sync_folder(self.folder)  # else a power cut may leave cib.last calling the oldest backup the newest
+        write_file(self.folder / "cib.last", f"{(number + 1) % MAX_BACKUPS}\n".encode())
 
     def keep_dropped(self, version: Version, xml: bytes) -> str:
         """Keep a CIB that a merge dropped; the oldest of more than MAX_DROPPED go. Returns the path."""
@@ -176,9 +186,7 @@ class CibFiles:
         path = self.folder / f"dropped-{version}-{_hash(xml)[:8]}.xml"
         write_file(path, xml + b"\n")
         sync_folder(self.folder)
-        kept = sorted(self.folder.glob("dropped-*.xml"), key=lambda p: p.stat().st_mtime_ns)
-        for old in kept[:-MAX_DROPPED]:
-            os.unlink(old)
+        drop_oldest(path, "dropped-*.xml", MAX_DROPPED)
         return str(path)
 
     def close(self) -> None:

@@ -18,6 +18,7 @@ from urllib.parse import quote
 from ha.lrm.io.cgroups import Cgroups
 from ha.lrm.model.execution import EvidenceKept, GatherEvidence, KillProcesses, ProcessesKilled
 from ha.root import Root
+from ha.whole_file import drop_oldest
 
 MARK = "HA_RESOURCE"
 MAX_ENVIRONMENT_BYTES = 262_144
@@ -68,8 +69,7 @@ class Members:
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, PRIVATE_MODE)
         with os.fdopen(descriptor, "w", encoding="utf-8", errors="replace") as stream:
             stream.write("\n\n".join(parts)[:MAX_EVIDENCE_BYTES] + "\n")
-        for old in sorted(directory.glob("stop-*.txt"), key=lambda p: p.stat().st_mtime_ns)[:-MAX_EVIDENCE_FILES]:
-            old.unlink(missing_ok=True)
+        drop_oldest(path, "stop-*.txt", MAX_EVIDENCE_FILES)
         return EvidenceKept(path=str(path), members=len(members))
 
     def kill(self, request: KillProcesses) -> ProcessesKilled:

@@ -6,7 +6,6 @@ from __future__ import annotations
 import os
 import re
 from collections import deque
-from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -38,21 +37,16 @@ def folder_of(root: Root) -> Path:
 
 
 def newest_first(folder: Path) -> list[Path]:
-    """Without those that are dropped meanwhile: others than the policy engine read here too. Raises OSError."""
-    if not folder.exists():
-        return []
-    saved = []
-    for path in folder.iterdir():
-        if _NAME.match(path.name):
-            with suppress(FileNotFoundError):
-                saved.append((path.stat().st_mtime_ns, _number(path), path))
-    return [path for _, _, path in sorted(saved, reverse=True)]
+    """By number, which no clock sets back. Some may be dropped before they are read. Raises OSError."""
+    return [_path(folder, number) for number in reversed(_numbers(folder))] if folder.exists() else []
 
 
-def _number(path: Path) -> int:
-    match = _NAME.match(path.name)
-    assert match is not None, f"{path} is none of ours"
-    return int(match.group(1))
+def _numbers(folder: Path) -> list[int]:
+    return sorted(int(match[1]) for match in map(_NAME.match, os.listdir(folder)) if match)
+
+
+def _path(folder: Path, number: int) -> Path:
+    return folder / f"pe-input-{number}.xml"
 
 
 class SavedInputs:
@@ -70,17 +64,14 @@ class SavedInputs:
 
     def open(self) -> None:
         self.folder.mkdir(mode=0o750, parents=True, exist_ok=True)
-        self._saved = deque(sorted(int(match[1]) for match in map(_NAME.match, os.listdir(self.folder)) if match))
+        self._saved = deque(_numbers(self.folder))
         self._next = self._saved[-1] + 1 if self._saved else 0
-
-    def _path(self, number: int) -> Path:
-        return self.folder / f"pe-input-{number}.xml"
 
     def _weigh_some(self) -> None:
         known = len(self._sizes)
         for number in islice(reversed(self._saved), known, known + WEIGHED_AT_ONCE):
             try:
-                self._sizes[number] = self._path(number).stat().st_size
+                self._sizes[number] = _path(self.folder, number).stat().st_size
             except FileNotFoundError:
                 self._sizes[number] = 0  # somebody has made room
             self._bytes += self._sizes[number]
@@ -92,7 +83,7 @@ class SavedInputs:
         if start >= 0 and b"execution-date=" not in text[start : text.find(b">", start)]:
             at = start + len(b"<cib")
             text = text[:at] + f' execution-date="{request.now_s}"'.encode() + text[at:]
-        path = self._path(self._next)
+        path = _path(self.folder, self._next)
         whole_file.replace(path, text, mode=0o640, durable=False)
         self._saved.append(self._next)
         self._sizes[self._next] = len(text)
@@ -114,4 +105,4 @@ class SavedInputs:
         while len(self._saved) > self._wanted or (self._bytes > MAX_BYTES and len(self._saved) > MIN_KEPT):
             number = self._saved.popleft()
             self._bytes -= self._sizes.pop(number, 0)
-            self._path(number).unlink(missing_ok=True)
+            _path(self.folder, number).unlink(missing_ok=True)

@@ -3,11 +3,12 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
 
-from ha.cib.io.files import CibFiles
+from ha.cib.io.files import MAX_BACKUPS, MAX_DROPPED, CibFiles
 from ha.cib.model.document import Document
 from ha.cib.model.store import CheckpointCib
 from ha.cib.msg import Version
@@ -85,6 +86,59 @@ def test_a_damaged_cib_falls_back_to_the_newest_backup(tmp_path: Path, garbage: 
     assert "digest" in notes[0]
     assert "cib-1.raw" in notes[1]
     assert [path.read_bytes() for path in tmp_path.glob("cib.auto.*")] == [garbage]
+
+
+def written_in_2100(paths: list[Path]) -> None:
+    """Which the clock has taken back since."""
+    for order, path in enumerate(paths):
+        os.utime(path, (4_102_444_800 + order,) * 2)
+
+
+def found_epoch(folder: Path) -> int:
+    return Document.from_bytes(CibFiles(folder).load()[0]).version.epoch
+
+
+@pytest.mark.parametrize("first", [0, MAX_BACKUPS - 2])
+def test_the_newest_backup_is_found_after_the_clock_was_set_back(tmp_path: Path, first: int) -> None:
+    (tmp_path / "cib.last").write_text(f"{first}\n")
+    files = CibFiles(tmp_path)
+    for epoch in (1, 2, 3, 4):
+        checkpoint(files, epoch)
+    written_in_2100([tmp_path / f"cib-{first}.raw"])
+    (tmp_path / "cib.xml").write_bytes(b"<cib")
+    assert found_epoch(tmp_path) == 3
+
+
+def test_without_their_counter_backups_go_by_their_dates_and_none_is_overwritten(tmp_path: Path) -> None:
+    (tmp_path / "cib.last").write_text("7\n")
+    files = CibFiles(tmp_path)
+    for epoch in (1, 2, 3):
+        checkpoint(files, epoch)
+    written_in_2100([tmp_path / "cib-7.raw", tmp_path / "cib-8.raw"])
+    (tmp_path / "cib.last").write_bytes(b"\xff")
+    checkpoint(files, 4)
+    assert sorted(path.name for path in tmp_path.glob("*.raw")) == ["cib-7.raw", "cib-8.raw", "cib-9.raw"]
+
+
+@pytest.mark.parametrize("damaged", ["cib-2.raw", "cib-2.raw.sig"])
+def test_a_damaged_newest_backup_is_passed_over_and_told(tmp_path: Path, damaged: str) -> None:
+    files = CibFiles(tmp_path)
+    for epoch in (1, 2, 3, 4):
+        checkpoint(files, epoch)
+    for name in ("cib.xml", damaged):
+        (tmp_path / name).write_bytes((tmp_path / name).read_bytes()[:20])
+    found, _, notes = CibFiles(tmp_path).load()
+    assert Document.from_bytes(found).version.epoch == 2
+    assert "cib-2.raw is not used" in notes[1]
+    assert notes[2].endswith("cib-1.raw")
+
+
+def test_what_was_dropped_last_stays_after_the_clock_was_set_back(tmp_path: Path) -> None:
+    files = CibFiles(tmp_path)
+    earlier = [Path(files.keep_dropped(Version(0, epoch, 0), EMPTY)) for epoch in range(MAX_DROPPED)]
+    written_in_2100(earlier)
+    later = [Path(files.keep_dropped(Version(1, epoch, 0), EMPTY)) for epoch in range(2)]
+    assert set(tmp_path.iterdir()) == {*earlier[2:], *later}
 
 
 def test_a_cib_put_there_by_hand_is_taken(tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import os
 import gc
 from pathlib import Path
 
@@ -170,6 +171,13 @@ def test_a_new_pengine_goes_on_with_the_inputs_of_the_last_one(tmp_path: Path) -
     for number in range(6):
         decide(Decide(text, NOW + number), inputs(tmp_path), KeptCib(None))
     assert [path.name for path in newest_first(tmp_path / "inputs")] == [f"pe-input-{i}.xml" for i in (5, 4, 3)]
+
+
+def test_the_newest_input_is_the_last_one_whatever_the_clock_said(tmp_path: Path) -> None:
+    kept = inputs(tmp_path)
+    first, second = (Path(kept.save(Decide(b"<cib/>", NOW))) for _ in range(2))
+    os.utime(second, (0, 0))
+    assert newest_first(kept.folder) == [second, first]
 
 
 def test_a_disk_that_removes_nothing_costs_no_decision(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
