@@ -7,7 +7,9 @@ is a place in that record and a disk that POSIX allows to be found there:
 * what was written to a file since its last fsync is there or not, each write by itself, the last of them torn;
 * names that were made, replaced or removed since the folder's last fsync are so or not, each by itself.
 
-A core that starts from such a disk must have every configuration that was acknowledged before the cut.
+Every such disk is tried, up to MAX_DISKS at one cut, and a sample of them beyond. A write tears after its first byte,
+in its middle or before its last byte (test_files.py tears a record at every byte). A core that starts from such a disk
+must have every configuration that was acknowledged before the cut.
 """
 
 from __future__ import annotations
@@ -17,9 +19,10 @@ import contextlib
 import errno
 import os
 import tempfile
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
-from functools import partial
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial, reduce
+from itertools import combinations, islice, product
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -32,6 +35,13 @@ from ha.cib.model.store import AppendRecords, CheckpointCib, KeepDropped, LoadCi
 from ha.cib.msg import Written
 from ha.machine import Effect, Reply
 from tests.unit.cib.world import Node, World
+
+MAX_DISKS = 1024
+"""Of one cut. Their number doubles with each call that is not synced."""
+SAMPLED_DISKS = 32
+"""Of a cut that has more."""
+Disk = tuple[tuple[str, bytes], ...]
+"""Names and contents, by name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -194,24 +204,62 @@ class Medium:
         elif call.kind != "acknowledged":
             self.loose_names.append(call)
 
-    def found(self, chance: Random) -> dict[str, bytes]:
-        """One of the disks that may be there now; of what is loose, now all, now some, now nothing got through."""
-        names = dict(self.names)
-        luck = chance.choice((0.0, 0.3, 0.7, 1.0, 1.0))
-        for change in self.loose_names:
-            if chance.random() < luck:
-                _rename(names, change)
-        luck = chance.choice((0.0, 0.3, 0.7, 1.0, 1.0))
-        return {name: self._content(inode, luck, chance) for name, inode in sorted(names.items())}
+    def disks(self, chance: Random) -> tuple[list[Disk], bool]:
+        """(disks that may be there now, whether these are all of them)."""
+        every = list(islice(self._every_disk(), MAX_DISKS + 1))
+        is_whole = len(every) <= MAX_DISKS
+        found = every if is_whole else [self._some_disk(chance) for _ in range(SAMPLED_DISKS)]
+        return list(dict.fromkeys(found)), is_whole
 
-    def _content(self, inode: int, luck: float, chance: Random) -> bytes:
+    def _every_disk(self) -> Iterator[Disk]:
+        for renamed in _subsets(self.loose_names):
+            names = self._names_after(renamed)
+            inodes = sorted(set(names.values()))
+            for contents in product(*(islice(self._every_content(inode), MAX_DISKS + 1) for inode in inodes)):
+                yield _disk(names, dict(zip(inodes, contents, strict=True)))
+
+    def _every_content(self, inode: int) -> Iterator[bytes]:
+        for changes in _subsets(self.loose_data.get(inode, [])):
+            yield from self._contents_after(inode, changes)
+
+    def _some_disk(self, chance: Random) -> Disk:
+        names = self._names_after(_some(self.loose_names, chance))
+        contents = {
+            inode: chance.choice(self._contents_after(inode, _some(self.loose_data.get(inode, []), chance)))
+            for inode in sorted(set(names.values()))
+        }
+        return _disk(names, contents)
+
+    def _names_after(self, changes: Sequence[Call]) -> dict[str, int]:
+        names = dict(self.names)
+        for change in changes:
+            _rename(names, change)
+        return names
+
+    def _contents_after(self, inode: int, changes: Sequence[Call]) -> list[bytes]:
+        """With the last of them whole, and torn."""
         data = self.contents.get(inode, b"")
-        loose = [change for change in self.loose_data.get(inode, []) if chance.random() < luck]
-        for change in loose:
-            torn = change is loose[-1] and change.kind == "write" and chance.random() < 0.5
-            kept = change.data[: chance.randrange(len(change.data) + 1)] if torn else change.data
-            data = _changed(data, Call(change.kind, inode=inode, at=change.at, data=kept))
-        return data
+        if not changes:
+            return [data]
+        data, last = reduce(_changed, changes[:-1], data), changes[-1]
+        size = len(last.data)
+        lengths = sorted({1, size // 2, size - 1, size}) if size else [0]
+        return [_changed(data, replace(last, data=last.data[:length])) for length in lengths]
+
+
+def _subsets(calls: list[Call]) -> Iterator[tuple[Call, ...]]:
+    for size in range(len(calls) + 1):
+        yield from combinations(calls, size)
+
+
+def _some(calls: list[Call], chance: Random) -> list[Call]:
+    """Now all, now some, now nothing got through."""
+    luck = chance.choice((0.0, 0.3, 0.7, 1.0, 1.0))
+    return [call for call in calls if chance.random() < luck]
+
+
+def _disk(names: dict[str, int], contents: dict[int, bytes]) -> Disk:
+    return tuple((name, contents[inode]) for name, inode in sorted(names.items()))
 
 
 def _rename(names: dict[str, int], change: Call) -> None:
@@ -320,34 +368,46 @@ def recovered(disk: dict[str, bytes]) -> Cib:
     return node.core
 
 
-def lost_by(disk: dict[str, bytes], acknowledged: dict[str, str]) -> list[str]:
-    """Options whose acknowledged value, or a later one, is not in the CIB that this disk gives."""
+def options_of(disk: dict[str, bytes]) -> dict[str, int]:
+    """In the CIB that this disk gives."""
     root = recovered(disk)._replica.document.root
-    values = {str(pair.get("name")): int(str(pair.get("value"))) for pair in root.iter("nvpair")}
-    return [name for name, value in acknowledged.items() if values.get(name, -1) < int(value)]
+    return {str(pair.get("name")): int(str(pair.get("value"))) for pair in root.iter("nvpair")}
 
 
-def play(cuts: int, seed: int, writes: int = 60) -> tuple[int, list[str]]:
-    """(cuts made, what was lost at which). Lives of `writes` writes until there were enough cuts."""
-    chance, made, lost = Random(seed), 0, []
-    while made < cuts:
-        with tempfile.TemporaryDirectory() as place:
-            folder = Path(place) / "cib"
-            folder.mkdir()
-            calls = write_for_a_while(RecordingOs(folder), writes, chance)
-        medium, acknowledged = Medium(), dict[str, str]()
-        for index, call in enumerate(calls):
-            medium.take(call)
-            if call.kind == "acknowledged":
-                acknowledged[call.name] = call.data.decode()
-            for _ in range(2):
-                made += 1
-                missing = lost_by(medium.found(chance), acknowledged)
-                if missing:
-                    lost.append(f"cut {made} after call {index} ({call.kind} {call.name}): {missing}")
-            if made >= cuts:
-                break
-    return made, lost
+def lost_from(options: dict[str, int], acknowledged: dict[str, str]) -> list[str]:
+    """Those that have neither their acknowledged value nor a later one."""
+    return [name for name, value in acknowledged.items() if options.get(name, -1) < int(value)]
+
+
+@dataclass(frozen=True, slots=True)
+class Cut:
+    """`is_exhaustive`: `disks` are all that may be found. `lost`: what one of them lacks, "" for nothing."""
+
+    disks: int
+    is_exhaustive: bool
+    lost: str
+
+
+def cuts_of_a_life(writes: int, chance: Random) -> Iterator[Cut]:
+    """One after each call. Most disks of a cut are those of the one before: a core starts from each only once."""
+    with tempfile.TemporaryDirectory() as place:
+        calls = write_for_a_while(RecordingOs(Path(place)), writes, chance)
+    medium, acknowledged, options = Medium(), dict[str, str](), dict[Disk, dict[str, int]]()
+    for index, call in enumerate(calls):
+        medium.take(call)
+        if call.kind == "acknowledged":
+            acknowledged[call.name] = call.data.decode()
+        disks, is_exhaustive = medium.disks(chance)
+        options = {disk: options[disk] if disk in options else options_of(dict(disk)) for disk in disks}
+        missing = sorted({name for found in options.values() for name in lost_from(found, acknowledged)})
+        lost = f"after call {index} ({call.kind} {call.name}): {missing}" if missing else ""
+        yield Cut(len(disks), is_exhaustive, lost)
+
+
+def play(cuts: int, seed: int, writes: int = 60) -> Iterator[Cut]:
+    """Lives of `writes` writes until there were enough cuts."""
+    chance = Random(seed)
+    return islice((cut for _ in range(cuts) for cut in cuts_of_a_life(writes, chance)), cuts)
 
 
 def main() -> int:
@@ -355,8 +415,12 @@ def main() -> int:
     parser.add_argument("--cuts", type=int, default=5000)
     parser.add_argument("--seed", type=int, default=1)
     arguments = parser.parse_args()
-    made, lost = play(arguments.cuts, arguments.seed)
-    print(f"{made} power cuts: {len(lost)} lost an acknowledged configuration")
+    cuts = list(play(arguments.cuts, arguments.seed))
+    lost = [cut.lost for cut in cuts if cut.lost]
+    print(
+        f"{len(cuts)} power cuts, {sum(cut.is_exhaustive for cut in cuts)} of them with every disk that may be found, "
+        f"{sum(cut.disks for cut in cuts)} disks: {len(lost)} lost an acknowledged configuration"
+    )
     print("\n".join(lost[:20]))
     return 1 if lost else 0
 

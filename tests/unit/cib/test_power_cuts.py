@@ -11,26 +11,49 @@ import pytest
 
 from ha.cib.io import files
 from ha.cib.io.files import CibFiles
-from tests.unit.cib.power import Call, FailingOs, RecordingOs, lost_by, play, write_for_a_while
+from tests.unit.cib.power import Call, FailingOs, Medium, RecordingOs, lost_from, options_of, play, write_for_a_while
 
-CUTS = 300
+CUTS = 150
 
 
 def test_no_cut_loses_an_acknowledged_configuration() -> None:
-    made, lost = play(CUTS, seed=3)
-    assert made >= CUTS
-    assert lost == []
+    cuts = list(play(CUTS, seed=3))
+    assert [cut.lost for cut in cuts if cut.lost] == []
+    assert sum(cut.is_exhaustive for cut in cuts) == CUTS
+
+
+def test_every_disk_of_a_cut_is_found() -> None:
+    medium = Medium(names={"f": 1}, contents={1: b"old"})
+    for call in (Call("create", "new", 2), Call("write", inode=2, data=b"abcd"), Call("rename", "new", 2, "f")):
+        medium.take(call)
+    disks, is_exhaustive = medium.disks(Random(1))
+    written = (b"", b"a", b"ab", b"abc", b"abcd")
+    assert is_exhaustive
+    assert set(disks) == {
+        (("f", b"old"),),
+        *((("f", b"old"), ("new", data)) for data in written),
+        *((("f", data),) for data in written),
+    }
+
+
+def test_too_many_disks_are_sampled() -> None:
+    medium = Medium(names={"f": 1})
+    for at in range(40):
+        medium.take(Call("write", inode=1, at=at, data=b"x"))
+    disks, is_exhaustive = medium.disks(Random(1))
+    assert len(disks) > 1
+    assert not is_exhaustive
 
 
 def test_names_that_are_not_synced_would_be_found_out(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(files, "sync_folder", lambda folder: None)
-    assert play(CUTS, seed=3)[1]
+    assert any(cut.lost for cut in play(CUTS, seed=3))
 
 
 def test_data_that_is_not_synced_would_be_found_out(monkeypatch: pytest.MonkeyPatch) -> None:
     append = CibFiles.append
     monkeypatch.setattr(CibFiles, "append", lambda self, records, durable: append(self, records, False))
-    assert play(CUTS, seed=3)[1]
+    assert any(cut.lost for cut in play(CUTS, seed=3))
 
 
 @pytest.mark.parametrize(("error", "calls_failing"), [(errno.EIO, 1), (errno.ENOSPC, 3), (errno.EROFS, 2)])
@@ -43,7 +66,7 @@ def test_an_error_anywhere_loses_nothing_that_was_acknowledged(tmp_path: Path, e
         acknowledged, _ = _life(record)
         assert record.made >= fails_at
         disk = {path.name: path.read_bytes() for path in record.folder.iterdir()}
-        assert lost_by(disk, acknowledged) == [], f"call {fails_at} failed"
+        assert lost_from(options_of(disk), acknowledged) == [], f"call {fails_at} failed"
 
 
 def _folder(place: Path, name: str) -> Path:
