@@ -63,14 +63,15 @@ def _document(data: bytes) -> Document:
 
 
 def _breaches(document: Document) -> Iterator[str]:
-    """Of the grammar; identifiers given twice, and references to nothing."""
+    """Of the grammar; identifiers given twice, references to nothing, ACLs that are not evaluated."""
+    from ha.cib.model import acl
     from ha.cib.model.references import dangling, duplicates
     from ha.cib.schema import load as load_schema
 
     breach = load_schema().check(document)
     if breach is not None:
         yield str(breach)
-    for refusal in (*duplicates(document.root), *dangling(document.root).values()):
+    for refusal in (*duplicates(document.root), *dangling(document.root).values(), *acl.breaches(document.root).values()):
         yield str(refusal)
 
 

@@ -21,12 +21,13 @@ removing an element wants write on what is in it, too.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterator
 from typing import Literal, cast
 
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.model import acl_xpath
 from ha.cib.model.document import attributes_of
 from ha.cib.model.parse import describe, line_of
 from ha.cib.model.query import select
@@ -56,6 +57,19 @@ WORKER = User(privileged=True)
 def is_judged(root: etree._Element, user: User) -> bool:
     """Whether ACLs are on and this user is one of those they are for."""
     return not user.privileged and any(value.lower() in _TRUE for value in cast("list[str]", _switches(root)))
+
+
+def breaches(root: etree._Element, line: Callable[[etree._Element], int] = line_of) -> dict[tuple[str, str], Refusal]:
+    """XPaths that are not evaluated, by (element, XPath). A write may not add one."""
+    found: dict[tuple[str, str], Refusal] = {}
+    for permission in root.iterfind("configuration/acls//*[@xpath]"):
+        xpath, name = permission.get("xpath", ""), describe(permission)
+        try:
+            if xpath:
+                acl_xpath.ways_of(xpath)
+        except Refusal as refusal:
+            found[name, xpath] = Refusal(refusal.rc, str(refusal), name, line(permission))
+    return found
 
 
 class Permissions:
@@ -182,11 +196,11 @@ def _right_of(permission: etree._Element) -> Right:
     return "read" if kind == "read" else "write" if kind == "write" else "deny"
 
 
-def _selected(root: etree._Element, permission: etree._Element) -> list[etree._Element]:
+def _selected(root: etree._Element, permission: etree._Element) -> Collection[etree._Element]:
     """Where it holds. An XPath that cannot be evaluated denies everything if it was to deny, else gives nothing."""
     try:
         if permission.get("xpath"):
-            return select(root, permission.get("xpath", ""))
+            return acl_xpath.selected(root, permission.get("xpath", ""))
     except Refusal:
         return [root] if _right_of(permission) == "deny" else []
     reference = permission.get("reference", permission.get("ref"))

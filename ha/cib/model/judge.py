@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from lxml import etree
 
-from ha.cib.model import alerts, parse
+from ha.cib.model import acl, alerts, parse
 from ha.cib.model.acl import WORKER, Permissions, User, is_judged
 from ha.cib.model.document import Document, Snapshot
 from ha.cib.model.edit import Transaction
@@ -22,6 +22,8 @@ MAX_TAG_BYTES = 4 * 1024 * 1024
 MAX_NESTING = 64
 """Within a section: well below what libxml2 reads, for diffs and answers put more around it."""
 _is_too_deep = etree.XPath(f"boolean(*{'/*' * MAX_NESTING})")
+_BREACHES = {"alerts": alerts.breaches, "acls": acl.breaches}
+"""What the grammar cannot say of a section."""
 
 OF_THE_WHOLE = ("bump", "erase", "sync", "upgrade")
 """Operations that concern the whole CIB, whatever they change of it."""
@@ -49,8 +51,9 @@ def apply_write(document: Document, write: Write, schema: Schema, user: User = W
     is_on = document.root.get("validate-with") != "none"
     if refusal is None and is_on and transaction.touches_configuration and transaction.touches_references:
         refusal = _broken_references(transaction, write, before)
-    if refusal is None and is_on and "alerts" in transaction.sections:
-        refusal = _bad_alert(transaction, before)
+    for section in _BREACHES:
+        if refusal is None and is_on and section in transaction.sections:
+            refusal = _new_breach(section, transaction, before)
     refusal = refusal or _excess(before, document.snapshot()) or _unreadable(transaction, before)
     if refusal is not None:
         transaction.rollback()
@@ -111,10 +114,10 @@ def _broken_references(transaction: Transaction, write: Write, snapshot: Snapsho
     return next((breach for key, breach in missing.items() if key not in old), None)
 
 
-def _bad_alert(transaction: Transaction, snapshot: Snapshot) -> Refusal | None:
-    """The first fault of the alerts that was not there before."""
-    found = alerts.breaches(transaction.document.root, transaction.line)
+def _new_breach(section: str, transaction: Transaction, snapshot: Snapshot) -> Refusal | None:
+    """The first fault of the section that was not there before."""
+    found = _BREACHES[section](transaction.document.root, transaction.line)
     if not found:
         return None
-    old = alerts.breaches(Document.from_bytes(snapshot.to_bytes()).root)
+    old = _BREACHES[section](Document.from_bytes(snapshot.to_bytes()).root)
     return next((breach for key, breach in found.items() if key not in old), None)

@@ -16,8 +16,8 @@ MAX_XPATH_STEPS = 64
 """Predicates, unions and `//` in one expression: their product is the work of a search."""
 MAX_XPATH_HITS = 100_000
 
-_TEXT = r"""(?:'[^']*'|"[^"]*")"""
-_TEST = rf"(?:@[\w.-]+={_TEXT}|(?:starts-with|contains)\(@[\w.-]+, ?{_TEXT}\))"
+TEXT = r"""(?:'[^']*'|"[^"]*")"""
+_TEST = rf"(?:@[\w.-]+={TEXT}|(?:starts-with|contains)\(@[\w.-]+, ?{TEXT}\))"
 _TESTED = rf"(?:\[{_TEST}(?: and {_TEST})*\])?"
 _STEP = rf"/(?:\*|[A-Za-z_][\w.-]*){_TESTED}"
 _DOWN = rf"(?:{_STEP}|(?:/cib/configuration/\w+)?/{_STEP})(?:{_STEP})*"
@@ -74,7 +74,7 @@ def select(root: etree._Element, xpath: str) -> list[etree._Element]:
 
 def _steps(xpath: str) -> int:
     """What stands in quotes is none."""
-    bare = re.sub(_TEXT, "''", xpath)
+    bare = re.sub(TEXT, "''", xpath)
     return sum(bare.count(mark) for mark in ("[", "//", "|", "::"))
 
 

@@ -10,8 +10,10 @@ from lxml import etree
 
 from ha.cib.io.users import find_user
 from ha.cib.model.acl import WORKER, Permissions, User, is_judged
+from ha.cib.model.acl_xpath import MAX_LEGS, selected
 from ha.cib.model.document import Document
 from ha.cib.model.judge import apply_write
+from ha.cib.model.query import select
 from ha.cib.model.refusal import Rc, Refusal
 from ha.cib.model.store import FindUser
 from ha.cib.msg import Changed, Query, Subscribe, Write, Written
@@ -278,3 +280,58 @@ def test_to_raise_the_epoch_by_hand_is_a_change_of_the_whole(epoch: int) -> None
     raised = f'<cib epoch="{epoch}"/>'
     assert attempt(cib('kind="read" xpath="/cib"'), "modify", xml=raised) == Rc.PRIVILEGE
     assert attempt(cib('kind="write" xpath="/cib"'), "modify", xml=raised) == Rc.OK
+
+
+@pytest.mark.parametrize(
+    "xpath",
+    [
+        "/cib",
+        "/*",
+        "//*",
+        "//cib",
+        "//*//*",
+        "//*/..",
+        "/cib/..//nvpair",
+        "configuration/resources",
+        ".//primitive",
+        "/cib/configuration//nvpair",
+        "//crm_config//nvpair[@name='s']",
+        "//resources//instance_attributes//nvpair[@name='x' or @name = \"passwd\"]",
+        "//primitive[@id='a' and (@type='Dummy' or not(@class))]/instance_attributes/nvpair[@name!='x']",
+        "//primitive[instance_attributes/nvpair[@name='x'][@value>0]]",
+        "//*[starts-with(@id, 'a-') and not(contains(@name,'] | //'))]",
+        "//*[self::nodes or local-name()='status']",
+        "//nvpair[../../@id='a'][last()] | //nodes|/cib/status",
+        "//nvpair[@name='x']/../..//nvpair[1]",
+        "//primitive[count(*)=0]",
+    ],
+)
+def test_the_xpaths_that_people_write_find_what_libxml2_finds(xpath: str) -> None:
+    root = cib().root
+    assert selected(root, xpath) == set(select(root, xpath)) != set()
+
+
+COSTLY = [
+    "//*[count(//*[count(//*)>0])>0]",
+    "//*/following::*",
+    "//nvpair[@value=//nvpair/@name]",
+    "//*[*/@id=*/@name]",
+    "//*[../*]",
+    "//*[/cib]",
+    "//*[*|*]",
+    "(//*)[1]",
+    "//*//..",
+    "//@id/..",
+    "//*" * (MAX_LEGS + 1),
+]
+
+
+@pytest.mark.parametrize("xpath", [*COSTLY, "//["])
+def test_an_xpath_of_open_cost_is_not_written_and_opens_nothing_where_it_is_found(xpath: str) -> None:
+    role = f'<acl_role id="new"><acl_permission id="costly" kind="read" xpath="{xpath}"/></acl_role>'
+    write = Write(request_id="r", operation="create", scope="acls", xml=role)
+    with pytest.raises(Refusal, match=r"costly.*XPath"):
+        apply_write(cib(), write, load())
+    brought_along = cib('kind="read" xpath="/cib"', f'kind="deny" xpath="{xpath}"')
+    assert seen(brought_along) == seen(cib(f'kind="read" xpath="{xpath}"')) == ""
+    assert attempt(brought_along, "create", WORKER, scope="acls", xml='<acl_role id="other"/>') == Rc.OK
