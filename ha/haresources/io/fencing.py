@@ -13,7 +13,6 @@ from ha.shell import Loop
 PROGRAM = "stonith"
 TIMEOUT_S = 60
 MAX_TOLD = 400
-MAX_LINE_BYTES = 1023  # what the program reads of a file; the rest would be lost without a word
 
 
 class StonithAdapter:
@@ -38,7 +37,7 @@ def fence(request: FencePeer) -> FenceEnd:
     device = request.device
     # Not by -p: every user can read a command line, and there are passwords among the parameters.
     file, given = (device.parameters, "") if device.is_file else ("/dev/stdin", f"{device.parameters}\n")
-    source = ["-F", file] if device.parameters and len(given.encode()) <= MAX_LINE_BYTES else ["-p", device.parameters]
+    source = ["-F", file] if device.parameters else ["-p", ""]
     words = [program, "-t", device.plugin, *source, "-T", "reset", request.node]
     try:
         done = subprocess.run(

@@ -36,6 +36,7 @@ DEFAULT_GROUP = "225.0.0.1"  # of mcast, in Heartbeat 3.0.6
 DEFAULT_BAUD = 19200
 BAUD_RATES = (9600, 19200, 38400, 57600, 115200, 230400, 460800)
 MAX_WEIGHT = 1000  # of a node in the quorum
+MAX_STONITH_PARAMETERS_BYTES = 1022  # what the program stonith reads of a line, without its end
 MIN_FRAGMENT_BYTES, MAX_FRAGMENT_BYTES = 256, 60_000
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+-]*", re.ASCII)
 _INTERFACE = re.compile(r"[A-Za-z0-9_.:@-]{1,15}", re.ASCII)
@@ -360,7 +361,13 @@ def _read_stonith(draft: Draft, words: list[str]) -> None:
 
 
 def _read_stonith_host(draft: Draft, words: list[str]) -> None:
-    draft.stonith_hosts.append(StonithHost(words[0].lower(), words[1], " ".join(words[2:])))
+    parameters = " ".join(words[2:])
+    if len(parameters.encode()) > MAX_STONITH_PARAMETERS_BYTES:
+        raise ValueError(
+            f"the parameters have more than {MAX_STONITH_PARAMETERS_BYTES} bytes, of which the program stonith would "
+            "lose the rest: write a line for each node that is to be fenced"
+        )
+    draft.stonith_hosts.append(StonithHost(words[0].lower(), words[1], parameters))
 
 
 def _read_nice_failback(_draft: Draft, words: list[str]) -> None:

@@ -280,3 +280,11 @@ def test_the_manual_knows_every_directive_and_whether_it_is_acted_on() -> None:
 def test_clients_and_scripts_are_told_no_passwords() -> None:
     more = "stonith_host * apcmaster 192.0.2.9 apc word\ntie_breaker http https://store.example/lease?sig=word\n"
     assert parse(LEAST + more, "ha.cf").parameters == {"node": "a b", "bcast": "eth0"}
+
+
+def test_parameters_that_only_a_command_line_could_carry_are_refused_and_not_quoted() -> None:
+    line = LEAST + "stonith_host * apcmaster "
+    assert parse(line + "w" * 1022, "ha.cf").stonith_hosts
+    with pytest.raises(HaCfError, match="stonith_host: the parameters have more than 1022 bytes") as refused:
+        parse(line + "w" * 1021 + "\u00e9", "ha.cf")
+    assert "www" not in str(refused.value)
