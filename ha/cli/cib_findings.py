@@ -71,7 +71,11 @@ def _breaches(document: Document) -> Iterator[str]:
     breach = load_schema().check(document)
     if breach is not None:
         yield str(breach)
-    for refusal in (*duplicates(document.root), *dangling(document.root).values(), *acl.breaches(document.root).values()):
+    for refusal in (
+        *duplicates(document.root),
+        *dangling(document.root).values(),
+        *acl.breaches(document.root).values(),
+    ):
         yield str(refusal)
 
 

@@ -24,7 +24,8 @@ class Schedule(Message, frozen=True, kw_only=True):
 class Scheduled(Message, frozen=True, kw_only=True):
     """The decision: a transition graph in Pacemaker's XML form, empty of synapses when nothing is to be done.
 
-    `error` is set instead when the CIB cannot be scheduled, or the generation was gone.
+    `error` is set instead when the CIB cannot be scheduled, or the generation was gone; `is_too_new` when that is
+    because it is of a later release.
     `saved_as` names the file in which the input was kept for replay; `recheck_at_s` is when time alone changes the
     decision (0: never). `fencings` has the cause for each node that is to be fenced.
     """
@@ -37,3 +38,4 @@ class Scheduled(Message, frozen=True, kw_only=True):
     recheck_at_s: int = 0
     took_ms: int = 0
     fencings: dict[str, str] = {}
+    is_too_new: bool = False

@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from ha.cli.timeline.log_lines import own_logs
 from ha.ipc.links import WORKERS
 from ha.rmd.io.options import CLIENT_CONFIGURATION
 from tests.real import cluster
@@ -119,11 +120,30 @@ def test_workers_are_replaced_from_memory_when_the_files_are_of_another_version(
 
 
 def make_newer(release: Path) -> None:
-    """A later release: another version, and a feature set that the old one does not have."""
-    front = release / "ha" / "__init__.py"
-    front.write_text(re.sub(r'__version__ = ".*"', '__version__ = "99.0"', front.read_text()))
-    model = release / "ha" / "crm" / "model" / "__init__.py"
-    model.write_text(re.sub(r'FEATURE_SET = ".*"', 'FEATURE_SET = "3.99.0"', model.read_text()))
+    """A later release: another version, and a feature set and a schema that the old one does not have."""
+    for file, name, value in (
+        ("__init__.py", "__version__", '"99.0"'),
+        ("crm/model/__init__.py", "FEATURE_SET", '"3.99.0"'),
+        ("cib/model/release.py", "NEWEST_SCHEMA_MAJOR", "9"),
+        ("cib/model/document.py", "SCHEMA_DEFAULT", '"pacemaker-9.0"'),
+    ):
+        path = release / "ha" / file
+        path.write_text(re.sub(rf"(?m)^{name} = .*", f"{name} = {value}", path.read_text()))
+
+
+def boot_anew(c: TestCluster, node: str) -> None:
+    """With the release that is installed now."""
+    others = tuple(other for other in c.layout.nodes if other != node)
+    c.order(f"off {node}")
+    wait_for(lambda: node not in members(c, others[0]), f"the loss of {node} is noticed")
+    c.settle(*others)
+    c.order(f"on {node}")
+    c.settle()
+    assert len(c.where(SERVICE)) == 1
+
+
+def log_of(c: TestCluster, node: str) -> str:
+    return "".join(path.read_text() for path in own_logs(c.layout.root(node)))
 
 
 def test_nodes_are_upgraded_one_by_one_and_the_service_has_one_copy(c: TestCluster, installation: Installation) -> None:
@@ -131,15 +151,37 @@ def test_nodes_are_upgraded_one_by_one_and_the_service_has_one_copy(c: TestClust
     make_newer(newer)
     installation.switch_to(newer)
     for node in c.layout.nodes:
-        others = tuple(other for other in c.layout.nodes if other != node)
-        c.order(f"off {node}")
-        wait_for(lambda node=node, others=others: node not in members(c, others[0]), f"the loss of {node} is noticed")
-        c.settle(*others)
-        c.order(f"on {node}")
-        c.settle()
-        assert len(c.where(SERVICE)) == 1
+        boot_anew(c, node)
         version = c.run(node, "crm_attribute", "-G", "-q", "-t", "crm_config", "-n", "dc-version").stdout
         old_nodes = c.layout.nodes[c.layout.nodes.index(node) + 1 :]
         # The oldest feature set leads, so that every member understands what the DC orders.
         assert (leader(c, node) in old_nodes) == bool(old_nodes)
         assert ("99.0" in version) == (not old_nodes)
+
+
+def test_an_old_node_takes_the_lead_from_a_new_dc_unless_the_cib_is_too_new_for_it(
+    c: TestCluster, installation: Installation
+) -> None:
+    newer = installation.release("new")
+    make_newer(newer)
+    installation.switch_to(newer)
+    for node in c.layout.nodes:
+        boot_anew(c, node)
+    old = next(node for node in c.layout.nodes if node not in (home(c), leader(c, "n1")))
+    events = len(c.events())
+    installation.switch_to(installation.folder / "old")
+    boot_anew(c, old)
+    assert leader(c, old) == old
+
+    installation.switch_to(newer)
+    boot_anew(c, old)
+    c.run(old, "cibadmin", "--upgrade", "--force")
+    installation.switch_to(installation.folder / "old")
+    boot_anew(c, old)
+    assert leader(c, old) != old
+    assert re.search(r"cib\[\d+\]: error: the CIB is of a later release .*pacemaker-9\.0", log_of(c, old))
+    assert c.events()[events:] == []  # nobody touched the service
+
+    for node in set(c.layout.nodes) - {old}:
+        c.run(node, "crm_standby", "--node", node, "-v", "on")
+    wait_for(lambda: c.where(SERVICE) == [old], "the old node carries out the new DC's orders")

@@ -7,6 +7,7 @@ from msgspec import Struct
 
 from ha.ccm.msg import Synchronized, View, ViewId
 from ha.cib.model.document import Snapshot
+from ha.cib.model.release import too_new
 from ha.cib.model.store import KeepDropped
 from ha.machine import Arm, Client, Disarm, Effect, Execute, Instant, Level, Local, Message, Note, Remote, Reply, Send
 
@@ -66,6 +67,11 @@ class Context(Struct):
     def keep_dropped(self, dropped: Snapshot) -> None:
         """In a file, for people."""
         self.execute(f"keep:{dropped.digest}", KeepDropped(dropped.version, dropped.to_bytes()))
+
+    def tell_if_too_new(self, taken: Snapshot) -> None:
+        """Of a CIB that came whole, from the disk or another node."""
+        if why := too_new(taken.parts[0]):
+            self.note("error", why)
 
     def arm(self, timer: str, delay_ms: int) -> None:
         self.effects.append(Arm(timer, self.now + delay_ms))

@@ -192,6 +192,7 @@ class Cib:
         self._readers.resume(loaded.generation, is_shown=bool(loaded.published))
         head = self._replica.head
         self._context.note("info", f"CIB {head.version} of {sum(map(len, head.parts))} bytes loaded")
+        self._context.tell_if_too_new(head)
         if rebuilt.given_up is not None:
             self._context.note("error", f"the journal's changes after CIB {head.version} are given up: {rebuilt.fault}")
             self._context.keep_dropped(rebuilt.given_up)

@@ -231,6 +231,7 @@ def install(context: Context, replica: Replica, message: Whole) -> None:
     """Take a whole CIB; keep ours in a file when its configuration differs. Raises Mismatch or Refusal."""
     old, configuration = replica.head, replica.configuration_digest()
     replica.install(message.xml, message.digest, message.state, message.seq, message.requests)
+    context.tell_if_too_new(replica.head)
     if configuration != replica.configuration_digest() and old.version.epoch + old.version.admin_epoch > 0:
         context.keep_dropped(old)
         level: Level = "warning" if old.version >= replica.head.version else "notice"

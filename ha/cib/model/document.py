@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from ha.cib.msg import Version
 
 FEATURE_SET = "3.16.2"
+"""For crmsh and pcs: that of the Pacemaker whose tools ours stand in for. Nodes go by the schema (`release`)."""
 SCHEMA_DEFAULT = "pacemaker-3.9"
 _DIGEST_BYTES = 16
 

@@ -20,6 +20,7 @@ from ha.cib.model.document import Document, attributes_of
 from ha.cib.model.edit import Transaction
 from ha.cib.model.parse import describe, line_of
 from ha.cib.model.refusal import Rc, Refusal
+from ha.cib.model.release import NEWEST_SCHEMA_MAJOR
 from ha.cib.model.sections import CONTAINERS, SECTIONS
 from ha.cib.model.version import COUNTERS
 
@@ -28,7 +29,7 @@ _STATUS_PARTS = ("node_state", "tickets")
 UNITS = ("primitive", "lrm_resource", "transient_attributes")
 """Elements that the grammar defines once, for wherever they stand. If nothing but the inside of one has changed, all
 around it obeys as before: to judge 1000 others again took 9 ms."""
-_KNOWN_SCHEMAS = re.compile(r"pacemaker-[1-4]\.\d{1,3}")
+_KNOWN_SCHEMAS = re.compile(rf"pacemaker-[1-{NEWEST_SCHEMA_MAJOR}]\.\d{{1,3}}")
 _PATTERNS = {
     "NCName": r"[A-Za-z_\u0080-\U0010ffff][\w.\-\u0080-\U0010ffff]*",
     "integer": r"[+-]?[0-9]+",
@@ -320,7 +321,8 @@ def _check_name(root: etree._Element) -> Refusal | None:
     name = root.get("validate-with")
     if name is None or name == "none" or _KNOWN_SCHEMAS.fullmatch(name):
         return None
-    rule = f"validate-with={name!r} is no schema known here (pacemaker-1.0 to pacemaker-4.0, or none)"
+    known = f"pacemaker-1.0 to pacemaker-{NEWEST_SCHEMA_MAJOR}.0, or none"
+    rule = f"validate-with={name!r} is no schema known here ({known})"
     return Refusal(Rc.CONFIG, rule, describe(root), line_of(root))
 
 

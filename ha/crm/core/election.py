@@ -12,7 +12,7 @@ Theory of operation
 * A crmd that has just started forgot what it promised. It first asks every other member, and takes part only then.
 * Rolling upgrades: among members the oldest feature set leads, for what it writes all understand; a DC that takes in
   a member with an older one hands over to it. Crmds tell their sets whenever they speak of leading; one that was not
-  heard yet is taken for an equal.
+  heard yet is taken for an equal. A DC that finds the CIB of a later release stands back for a newer member.
 * A crmd that has been gone for ABSENT_MS is not counted: its promises died with it. Not while ccm misses a member, or
   it or our heartbeat is gone: then the crmd may live on beyond a cut, and lead there.
 * Each DC of a view has a term greater than those before it, so that what a dead one said is told apart.
@@ -56,6 +56,7 @@ class Election:
         self.answers: dict[str, LeaderIs] = {}
         self.early: dict[str, JoinOffer] = {}
         self.feature_sets: dict[str, str] = {}
+        self.stands_back = False
 
     @property
     def is_dc(self) -> bool:
@@ -77,6 +78,7 @@ class Election:
         before = self.leader
         self.term, self.promised, self.established = 0, "", False
         self.role, self.promises, self.skipped = "none", {}, set()
+        self.stands_back = False
         if not self.context.members():
             return
         if self.fresh:
@@ -171,7 +173,7 @@ class Election:
 
     def _able(self, node: str) -> bool:
         if node == self.context.node:
-            return not self.crmd.shutdown.has_left
+            return not self.crmd.shutdown.has_left and not (self.stands_back and self._is_a_newer_one_able())
         return node not in self.skipped and self.context.peer_up.get(node, True)
 
     # Feature sets ----------------------------------------------------------------------------------------------------
@@ -194,10 +196,19 @@ class Election:
             return self._is_older(node, other)
         return self._age(node) < self._age(other)
 
-    def _hand_over(self, heir: str) -> None:
-        """A member with an older feature set is in. We let go first, then the others may promise it (P2)."""
+    def _is_a_newer_one_able(self) -> bool:
+        return any(self._is_older(self.context.node, node) and self._able(node) for node in self.context.members())
+
+    def stand_back(self, why: str) -> None:
+        """For the rest of this view, in which the others skip who has released them. Among equals we stay: somebody
+        must take the write that mends the CIB."""
+        if self._is_a_newer_one_able():
+            self.stands_back = True
+            self._hand_over(why)
+
+    def _hand_over(self, why: str) -> None:
+        """We let go first, then the others may promise another (P2)."""
         assert self.is_dc and self.context.view is not None, "only a DC has something to hand over"
-        why = f"{heir} has the older feature set {self.feature_sets[heir]}, we {self._ours}"
         self.crmd.relinquish(why)
         self.role, self.promises, self.promised, self.established = "none", {}, "", False
         self.term += 1
@@ -315,7 +326,7 @@ class Election:
         self.promises[sender] = request
         older = self._is_older(sender, self.context.node) and not request.leaving and sender not in self.skipped
         if self.is_dc and older:
-            self._hand_over(sender)
+            self._hand_over(f"{sender} has the older feature set {self.feature_sets[sender]}, we {self._ours}")
         elif self.is_dc:
             self.crmd.join.requested(sender, request)
         else:

@@ -169,6 +169,8 @@ class Scheduling:
             self.reason = "the last decision failed"
             self.failed_in_row += 1
             self._rest()
+            if message.is_too_new:
+                self.crmd.election.stand_back(message.error)
             return
         self._arm_recheck(message.recheck_at_s)
         has_work = "<synapse" in message.graph

@@ -124,6 +124,7 @@ class PolicyEngine:
             recheck_at_s=result.recheck_at_s,
             took_ms=result.took_ms,
             fencings=result.fencings,
+            is_too_new=result.is_too_new,
         )
         notes: list[Effect] = [Note("error", f"no decision: {result.error}")] if result.error else []
         if result.fault:

@@ -21,7 +21,7 @@ class Decide(msgspec.Struct, frozen=True):
 class Decided(msgspec.Struct, frozen=True):
     """The decision on one CIB, or the `error` that made it impossible. `recheck_at_s` 0 means never. `fencings` has
     the cause for each node that is to be fenced. `fault` is the trace of what went wrong in the kept model: it was
-    decided without. With `can_look_ahead` LookAhead pays."""
+    decided without. With `can_look_ahead` LookAhead pays. `is_too_new`: the CIB is of a later release."""
 
     graph: str = ""
     error: str = ""
@@ -31,6 +31,7 @@ class Decided(msgspec.Struct, frozen=True):
     fencings: dict[str, str] = {}
     fault: str = ""
     can_look_ahead: bool = False
+    is_too_new: bool = False
 
 
 class LookAhead(msgspec.Struct, frozen=True):

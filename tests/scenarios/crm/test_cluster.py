@@ -237,6 +237,31 @@ def test_the_oldest_feature_set_leads() -> None:
     assert world.dc() == "n3"
 
 
+@pytest.mark.parametrize("old", [("n1",), ("n3",), ("n1", "n2"), ("n2", "n3")])
+def test_who_does_not_understand_the_cib_stands_back_in_every_view(old: tuple[str, ...]) -> None:
+    world = World("n1", "n2", "n3", decide=decide)
+    world.feature_sets, world.too_old = dict.fromkeys(old, "3.9.10"), set(old)
+    world.configure(RESOURCES)
+    for name in world.names:
+        world.start(name)
+    for _ in range(2):
+        world.agree("n1", "n2", "n3")
+        world.run(10_000)
+        assert world.dc() in set(world.names) - set(old)
+        assert len(active_on(world, "A")) == 1
+
+
+def test_where_nobody_understands_the_cib_there_is_a_dc_and_nothing_is_started() -> None:
+    world = World("n1", "n2", "n3", decide=decide)
+    world.too_old = set(world.names)
+    world.configure(RESOURCES)
+    for name in world.names:
+        world.start(name)
+    world.agree("n1", "n2", "n3")
+    world.run(10_000)
+    assert world.dc() == "n1" and not active_on(world, "A")
+
+
 def test_a_dc_hands_over_to_a_member_with_an_older_feature_set() -> None:
     world = World("n1", "n2", "n3", decide=decide)
     world.feature_sets = {"n3": "3.9.10"}

@@ -92,6 +92,8 @@ class World:
         self.now: Instant = 1_000
         self.names = names
         self.feature_sets: dict[str, str] = {}
+        self.too_old: set[str] = set()
+        """Nodes whose pengine does not understand the CIB."""
         self.nodes = {name: Node(name) for name in names}
         self.queue: list[tuple[Instant, int, Callable[[], None]]] = []
         self.order = itertools.count()
@@ -393,6 +395,8 @@ class World:
                 generation=message.generation,
                 graph=graph,
                 recheck_at_s=self.recheck_at_s,
+                error="the CIB is of a later release" if node.name in self.too_old else "",
+                is_too_new=node.name in self.too_old,
             ),
             2,
         )

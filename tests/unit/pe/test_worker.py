@@ -3,8 +3,8 @@
 
 from __future__ import annotations
 
-import os
 import gc
+import os
 from pathlib import Path
 
 import pytest
@@ -178,6 +178,13 @@ def test_the_newest_input_is_the_last_one_whatever_the_clock_said(tmp_path: Path
     first, second = (Path(kept.save(Decide(b"<cib/>", NOW))) for _ in range(2))
     os.utime(second, (0, 0))
     assert newest_first(kept.folder) == [second, first]
+
+
+@pytest.mark.parametrize(("schema", "is_too_new"), [("pacemaker-4.1", False), ("none", False), ("pacemaker-5.0", True)])
+def test_nothing_is_decided_on_the_cib_of_a_later_release(tmp_path: Path, schema: str, is_too_new: bool) -> None:
+    text = cib().replace(b"pacemaker-3.9", schema.encode())
+    decided = decide(Decide(text, NOW), inputs(tmp_path), KeptCib(None))
+    assert (decided.is_too_new, schema in decided.error, not decided.graph) == (is_too_new,) * 3
 
 
 def test_a_disk_that_removes_nothing_costs_no_decision(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
