@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`python -m tests.architecture.limits_table`: writes docs/limits.md, with the values that the program has."""
+
+from __future__ import annotations
+
+from importlib import import_module
+from pathlib import Path
+
+DOCUMENT = Path(__file__).resolve().parents[2] / "docs" / "limits.md"
+HEAD = """# Limits
+
+How much is taken of what comes from outside, and what happens beyond. None of them can be configured. Each stands as a
+constant beside the code that it bounds; this page is made from those by `python -m tests.architecture.limits_table`.
+Who can reach each entrance: [threat-model.md](threat-model.md).
+"""
+
+DROPPED, CLOSED, REFUSED = "the packet is dropped", "the connection is closed", "refused, with the reason"
+BROKEN_OFF = "the association with that node is broken off, and begun anew"
+NAMED = "the file is refused, by name"
+
+# constant below `ha`, unit, what it bounds, what happens beyond
+LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
+    "Packets": (
+        ("heartbeat.model.wire.fields.MAX_PACKET_BYTES", "bytes", "a packet", DROPPED),
+        ("heartbeat.model.wire.line.MAX_LINE_PACKET_BYTES", "bytes", "a packet on a serial line", DROPPED),
+        ("heartbeat.model.wire.fields.MAX_UNCOMPRESSED_BYTES", "bytes", "what is decompressed", "no more is unpacked"),
+        ("heartbeat.model.wire.fields.MAX_FIELDS", "fields", "a message", DROPPED),
+        ("heartbeat.model.wire.fields.MAX_NESTING", "levels", "messages in messages", DROPPED),
+        ("heartbeat.core.incoming.MAX_CHUNKS_AHEAD", "chunks", "what is kept beyond a gap", "dropped, and sent again"),
+        ("heartbeat.core.incoming.MAX_FRAME_BYTES", "bytes", "a message between two nodes", BROKEN_OFF),
+        ("heartbeat.core.incoming.MAX_WAITING_BYTES", "bytes", "unfinished messages of one node", BROKEN_OFF),
+        ("heartbeat.core.outgoing.MAX_QUEUED_BYTES", "bytes", "what a node has not taken yet", BROKEN_OFF),
+    ),
+    "The workers' sockets": (
+        ("ipc.limits.MAX_HELLO_BYTES", "bytes", "the first message", CLOSED),
+        ("ipc.limits.HELLO_TIMEOUT_MS", "ms", "the wait for it", CLOSED),
+        ("ipc.limits.MAX_FRAME_BYTES", "bytes", "a message of a worker, or to the cib", CLOSED),
+        ("ipc.limits.MAX_PROGRAM_FRAME_BYTES", "bytes", "a program's message to another worker", CLOSED),
+        ("ipc.limits.MAX_LINKS", "connections", "one worker", "a new one is closed"),
+        ("ipc.limits.MAX_PROGRAM_LINKS", "connections", "those of programs among them", "a new one is refused"),
+        ("ipc.limits.MAX_QUEUED_BYTES", "bytes", "what a worker has not read", CLOSED),
+        ("ipc.limits.MAX_PROGRAM_QUEUED_BYTES", "bytes", "what a program has not read", CLOSED),
+        ("ipc.limits.MAX_DATAGRAM_BYTES", "bytes", "a beat or a record for the log", "cut by its sender, else dropped"),
+        ("logd.model.MAX_LINE_CHARACTERS", "characters", "a line of the log", "cut; its length is told"),
+        ("logd.core.logd.MAX_QUEUED_LINES", "lines", "what waits for a log's disk", "lines are dropped, and counted"),
+        ("logd.core.evidence.MAX_ARCHIVES", "requests", "reports that a node makes at once", REFUSED),
+        ("heartbeat.model.api.MAX_API_CLIENTS", "connections", "Heartbeat's own API", "a new one is closed"),
+        ("heartbeat.model.api.MAX_API_MESSAGE_BYTES", "bytes", "a message there", CLOSED),
+        ("heartbeat.model.api.MAX_API_QUEUED_BYTES", "bytes", "what a client has not read there", CLOSED),
+        ("cli.server.desk.MAX_CALLS", "commands", "toolsd at once", "the command works by itself"),
+        ("cli.server.request.MAX_REQUEST_BYTES", "bytes", "a command's arguments and environment", "toolsd refuses it"),
+        ("rmd.io.loop.MAX_REQUEST_BYTES", "bytes", "a request of supervisorctl", CLOSED),
+        ("lrm.io.systemd.bus.MAX_BUFFERED_BYTES", "bytes", "a message of the system bus", "the operation fails"),
+    ),
+    "Applications that are watched": (
+        ("apphbd.core.applications.MAX_APPLICATIONS", "applications", "a node", "refused with ENOSPC"),
+        ("apphbd.core.applications.MAX_PER_USER", "applications", "a user other than root", "refused with ENOSPC"),
+        ("apphbd.io.applications.MAX_CONNECTIONS", "connections", "the classic socket", "a new one is closed"),
+        ("apphbd.io.applications.MAX_CONNECTIONS_PER_USER", "connections", "such a user", "a new one is closed"),
+        ("apphbd.io.applications.MAX_REQUESTS_PER_PERIOD", "requests", "such a user in 50 ms", "the rest waits"),
+        ("apphbd.model.applications.MAX_REQUEST_BYTES", "bytes", "a request", CLOSED),
+        ("apphbd.model.notices.MAX_NOTICE_BYTES", "bytes", "a datagram to NOTIFY_SOCKET", "it is dropped"),
+    ),
+    "The CIB": (
+        ("cib.model.parse.MAX_DOCUMENT_BYTES", "bytes", "the CIB, and XML in a request", REFUSED),
+        ("cib.model.judge.MAX_TAG_BYTES", "bytes", "a tag with its attributes", REFUSED),
+        ("cib.model.judge.MAX_NESTING", "levels", "elements within a section", REFUSED),
+        ("cib.model.query.MAX_XPATH_LENGTH", "characters", "an XPath", REFUSED),
+        ("cib.model.query.MAX_XPATH_STEPS", "steps", "its tests, axes and unions", REFUSED),
+        ("cib.model.query.MAX_XPATH_HITS", "elements", "what that of a request finds", REFUSED),
+        ("cib.model.acl_xpath.MAX_LEGS", "legs", "that of an ACL, cut at `//`, `..` and unions", REFUSED),
+        ("cib.core.callers.MAX_WAITING", "writes", "what waits on one node", 'refused: "try again"'),
+        ("cib.core.readers.MAX_SUBSCRIBERS", "subscribers", "one node", "a new one is told nothing; logged"),
+        ("lrm.core.slots.MAX_RESOURCES", "resources", "what lrmd knows", "operations of another are refused"),
+    ),
+    "Files": (
+        ("heartbeat.model.ha_cf.MAX_HA_CF_BYTES", "bytes", "ha.cf", NAMED),
+        ("heartbeat.model.ha_cf.MAX_NODES", "nodes", "ha.cf", NAMED),
+        ("heartbeat.model.ha_cf.MAX_MEDIA", "media", "ha.cf", NAMED),
+        ("heartbeat.model.directives.MAX_STONITH_PARAMETERS_BYTES", "bytes", "parameters of `stonith_host`", NAMED),
+        ("heartbeat.model.authkeys.MAX_AUTHKEYS_BYTES", "bytes", "authkeys", NAMED),
+        ("haresources.model.haresources.MAX_HARESOURCES_BYTES", "bytes", "haresources", NAMED),
+        ("haresources.model.haresources.MAX_GROUPS", "groups", "haresources", NAMED),
+        ("directives.MAX_CONFIG_BYTES", "bytes", "rmd.cf, apphbd.cf and their like", NAMED),
+        ("runner.secrets.MAX_SECRET_BYTES", "bytes", "a secret of cibsecret", REFUSED),
+        ("ipc.limits.MAX_PERSISTED_BYTES", "bytes", "a file of a worker's state", "the worker does not start"),
+        ("cib.io.files.MAX_JOURNAL_FILE_BYTES", "bytes", "the CIB's journal", "the node has no CIB, and says why"),
+        ("cli.config.convert.corosync_conf.MAX_COROSYNC_CONF_BYTES", "bytes", "corosync.conf", NAMED),
+        ("cli.cluster.invitation.MAX_TEXT_BYTES", "bytes", "an invitation", REFUSED),
+        ("cli.cluster.invitation.MAX_CONTENT_BYTES", "bytes", "an invitation, unpacked", REFUSED),
+        ("cli.report.archive.MAX_MEMBERS", "files", "a report that is read", REFUSED),
+        ("cli.report.archive.MAX_UNPACKED_BYTES", "bytes", "a report, unpacked", REFUSED),
+    ),
+    "Agents": (
+        ("runner.model.MAX_JOB_BYTES", "bytes", "an agent's arguments, environment and input", "the operation fails"),
+        ("runner.model.MAX_OUTPUT_BYTES", "bytes", "its output, and its errors", "the excess is read and dropped"),
+        ("lrm.model.classes.MAX_OUTPUT_LENGTH", "characters", "what a result carries of both", "cut"),
+        ("lrm.model.classes.MAX_EXIT_REASON_LENGTH", "characters", "a resource agent's exit reason", "cut"),
+        ("lrm.io.agents.MAX_METADATA_BYTES", "bytes", "a resource agent's meta-data", "the excess is read and dropped"),
+        ("stonith.io.agents.MAX_METADATA_BYTES", "bytes", "a fence agent's metadata", "the excess is read and dropped"),
+        ("stonith.io.agents.MAX_REASON_LENGTH", "characters", "a fence agent's reason", "cut"),
+        ("lrm.io.alerts.MAX_OUTPUT_BYTES", "bytes", "an alert agent's output", "the excess is read and dropped"),
+    ),
+}
+
+
+def amount(value: int, unit: str) -> str:
+    for size, name in ((2**30, "GiB"), (2**20, "MiB"), (2**10, "KiB")):
+        if unit == "bytes" and value % size == 0:
+            return f"{value // size} {name}"
+    return f"{value:,} {unit}"
+
+
+def document() -> str:
+    lines = [HEAD]
+    for title, limits in LIMITS.items():
+        lines.append(f"\n## {title}\n\n| Of | At most | Beyond | Constant in `ha` |\n|---|---|---|---|\n")
+        for constant, unit, what, beyond in limits:
+            module, _, name = constant.rpartition(".")
+            value = getattr(import_module(f"ha.{module}"), name)
+            lines.append(f"| {what} | {amount(value, unit)} | {beyond} | `{constant}` |\n")
+    return "".join(lines)
+
+
+if __name__ == "__main__":
+    DOCUMENT.write_text(document())
