@@ -3,23 +3,34 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
+import gzip
+import hashlib
+import io
 import tempfile
+import zlib
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
 from ha.apphbd.model import notices, read_apphbd_cf, registrations, watchdog_of_ha_cf
 from ha.apphbd.model.applications import ProtocolError, Requests
+from ha.cib.model import acl_xpath
 from ha.cib.model.document import Document
+from ha.cib.model.query import select
 from ha.cib.model.refusal import Refusal
 from ha.cib.schema import load as load_schema
+from ha.cli.cluster import invitation
+from ha.cli.config.convert import corosync
+from ha.cli.config.convert.model import ConversionError
+from ha.cli.report.archive import ArchiveError, read_archive
 from ha.cli.timeline import log_lines
 from ha.crm.core.traits import read_traits
 from ha.directives import ConfigError
 from ha.haresources.model.haresources import HaresourcesError
 from ha.haresources.model.haresources import parse as parse_haresources
-from ha.heartbeat.model import AuthKeysError, HaCfError, parse, parse_authkeys
+from ha.heartbeat.model import AuthKeysError, HaCfError, hostcache, parse, parse_authkeys
 from ha.heartbeat.model.stream import from_fields
 from ha.heartbeat.model.wire import WireError, decode_unsigned, pack, unpack
 from ha.heartbeat.model.wire.line import MAX_LINE_PACKET_BYTES, Splitter
@@ -127,6 +138,27 @@ def _environment(text: str) -> None:
     notify_settings(pairs, "program")
 
 
+def _invitation(data: bytes) -> None:
+    """As it comes, and packed with a right checksum: anybody can make one."""
+    with contextlib.suppress(invitation.InvitationError):
+        invitation.read_invitation(data.decode("utf-8", "replace"))
+    packed = zlib.compress(data) + hashlib.sha256(data).digest()[: invitation.CHECK_BYTES]
+    invitation.read_invitation(invitation.PREFIX + base64.urlsafe_b64encode(packed).decode())
+
+
+def _report(data: bytes) -> None:
+    """As it comes, and compressed: spoilt gzip hardly ever leads to a tar."""
+    with contextlib.suppress(ArchiveError):
+        read_archive(io.BytesIO(data))
+    read_archive(io.BytesIO(gzip.compress(data, 1)))
+
+
+def _acl_xpath(xpath: str) -> None:
+    """What is walked leg by leg finds what libxml2 finds at once."""
+    root = Document.from_bytes((CORPUS / "cib" / "cluster.xml").read_bytes()).root
+    assert acl_xpath.selected(root, xpath) == set(select(root, xpath))
+
+
 TARGETS: dict[str, Target] = {
     "packet": Target(_packet, (WireError,)),
     "serial-line": Target(_serial_line),
@@ -150,6 +182,11 @@ TARGETS: dict[str, Target] = {
     "logd.cf": Target(_text(lambda text: logd.read_logd_cf(text, "logd.cf", logd.Settings())), (logd.ConfigError,)),
     "recoverymgrd.conf": Target(_text(lambda text: read_recoverymgrd_conf(text, "r")), (ConfigError,)),
     "stanza": Target(_text(_environment), (ConfigError,)),
+    "acl-xpath": Target(_text(_acl_xpath), (Refusal,)),
+    "corosync.conf": Target(_text(lambda text: corosync.convert(("corosync.conf", text))), (ConversionError,)),
+    "invitation": Target(_invitation, (invitation.InvitationError,)),
+    "hostcache": Target(hostcache.decode, (ValueError,)),
+    "report": Target(_report, (ArchiveError,)),
     "agent-output": Target(_agent_output),
     "agent-metadata": Target(_text(read_traits)),
     "fence-metadata": Target(parse_metadata, (MetadataError,)),

@@ -69,7 +69,7 @@ def read_invitation(text: str) -> Invitation:
         content = msgspec.json.decode(data, type=Content)
         parse_ha_cf(content.ha_cf, "the invitation's ha.cf")
         parse_authkeys(content.authkeys, "the invitation's authkeys")
-    except (binascii.Error, UnicodeError, zlib.error, msgspec.DecodeError) as error:
+    except (binascii.Error, UnicodeError, zlib.error, msgspec.DecodeError, RecursionError) as error:
         raise InvitationError("the invitation is damaged: copy all of it, to its last character") from error
     except HaCfError as error:
         raise InvitationError("; ".join(error.problems)) from error

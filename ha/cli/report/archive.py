@@ -6,15 +6,19 @@ from __future__ import annotations
 import hashlib
 import io
 import json
+import re
 import tarfile
+import zlib
 from collections.abc import Iterable
+from itertools import accumulate
 from pathlib import PurePosixPath
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 from ha import __version__
 from ha.cli.report.evidence import Evidence
 
 MANIFEST = "manifest.json"
+MAX_MANIFEST_DEPTH = 32
 MAX_MEMBERS = 20_000
 MAX_UNPACKED_BYTES = 1024 * 1024 * 1024
 
@@ -51,7 +55,7 @@ def read_archive(source: BinaryIO) -> list[Evidence]:
     try:
         with tarfile.open(fileobj=source, mode="r:gz") as tar:
             files = _members(tar)
-        manifest = json.loads(files.pop(MANIFEST))
+        manifest = _manifest(files.pop(MANIFEST).decode())
         nodes = []
         for node, known in manifest["nodes"].items():
             found = Evidence(str(node), remarks=[str(remark) for remark in known["remarks"]])
@@ -61,11 +65,19 @@ def read_archive(source: BinaryIO) -> list[Evidence]:
                     raise ArchiveError(f"{file['name']} of {node} is not what the manifest says")
                 found.add(str(file["name"]), data)
             nodes.append(found)
-    except (tarfile.TarError, OSError, EOFError, KeyError, TypeError, AttributeError, ValueError) as error:
+    except (tarfile.TarError, zlib.error, OSError, EOFError, KeyError, TypeError, AttributeError, ValueError) as error:
         if isinstance(error, ArchiveError):
             raise
         raise ArchiveError(f"no report of `ha report`: {error}") from error
     return nodes
+
+
+def _manifest(text: str) -> Any:
+    """Deep nesting would end the process: the scheduler raises the limit of recursion beyond the stack of `json`."""
+    marks = re.finditer(r'"(?:[^"\\]|\\.)*+"?|([][{}])', text, re.DOTALL)
+    if MAX_MANIFEST_DEPTH + 1 in accumulate(1 if mark[1] in "[{" else -1 for mark in marks if mark[1]):
+        raise ArchiveError(f"the manifest is nested deeper than {MAX_MANIFEST_DEPTH}")
+    return json.loads(text)
 
 
 def _members(tar: tarfile.TarFile) -> dict[str, bytes]:
