@@ -110,7 +110,7 @@ class Multicaster:
                 if node != self.context.node:
                     self._cast_to(node, view, casts)
             self._stabilize_own()
-            self.context.arm(TIMER, self._repeat_ms)
+            self.context.arm(TIMER, self._repeat_ms, at_latest=True)  # one that has backed off may still run
 
     def _number_waiting(self) -> list[Cast]:
         context, own = self.context, self._stream(self.context.incarnation)
