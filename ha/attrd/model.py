@@ -17,6 +17,8 @@ from ha.cib.model.characters import NOT_XML
 
 NAME_LIMIT = 256
 VALUE_LIMIT = 65_536
+REQUEST_ID_LIMIT = 4_096
+"""It is multicast with the value, as its cause."""
 INFINITY = 1_000_000
 
 _NAME = re.compile(r"[^\s'\"<>&\x00-\x1f]+")

@@ -102,6 +102,10 @@ class MembershipEvent(Message, frozen=True, kw_only=True):
     view: View | None
 
 
+MAX_MULTICAST_BYTES = 320 * 1024
+"""Of one body; a larger one is dropped, and the log says so. The longest value of an attribute fits."""
+
+
 class Multicast(Message, frozen=True, kw_only=True):
     """From a module's shell, for `Send(Members)`: `body`, an encoded message, is for `to_module` on every member. It
     arrives as `ha.heartbeat.msg.Deliver`, in its place among the MembershipEvents."""

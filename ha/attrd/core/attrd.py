@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ha.attrd import model
 from ha.attrd.core.cib_writer import CIB, CibWriter
-from ha.attrd.core.table import AttributeTable, Key
+from ha.attrd.core.table import AttributeTable, Key, spreads
 from ha.attrd.msg import (
     AskTable,
     Attribute,
@@ -299,6 +299,10 @@ class Attrd:
         if not changes:
             self._answer(asker, Updated(request_id=request_id))
             return
+        if len(request_id) > model.REQUEST_ID_LIMIT:
+            reason = f"a request id of {len(request_id)} characters, the limit is {model.REQUEST_ID_LIMIT}"
+            self._answer(asker, Updated(request_id=request_id, rc=INVALID_PARAMETER, reason=reason))
+            return
         if len(self._asks) >= ASKS_LIMIT:
             reason = f"{ASKS_LIMIT} requests wait already"
             self._answer(asker, Updated(request_id=request_id, rc=BUSY, reason=reason))
@@ -442,7 +446,7 @@ class Attrd:
     def on_table(self, sender: Remote, message: Table) -> None:
         if self._ready and not self._restarted and (newer := self.table.take_back(message.entries)):
             self._learn(Spread(entries=newer))  # this life began out of the sender's hearing
-            self._effects.append(Send(MEMBERS, Spread(entries=newer)))
+            self._effects.extend(Send(MEMBERS, spread) for spread in spreads(newer))
         self._learn(message)
         self._missing.pop(sender.node, None)
         self._consider_ready()
@@ -591,7 +595,7 @@ class Attrd:
         if kept.boot_id == self._boot_id:
             entries = [replace(entry, stamp=self.table.stamp()) for entry in kept.entries]
             self.table.merge(entries, {})
-            self._effects.append(Send(MEMBERS, Spread(entries=entries)))
+            self._effects.extend(Send(MEMBERS, spread) for spread in spreads(entries))
 
     # Small questions -------------------------------------------------------------------------------------------------
 

@@ -3,12 +3,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
+import msgspec
 from msgspec.structs import replace
 
 from ha.attrd.model import as_id, is_of_agents
-from ha.attrd.msg import ENTRIES_LIMIT, Entry, Stamp
+from ha.attrd.msg import ENTRIES_LIMIT, Entry, Spread, Stamp
+from ha.ccm.msg import MAX_MULTICAST_BYTES
 
 Key = tuple[str, str]
 """Node and name."""
@@ -17,6 +19,23 @@ LENGTH_LIMIT = 4 * 1024 * 1024
 """Of all values together: the table has to fit into one message, and into the CIB."""
 SHORT_LENGTH = 64
 """Such values are taken beyond that: failures are still counted, and nodes can still leave."""
+SPREAD_BYTES = MAX_MULTICAST_BYTES - 1024
+"""Of the entries of one multicast; the rest is for what is around them."""
+
+
+def spreads(entries: Iterable[Entry]) -> Iterator[Spread]:
+    """The entries in as few messages as can be multicast. One always fits, by the limits of `ha.attrd.model`."""
+    batch: list[Entry] = []
+    batch_bytes = 0
+    for entry in entries:
+        size_bytes = len(msgspec.msgpack.encode(entry))
+        if batch and batch_bytes + size_bytes > SPREAD_BYTES:
+            yield Spread(entries=batch)
+            batch, batch_bytes = [], 0
+        batch.append(entry)
+        batch_bytes += size_bytes
+    if batch:
+        yield Spread(entries=batch)
 
 
 class AttributeTable:

@@ -27,7 +27,7 @@ from collections.abc import Iterable, Mapping
 from msgspec import Struct, field
 
 from ha.ccm.core.context import Context
-from ha.ccm.msg import WINDOW, Cast, Casts, CastsTaken, Delivered, Multicast, View
+from ha.ccm.msg import MAX_MULTICAST_BYTES, WINDOW, Cast, Casts, CastsTaken, Delivered, Multicast, View
 from ha.heartbeat.msg import Deliver, Transmit
 from ha.machine import Local, Remote, Send
 
@@ -35,8 +35,9 @@ TIMER = "multicast"
 REPEAT_MS, MAX_REPEAT_MS = 250, 4_000
 """heartbeat repairs what the network loses: this is for workers that were replaced. Twice as long each time."""
 
-WINDOW_BYTES = 256 * 1024
-"""Nothing more is cast while so much is not stable: every member keeps that of every other."""
+WINDOW_BYTES = MAX_MULTICAST_BYTES
+"""Most that one ccm has cast and that is not stable. Every member keeps that of every other, and its Accept carries it
+all: 40 MB in the largest cluster. One that heartbeat refused for its size would let no view be agreed."""
 
 MAX_WAITING, MAX_WAITING_BYTES = 10_000, 32 * 1024 * 1024
 """Messages that wait for a view or for the window; beyond that the newest is dropped, and the log says so."""
@@ -94,6 +95,10 @@ class Multicaster:
     # Sending ---------------------------------------------------------------------------------------------------------
 
     def submit(self, from_module: str, message: Multicast) -> None:
+        if len(message.body) > MAX_MULTICAST_BYTES:
+            size = f"{len(message.body)} bytes, the limit is {MAX_MULTICAST_BYTES}"
+            self.context.note("error", f"a multicast of {from_module} is dropped: it has {size}")
+            return
         is_full = len(self._waiting) >= MAX_WAITING or self._waiting_bytes + len(message.body) > MAX_WAITING_BYTES
         if not is_full:
             self._waiting.append((from_module, message))
@@ -116,7 +121,7 @@ class Multicaster:
         context, own = self.context, self._stream(self.context.incarnation)
         room_bytes = WINDOW_BYTES - sum(len(cast.body) for cast in own.kept)
         casts = []
-        while self._waiting and room_bytes > 0 and len(own.kept) < WINDOW:
+        while self._waiting and len(self._waiting[0][1].body) <= room_bytes and len(own.kept) < WINDOW:
             from_module, message = self._waiting.popleft()
             self._waiting_bytes -= len(message.body)
             room_bytes -= len(message.body)

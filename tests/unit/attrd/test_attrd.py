@@ -448,3 +448,26 @@ def test_long_values_have_a_limit_together_and_short_ones_are_still_taken() -> N
     values = ["x" * model.VALUE_LIMIT] * (LENGTH_LIMIT // model.VALUE_LIMIT + 1) + ["1"]
     answers = [world.ask("n1", update(f"r{n}", f"a{n}", value, private=True)) for n, value in enumerate(values)]
     assert [answer and answer.rc for answer in answers[-3:]] == [0, INVALID_PARAMETER, 0]
+
+
+WIDEST = "\N{GRINNING FACE}"
+"""Four bytes."""
+
+
+def test_the_largest_attribute_fits_into_a_multicast() -> None:
+    world, name, value = cluster("n1", "n2"), WIDEST * model.NAME_LIMIT, WIDEST * model.VALUE_LIMIT
+    for length, rc in ((model.REQUEST_ID_LIMIT + 1, INVALID_PARAMETER), (model.REQUEST_ID_LIMIT, 0)):
+        answer = world.ask("n1", update(WIDEST * length, name, value, node=name, set_id=name, private=True))
+        assert answer is not None and answer.rc == rc
+    assert world.table("n2") == {f"{name}:{name}": value}
+
+
+def test_what_a_node_has_kept_is_spread_in_as_many_multicasts_as_it_takes() -> None:
+    world, values = cluster("n1", "n2"), {f"a{number}": "x" * model.VALUE_LIMIT for number in range(11)}
+    for name, value in values.items():
+        world.ask("n2", update(name, name, value))
+    world.say("n2", KeepAttributes(resources=(), all=True))
+    world.stop("n2")
+    world.start("n2", boot=False)
+    world.run(1_000)
+    assert world.table("n1") == {f"n2:{name}": value for name, value in values.items()}

@@ -13,7 +13,7 @@ from lxml import etree
 from ha.attrd.core import build
 from ha.attrd.core.attrd import Attrd
 from ha.attrd.msg import Attributes, QueryAttributes, Updated
-from ha.ccm.msg import Member, MembershipEvent, View, ViewId
+from ha.ccm.msg import MAX_MULTICAST_BYTES, Member, MembershipEvent, View, ViewId
 from ha.cib.model.document import Document
 from ha.cib.model.operations import perform
 from ha.cib.model.query import answer
@@ -183,6 +183,7 @@ class World:
             case Send(Remote(other, _), message):
                 self._after(1, partial(self._deliver, node.name, other, codec.encode(message)))
             case Send(Members(_), message):
+                assert len(codec.encode(message)) <= MAX_MULTICAST_BYTES, "ccm would drop it"
                 for other in self.names:
                     self._after(1, partial(self._deliver, node.name, other, codec.encode(message)))
             case Arm(timer, deadline):

@@ -4,10 +4,27 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from ha.ccm.core.context import Context
-from ha.ccm.core.multicast import MAX_REPEAT_MS, REPEAT_MS, TIMER, Multicaster
-from ha.ccm.msg import CastsTaken, Member, Multicast, NodeList, View, ViewId
+from ha.ccm.core.multicast import MAX_REPEAT_MS, REPEAT_MS, TIMER, WINDOW_BYTES, Multicaster
+from ha.ccm.msg import (
+    MAX_MULTICAST_BYTES,
+    WINDOW,
+    Accept,
+    Cast,
+    CastsTaken,
+    Delivered,
+    Member,
+    Multicast,
+    NodeList,
+    View,
+    ViewId,
+)
+from ha.heartbeat.core.incoming import MAX_FRAME_BYTES
+from ha.heartbeat.model.ha_cf import MAX_NODES
+from ha.ipc import codec
+from ha.machine import Note
 
 
 def install(sender: Multicaster, instance: int) -> None:
@@ -42,3 +59,34 @@ def test_backing_off_ends_with_its_cause(sender: Multicaster, end: str) -> None:
         sender.taken("b", CastsTaken(view=ViewId(1, "ccm"), stream="ccm", last=1))
     say(sender)
     assert context.armed[TIMER] - context.now == REPEAT_MS
+
+
+def kept(sender: Multicaster) -> tuple[Cast, ...]:
+    """As its Accept has them."""
+    sender.context.save(promised=2)
+    delivered = sender.delivered()
+    assert delivered is not None
+    return delivered.kept
+
+
+def test_a_multicast_over_the_limit_is_dropped_and_holds_up_no_other(sender: Multicaster) -> None:
+    say(sender, MAX_MULTICAST_BYTES + 1)
+    say(sender, MAX_MULTICAST_BYTES)
+    assert [len(cast.body) for cast in kept(sender)] == [MAX_MULTICAST_BYTES]
+    assert [effect.level for effect in sender.context.effects if isinstance(effect, Note)] == ["error"]
+
+
+def test_what_does_not_fit_into_the_window_waits(sender: Multicaster) -> None:
+    say(sender, WINDOW_BYTES - 1)
+    say(sender, 2)
+    sender.taken("b", CastsTaken(view=ViewId(1, "ccm"), stream="ccm", last=1))
+    say(sender, MAX_MULTICAST_BYTES)
+    assert [len(cast.body) for cast in kept(sender)] == [2]
+
+
+def test_the_full_windows_of_the_largest_cluster_fit_into_one_accept(sender: Multicaster) -> None:
+    for size_bytes in [WINDOW_BYTES // WINDOW] * (WINDOW - 1) + [MAX_MULTICAST_BYTES]:
+        say(sender, size_bytes)
+    casts = tuple(replace(cast, node="n" * 255, stream="s" * 255) for cast in kept(sender))
+    accept = Accept(id=ViewId(2, "ccm"), delivered=Delivered(ViewId(1, "ccm"), {"s" * 255: WINDOW}, casts))
+    assert MAX_NODES * len(codec.encode(accept)) <= MAX_FRAME_BYTES
