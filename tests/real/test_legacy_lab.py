@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import os
 import signal
+import subprocess
 import sys
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -25,12 +27,15 @@ pytestmark = [
 ]
 
 METHODS = {"crc": "crc", "md5": "md5 a-secret", "sha1": "sha1 another-secret"}
+FRAMINGS = ("netstring", "classic")
+MEDIA = ("ucast", "bcast", "mcast")
+EVENTS = ("restart", "stop", "death", "link loss", "retransmission")
 LOSS_PERCENT = 30
 PACKETS_TO_DROP = 500
 MESSAGES_AT_LEAST = 50
+BUSY = {"keepalive": "20ms", "warntime": "2", "deadtime": "4", "initdead": "10"}
 API_AUTH = "crm ccm-only\napiauth chat uid=root\napiauth ping uid=root\n"
 
-PYTHON_2 = os.environ.get("HA_PYTHON2")
 HB_API = "from __future__ import print_function; exec(open('/usr/share/heartbeat/hb_api.py').read())"
 """Debian has converted its print statements, and left the rest for Python 2."""
 
@@ -42,8 +47,37 @@ def lab() -> Iterator[Any]:
 
 
 @pytest.fixture
-def pair(lab: Any) -> Iterator[MixedPair]:
-    yield from running(MixedPair(lab, extra=API_AUTH))
+def pair(lab: Any, request: pytest.FixtureRequest) -> Iterator[MixedPair]:
+    yield from running(MixedPair(lab, extra=API_AUTH, **getattr(request, "param", {})))
+
+
+@pytest.fixture
+def python_2() -> str:
+    """The interpreter itself, since a shim may not work on a host of the lab. One that does not run is none."""
+    if named := os.environ.get("HA_PYTHON2"):
+        return named
+    ask = "import sys; assert sys.version_info[0] == 2; print(sys.executable)"
+    for path in (Path(folder, name) for folder in os.get_exec_path() for name in ("python2", "python2.7")):
+        if os.access(path, os.X_OK):
+            answer = subprocess.run([path, "-c", ask], capture_output=True, text=True, check=False)
+            if answer.returncode == 0:
+                return answer.stdout.strip()
+    pytest.skip("hb_api.py needs Python 2: there is no working python2 or python2.7 on PATH, and no HA_PYTHON2")
+
+
+def authkeys(method: str) -> str:
+    return f"auth 3\n3 {METHODS[method]}\n"
+
+
+def combinations(event: str, **more: Any) -> list[Any]:
+    """Settings of three pairs, among which is every method, framing and medium. They are shifted from event to event,
+    so that any two of these meet in some event: all 18 for each would take eight minutes."""
+    shift, chosen = EVENTS.index(event), []
+    for number, method in enumerate(METHODS):
+        framing, medium = FRAMINGS[(number + shift) % len(FRAMINGS)], MEDIA[(number + shift) % len(MEDIA)]
+        settings = {"authkeys": authkeys(method), "framing": framing, "medium": medium, **more}
+        chosen.append(pytest.param(settings, id=f"{method}-{framing}-{medium}"))
+    return chosen
 
 
 def running(pair: MixedPair) -> Iterator[MixedPair]:
@@ -54,11 +88,11 @@ def running(pair: MixedPair) -> Iterator[MixedPair]:
         pair.end()
 
 
-@pytest.mark.parametrize("medium", ["ucast", "bcast", "mcast"])
-@pytest.mark.parametrize("framing", ["netstring", "classic"])
+@pytest.mark.parametrize("medium", MEDIA)
+@pytest.mark.parametrize("framing", FRAMINGS)
 @pytest.mark.parametrize("method", METHODS)
 def test_both_see_each_other_with(lab: Any, method: str, framing: str, medium: str) -> None:
-    pair = MixedPair(lab, medium, f"auth 3\n3 {METHODS[method]}\n", framing)
+    pair = MixedPair(lab, medium, authkeys(method), framing)
     for _ in running(pair):
         pair.start_old()
         pair.start_ours()
@@ -88,6 +122,7 @@ def test_the_old_one_starts_first_and_is_joined(pair: MixedPair) -> None:
     pair.both_active()
 
 
+@pytest.mark.parametrize("pair", combinations("restart"), indirect=True)
 def test_each_restarts_under_the_eyes_of_the_other(pair: MixedPair) -> None:
     pair.start_old()
     pair.start_ours()
@@ -106,6 +141,7 @@ def test_each_restarts_under_the_eyes_of_the_other(pair: MixedPair) -> None:
     pair.both_active()
 
 
+@pytest.mark.parametrize("pair", combinations("stop"), indirect=True)
 def test_a_graceful_stop_on_each_side(pair: MixedPair) -> None:
     """Ours says goodbye. 3.0.6 does so in haresources mode only: with a CRM it falls silent."""
     pair.start_old()
@@ -120,6 +156,7 @@ def test_a_graceful_stop_on_each_side(pair: MixedPair) -> None:
     wait_for(lambda: pair.state_at_ours(OLD) == "dead", "ours misses 3.0.6", legacy_lab.PATIENCE_S)
 
 
+@pytest.mark.parametrize("pair", combinations("death"), indirect=True)
 def test_death_is_noticed_on_both_sides(pair: MixedPair) -> None:
     pair.start_old()
     pair.start_ours()
@@ -132,6 +169,7 @@ def test_death_is_noticed_on_both_sides(pair: MixedPair) -> None:
     wait_for(lambda: "active => dead: silent for" in pair.we_say(), "ours misses it", legacy_lab.PATIENCE_S)
 
 
+@pytest.mark.parametrize("pair", combinations("link loss"), indirect=True)
 def test_a_lost_link_returns(pair: MixedPair) -> None:
     pair.start_old()
     pair.start_ours()
@@ -146,27 +184,25 @@ def test_a_lost_link_returns(pair: MixedPair) -> None:
         pair.both_active()
 
 
-def test_clients_on_both_sides_speak_through_500_lost_packets(lab: Any) -> None:
+@pytest.mark.parametrize("pair", combinations("retransmission", times=BUSY), indirect=True)
+def test_clients_on_both_sides_speak_through_500_lost_packets(pair: MixedPair) -> None:
     """Messages of clients arrive once, at ours in order, and nobody is taken for dead. 3.0.6 does not wait for gaps."""
-    times = {"keepalive": "20ms", "warntime": "2", "deadtime": "4", "initdead": "10"}
-    pair = MixedPair(lab, extra=API_AUTH, times=times)
-    for _ in running(pair):
-        pair.start_old()
-        pair.start_ours()
-        pair.both_active()
-        pair.count_drops(LOSS_PERCENT)
-        pair.start_chat()
-        wait_for(lambda: pair.dropped() >= PACKETS_TO_DROP, f"{PACKETS_TO_DROP} packets are lost", 180)
-        pair.lab.heal()
-        said = pair.end_chat()
-        for host, other in ((OLD, OURS), (OURS, OLD)):
-            numbers = [int(number) for number in said[host].get(other, ())]
-            in_order = numbers if host == OURS else sorted(numbers)
-            assert in_order == list(range(len(numbers))), (host, numbers)
-            assert len(numbers) >= MESSAGES_AT_LEAST
-        pair.both_active()
-        assert f"node {OURS}: is dead" not in pair.old_says()
-        assert "=> dead" not in pair.we_say()
+    pair.start_old()
+    pair.start_ours()
+    pair.both_active()
+    pair.count_drops(LOSS_PERCENT)
+    pair.start_chat()
+    wait_for(lambda: pair.dropped() >= PACKETS_TO_DROP, f"{PACKETS_TO_DROP} packets are lost", 180)
+    pair.lab.heal()
+    said = pair.end_chat()
+    for host, other in ((OLD, OURS), (OURS, OLD)):
+        numbers = [int(number) for number in said[host].get(other, ())]
+        in_order = numbers if host == OURS else sorted(numbers)
+        assert in_order == list(range(len(numbers))), (host, numbers)
+        assert len(numbers) >= MESSAGES_AT_LEAST
+    pair.both_active()
+    assert f"node {OURS}: is dead" not in pair.old_says()
+    assert "=> dead" not in pair.we_say()
 
 
 @pytest.mark.parametrize("algorithm", ["zlib", "bz2"])
@@ -229,8 +265,7 @@ def test_api_test_of_debian_runs_against_us(pair: MixedPair) -> None:
         assert all(any(says in line for line in lines) for lines in told.values()), says
 
 
-@pytest.mark.skipif(PYTHON_2 is None, reason="hb_api.py needs Python 2: set HA_PYTHON2 to the path of one")
-def test_hb_api_of_debian_runs_against_us(pair: MixedPair) -> None:
+def test_hb_api_of_debian_runs_against_us(python_2: str, pair: MixedPair) -> None:
     """Beside 3.0.6 and beside us it tells of both nodes, and then of the other one's loss."""
     pair.start_old()
     pair.start_ours()
@@ -241,7 +276,7 @@ def test_hb_api_of_debian_runs_against_us(pair: MixedPair) -> None:
         wait_for(lambda: all(line in host.read("/var/log/hb_api") for line in lines), f"{host} tells {lines}", 20)
 
     for host, other in sides:
-        host.spawn([PYTHON_2, "-u", "-c", HB_API, "--monitor"], log="/var/log/hb_api")
+        host.spawn([python_2, "-u", "-c", HB_API, "--monitor"], log="/var/log/hb_api")
         expect(host, f"node {OLD}: active", f"node {OURS}: active", f"Interface eth0 to {other}: up", "Listening")
     pair.lab.partition([OLD], [OURS])
     for host, other in sides:
