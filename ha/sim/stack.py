@@ -59,7 +59,7 @@ def keys() -> AuthKeys:
 def settings(setup: Setup) -> HaCf:
     """Options: `profile` default or fast, `media` 1 or 2, `tie_breaker` register or ping; `detector`, `deadtime`,
     `warntime` and `autojoin` as in ha.cf. `listed`: so many nodes are in ha.cf; the others have the same one with
-    `autojoin any`."""
+    `autojoin any`. `weights`: as `n1:3,n2:0`."""
     listed = setup.nodes[: int(setup.options.get("listed", len(setup.nodes)))]
     options = setup.options if setup.node in listed else {**setup.options, "autojoin": "any"}
     return _ha_cf_of(listed, options)
@@ -69,6 +69,7 @@ def _ha_cf_of(nodes: tuple[str, ...], options: dict[str, str]) -> HaCf:
     return ha_cf(
         nodes, options.get("profile", "default"), int(options.get("media", "1")), options.get("tie_breaker", ""),
         *(f"{name} {options[name]}" for name in ("deadtime", "warntime", "detector", "autojoin") if name in options),
+        *(f"node_weight {weight.replace(':', ' ')}" for weight in options.get("weights", "").split(",") if weight),
     )  # fmt: skip
 
 
@@ -81,7 +82,7 @@ def _ccm(setup: Setup) -> Machine:
     return ha.ccm.core.build(
         node=setup.node, nodes=times.nodes, keepalive_ms=times.keepalive_ms, deadtime_ms=times.deadtime_ms,
         initdead_ms=times.initdead_ms, tie_breaker=times.tie_breaker, tie_breaker_wait_ms=times.tie_breaker_wait_ms,
-        autojoin=times.autojoin != "none",
+        autojoin=times.autojoin != "none", weights=times.weights,
     )  # fmt: skip
 
 
@@ -144,7 +145,7 @@ def production(options: dict[str, str]) -> Stack:
 
     Deadlines are as the daemons set them: heartbeat's is a third of deadtime (design section 4).
     """
-    shortest_ms = _ha_cf_of(("n1",), options).times.shortest_ms
+    shortest_ms = _ha_cf_of(("n1",), {**options, "weights": ""}).times.shortest_ms
     ground = (
         WorkerKind("heartbeat", _heartbeat, deadline_ms=shortest_ms // 3),
         WorkerKind("ccm", _ccm),

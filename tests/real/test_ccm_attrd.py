@@ -64,9 +64,10 @@ class ClusterNode:
 
 
 @pytest.fixture
-def nodes(short_path: Path) -> Iterator[list[ClusterNode]]:
+def nodes(short_path: Path, request: pytest.FixtureRequest) -> Iterator[list[ClusterNode]]:
+    """Its parameter is more lines of ha.cf."""
     ports = free_ports(len(NAMES))
-    lines = [f"ucast lo 127.0.0.1:{port}" for port in ports]
+    lines = [f"ucast lo 127.0.0.1:{port}" for port in ports] + getattr(request, "param", [])
     found = [
         ClusterNode(HeartbeatNode(short_path, name, NAMES, [f"bindaddr 127.0.0.1:{port}", *lines], CONFIG))
         for name, port in zip(NAMES, ports, strict=True)
@@ -92,6 +93,14 @@ def agreed(nodes: list[ClusterNode], names: set[str]) -> View | None:
     first = views[0]
     same = all(view is not None and first is not None and view.id == first.id for view in views)
     return first if same and first is not None and first.quorate and set(first.names()) == names else None
+
+
+@pytest.mark.parametrize("nodes", [["node_weight n3 3"]], indirect=True, ids=["n3 weighs 3"])
+def test_a_heavy_node_has_quorum_alone(nodes: list[ClusterNode]) -> None:
+    wait_for_view(nodes, set(NAMES))
+    for node in nodes[:2]:
+        node.kill()
+    assert wait_for_view(nodes[2:], {"n3"}).votes == {"n1": 1, "n2": 1, "n3": 3}
 
 
 def test_views_follow_nodes_and_outlive_workers(nodes: list[ClusterNode], capsys: pytest.CaptureFixture[str]) -> None:

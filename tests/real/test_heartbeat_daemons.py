@@ -224,9 +224,10 @@ def test_ucast6(short_path: Path) -> None:
         there.close()
 
 
-def may_ping() -> bool:
+def may_ping(family: int = socket.AF_INET, protocol: int = socket.IPPROTO_ICMP, address: str = "127.0.0.1") -> bool:
     for kind in (socket.SOCK_DGRAM, socket.SOCK_RAW):
-        with contextlib.suppress(OSError), socket.socket(socket.AF_INET, kind, socket.IPPROTO_ICMP):
+        with contextlib.suppress(OSError), socket.socket(family, kind, protocol) as icmp:
+            icmp.connect((address, 0))
             return True
     return False
 
@@ -245,6 +246,18 @@ def test_ping_nodes(short_path: Path, capsys: pytest.CaptureFixture[str]) -> Non
         assert capsys.readouterr().out == "127.0.0.1\nfar\n"
         assert cl_status.main(["--root", node.root.prefix, "nodetype", "far"]) == 0
         assert capsys.readouterr().out == "ping\n"
+
+
+@pytest.mark.skipif(
+    not may_ping(socket.AF_INET6, socket.IPPROTO_ICMPV6, "::1"), reason="no ICMPv6 socket is permitted here, or no ::1"
+)
+def test_ping_nodes_over_ipv6(short_path: Path) -> None:
+    """::1 answers; 100::1 (discarded, RFC 6666) cannot."""
+    (node,) = ucast(short_path, 1)
+    node.root.ha_cf.write_text(node.root.ha_cf.read_text() + "bcast lo\ndeadping 300ms\nping ::1\nping 100::1\n")
+    with running([node]):
+        wait_for(lambda: node.state_of("::1") == "ping", "::1 answers")
+        wait_for(lambda: node.state_of("100::1") == "dead", "100::1 does not answer")
 
 
 class Cable:

@@ -20,7 +20,7 @@ from ha.sim.disk import Disk
 from ha.sim.plan import CHANGING_SEEDS, plan
 from ha.sim.process import Process
 from ha.sim.promises import AgreedViews
-from ha.sim.stack import make_world
+from ha.sim.stack import ha_cf, make_world
 from ha.sim.world import Watcher
 from tests.sim.ground import ground_run, make_ground
 
@@ -122,6 +122,44 @@ def test_of_nodes_that_crash_together_the_others_speak_once() -> None:
     assert {node for node, _ in views.views[views.newest["n1"]].members} == set(names[:4])
     others = len(names) - 1
     assert all(words.said[name] <= 2 * others + 3 for name in names[:4]), words.said
+
+
+@pytest.mark.parametrize("profile", ["default", "fast"])
+@pytest.mark.parametrize("victims", [("n5", "n6", "n7"), ("n1", "n2", "n4")], ids=["juniors", "seniors"])
+@pytest.mark.parametrize("fifths", range(5))
+def test_nodes_that_crash_together_are_lost_in_one_view(profile: str, victims: tuple[str, ...], fifths: int) -> None:
+    """Their keepalives are out of step, and the crash falls anywhere between them."""
+    names = [*NODES, "n4", "n5", "n6", "n7"]
+    keepalive_ms = ha_cf(tuple(names), profile, 1).keepalive_ms
+    world = make_ground(names, {"profile": profile}, 5)
+    cluster = Cluster(world)
+    for name in names:
+        cluster.start([name])
+        world.run_for(keepalive_ms // 4)
+    world.run_for(keepalive_ms * (50 + fifths) // 5)
+    views = next(watcher for watcher in world.watchers if isinstance(watcher, AgreedViews))
+    before, start = set(views.views), len(world.trace)
+    assert len(views.views[views.newest["n3"]].members) == len(names)
+    for name in victims:
+        cluster.power_off(name)
+    world.run_for(15 * keepalive_ms)
+    since = [{node for node, _ in view.members} for name, view in views.views.items() if name not in before]
+    assert since == [set(names) - set(victims)]
+    given_up_at = {line.at_us // MS for line in world.trace[start:] if "active => dead" in line.text}
+    assert len(given_up_at) > 1, "the losses were not staggered"
+
+
+def test_a_heavy_node_outweighs_two_light_ones() -> None:
+    world = make_ground(NODES, {"weights": "n3:3"}, 5)
+    cluster = Cluster(world)
+    cluster.start(NODES)
+    world.run_for(2_000)
+    for light in ("n1", "n2"):
+        cluster.cut(light, "n3")
+    world.run_for(3_000)
+    views = next(watcher for watcher in world.watchers if isinstance(watcher, AgreedViews))
+    held = [views.views[views.newest[name]] for name in NODES]
+    assert [(len(view.members), view.quorate) for view in held] == [(2, False), (2, False), (1, True)]
 
 
 @pytest.mark.parametrize("seed", range(1, 7))

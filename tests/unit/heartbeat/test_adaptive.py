@@ -7,6 +7,7 @@ import random
 
 import pytest
 
+from ha.cli.membership import _show
 from ha.heartbeat.core.arrivals import LEAST_KNOWN, Arrivals
 from ha.heartbeat.model import HaCfError, Times, parse
 from ha.heartbeat.msg import Accusations, GetAccusations, PortClosed
@@ -154,6 +155,23 @@ def test_all_nodes_tell_their_evidence() -> None:
     assert [line.accuser for line in answer.lines if "silent for" in line.evidence] == ["a", "b"]
     assert all("200, 200 ms apart" in line.links[0] for line in answer.lines)
     assert answer.silent == []
+
+
+def test_each_accuser_tells_how_late_it_was_itself(capsys: pytest.CaptureFixture[str]) -> None:
+    """b is paused, and its next keepalive was due within 200 ms of that. Its evidence comes to a over the wire."""
+    world = settled("abc")
+    world.kill("c")
+    world.pause("b", 600)
+    world.run(6_000)
+    world.step("a", Received(Client("ha", 1, 0), GetAccusations(node="c")))
+    world.run(50)
+    answer = world.hosts["a"].replies[-1].message
+    assert isinstance(answer, Accusations)
+    lines = {line.accuser: line for line in answer.lines}
+    assert lines["a"].late_ms == 0
+    assert 400 <= lines["b"].late_ms <= 600
+    _show(lines["b"])
+    assert f"b itself was at most {lines['b'].late_ms} ms late" in capsys.readouterr().out
 
 
 def test_a_node_that_is_back_learns_why_it_was_given_up() -> None:
