@@ -23,6 +23,7 @@ from ha.heartbeat.model.api import (
     MAX_API_CLIENTS,
     MORE,
     OK,
+    PREFIX,
     REQUEST,
     RESPONSE,
     ApiHangUp,
@@ -34,7 +35,6 @@ from ha.heartbeat.model.wire.packet import ALGORITHM, PAYLOAD
 from ha.heartbeat.msg import ModuleStatus
 from ha.machine import Client, Execute
 
-PREFIX = "api-"
 VERSION = "3.0.6"  # of the protocol that we speak
 DEFAULT_WEIGHT = "100"
 _KEEP = 1  # in a filter: events that change something

@@ -30,6 +30,7 @@ from ha.heartbeat.core.probes import Probes
 from ha.heartbeat.core.sequence import ACK_EVERY, PeerSequence
 from ha.heartbeat.core.suspicion import Suspicion
 from ha.heartbeat.core.transmitter import fragment_bytes
+from ha.heartbeat.model.api import PREFIX
 from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.heartbeat.model.stream import PACKING_PROTOCOL, Frame, Hello, StreamPacket, to_fields
 from ha.heartbeat.model.wire import Fields, Value
@@ -512,8 +513,8 @@ class Peers:
     def _arrived(self, node: Node, frame: Frame) -> None:
         context = self.context
         assert node.alive, node.state
-        if frame.kind == "message" and frame.to_module in context.modules.programs:
-            self.audience.arrived(frame)
+        if frame.kind == "message" and frame.to_module.startswith(PREFIX):
+            self.audience.arrived(frame)  # never held: unlike a worker, a program may never come
         elif frame.kind == "message" and frame.to_module == HEARTBEAT:
             if frame.from_module == HEARTBEAT:  # its workers have nothing to say to us
                 self.inquired(node, frame)

@@ -29,6 +29,9 @@ MAX_API_QUEUED_BYTES = 4 * 1024 * 1024  # unsent, for a client that does not rea
 REQUEST, RESPONSE = "hbapi-req", "hbapi-resp"
 OK, MORE, BAD_REQUEST, FAILED = "OK", "ok/more", "badreq", "fail"
 
+PREFIX = "api-"
+"""Before a client's name where it stands among those of modules; no worker's name begins so."""
+
 CASUAL = "anon"
 """Whose apiauth holds for clients without a name."""
 

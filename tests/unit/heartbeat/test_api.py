@@ -6,6 +6,7 @@ from __future__ import annotations
 import pytest
 
 from ha.heartbeat.core.incoming import MAX_LANES
+from ha.heartbeat.core.modules import MAX_HELD_MODULES
 from ha.heartbeat.model.api import MAX_API_CLIENTS, ApiHangUp, ApiSend
 from ha.heartbeat.model.wire import Fields, Framing, decode_unsigned, encode_unsigned
 from ha.heartbeat.msg import ApiFrame
@@ -234,3 +235,16 @@ def test_programs_may_have_a_new_name_at_each_start(world: World) -> None:
         world.step("a", Lost(signed_on(world, -1 - number, f"monitor-{number}")))
         world.run(20)
     assert not [note.text for _, note in world.hosts["b"].notes if "violates" in note.text]
+
+
+def test_messages_for_absent_namesakes_take_no_room_from_a_worker_that_restarts(world: World) -> None:
+    for number in range(MAX_HELD_MODULES):
+        who = signed_on(world, -1 - number, f"monitor-{number}")
+        say(world, who, {"t": "hello"})
+        world.step("a", Lost(who))
+        world.run(5)
+    world.lose("b", "cib")
+    world.transmit("a", "b", b"update")
+    world.run(50)
+    world.connect("b", "cib")
+    assert world.hosts["b"].bodies("cib", "a") == [b"update"]
