@@ -13,6 +13,7 @@ from ha.heartbeat.core.legacy import Legacy
 from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.core.peers import FAREWELL, Peers
 from ha.heartbeat.core.probes import PROBE
+from ha.heartbeat.core.throttle import INTERVAL_MS, Throttle
 from ha.heartbeat.core.transmitter import UNNUMBERED, VIA
 from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.heartbeat.model.stream import ACK, DATA, HELLO, from_fields
@@ -21,6 +22,7 @@ from ha.heartbeat.msg import NodeState
 from ha.machine import Instant, Wire
 
 LATELY_MS = 10_000
+MAX_NAMED_HOSTS = 8  # in the log per interval, beside those of nodes
 MAX_VIA_LENGTH = 64  # of a peer's name on a medium
 _ANNOUNCED: dict[str, NodeState] = {"init": "init", "up": "up", "active": "active", "dead": "dead"}
 
@@ -34,6 +36,11 @@ class Reception:
         """Whose packets the log has a warning of."""
         self.unopened: dict[str, Instant] = {}
         """By address, when the last packet came from there that no key of ours opens."""
+        self.throttle = Throttle()
+        """For bad packets alone: who has no key must not push out the subjects of other complaints."""
+        self.named: set[str] = set()
+        self.named_until: Instant = 0
+        """The hosts whose bad packets have a line of their own in this interval, and its end."""
 
     def packet(self, wire: Wire, data: bytes) -> None:
         """Whatever came from the network. What is no authentic packet of the cluster is counted and dropped."""
@@ -44,7 +51,21 @@ class Reception:
                 self.unopened[wire.peer] = self.context.now
             if self.context.ha_cf.log_badpack:
                 text = f"bad packet of {len(data)} bytes from {wire.peer or '?'} on {wire.medium}: {error}"
-                self.context.complain(f"bad {wire.medium} {wire.peer}", "warning", text)
+                self.context.effects.extend(self.throttle.note(self._subject(wire), "warning", text, self.context.now))
+
+    def _subject(self, wire: Wire) -> str:
+        """Under which a bad packet is noted. Its sender chooses port and address, so only few hosts get a line of their
+        own: those where we know a node to be, and the first others of each interval."""
+        if self.context.now >= self.named_until:
+            self.named, self.named_until = set(), self.context.now + INTERVAL_MS
+        host = _host(wire.peer)
+        if len(self.named) < MAX_NAMED_HOSTS:
+            self.named.add(host)
+        return f"{wire.medium} {host}" if host in self.named or self._is_of_a_node(host, wire.medium) else wire.medium
+
+    def _is_of_a_node(self, host: str, medium: str) -> bool:
+        heard = (node.sources[medium] for node in self.peers.nodes.values() if medium in node.sources)
+        return any(_host(peer) == host for peer in (*self.context.transmitter.peers.get(medium, ()), *heard))
 
     def unopened_lately(self) -> list[str]:
         return sorted(peer for peer, at in self.unopened.items() if self.context.now - at < LATELY_MS)
@@ -181,6 +202,10 @@ class Reception:
 
     def _pass_by(self, _node: Node, _fields: Fields, _wire: Wire) -> None:
         """Understood, and nothing to do: NS_ackmsg (our history is bounded without it), repnodes (ha.cf decides)."""
+
+
+def _host(peer: str) -> str:
+    return peer.rpartition(":")[0]
 
 
 Handler = Callable[[Reception, Node, Fields, Wire], None]

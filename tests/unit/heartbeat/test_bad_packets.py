@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Packets that no key opens: anybody can send them, and one of the senders may be a node that an operator misses."""
+
+from __future__ import annotations
+
+import pytest
+
+from ha.heartbeat.core.throttle import INTERVAL_MS, MAX_SUBJECTS
+from ha.heartbeat.model.authkeys import parse_authkeys
+from ha.heartbeat.model.wire import Fields, pack
+from ha.machine import Client, Note, Packet, Received, Wire
+from tests.unit.heartbeat.wire_world import World
+
+WRONG_KEY = Packet(data=pack(Fields([("t", "status")]), parse_authkeys("auth 1\n1 sha1 another\n", "authkeys")))
+MANY_PORTS = [f"10.9.9.9:{1024 + number}" for number in range(2 * MAX_SUBJECTS)]
+MANY_HOSTS = [f"10.9.{number // 256}.{number % 256}:694" for number in range(2 * MAX_SUBJECTS)]
+FEW_LINES = 10
+
+
+@pytest.fixture
+def world() -> World:
+    world = World(["a", "b"])
+    world.start()
+    world.run(1_000)
+    return world
+
+
+def noted(world: World, *senders: str) -> list[str]:
+    """What node a logs of a packet with a wrong key from each."""
+    steps = [world.step("a", Received(Wire("bcast eth0", sender), WRONG_KEY)) for sender in senders]
+    return [effect.text for effects in steps for effect in effects if isinstance(effect, Note)]
+
+
+@pytest.mark.parametrize("flood", [MANY_PORTS, MANY_HOSTS], ids=["ports", "hosts"])
+def test_a_flood_takes_few_lines_and_a_node_with_a_wrong_key_is_named_in_it(world: World, flood: list[str]) -> None:
+    assert 0 < len(noted(world, *flood)) < FEW_LINES
+    assert "from 10.0.0.2:694" in noted(world, "10.0.0.2:694")[0]
+
+
+def test_senders_that_were_never_heard_are_named_after_a_flood(world: World) -> None:
+    noted(world, *MANY_HOSTS)
+    world.run(INTERVAL_MS)
+    assert len(noted(world, "10.0.0.7:694", "10.0.0.8:694", "10.0.0.7:694")) == 2
+
+
+def test_a_flood_does_not_make_the_log_repeat_other_complaints(world: World) -> None:
+    nonsense = Received(Client("ha", 1, 0), WRONG_KEY)
+    assert any(isinstance(effect, Note) for effect in world.step("a", nonsense))
+    noted(world, *MANY_HOSTS)
+    assert not any(isinstance(effect, Note) for effect in world.step("a", nonsense))
