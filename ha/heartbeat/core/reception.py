@@ -34,8 +34,8 @@ class Reception:
         self.legacy = Legacy(context, peers)
         self.strangers: set[str] = set()
         """Whose packets the log has a warning of."""
-        self.unopened: dict[str, Instant] = {}
-        """By address, when the last packet came from there that no key of ours opens."""
+        self.unopened: dict[str, tuple[str, Instant]] = {}
+        """By host, the longest silent first: from where and when its last packet came that no key of ours opens."""
         self.throttle = Throttle()
         """For bad packets alone: who has no key must not push out the subjects of other complaints."""
         self.named: set[str] = set()
@@ -47,8 +47,8 @@ class Reception:
         try:
             self._authentic(wire, unpack(data, self.context.keys))
         except WireError as error:
-            if isinstance(error, BadSignature) and (wire.peer in self.unopened or len(self.unopened) < MAX_NODES):
-                self.unopened[wire.peer] = self.context.now
+            if isinstance(error, BadSignature):
+                self._keep_unopened(wire.peer)
             if self.context.ha_cf.log_badpack:
                 text = f"bad packet of {len(data)} bytes from {wire.peer or '?'} on {wire.medium}: {error}"
                 self.context.effects.extend(self.throttle.note(self._subject(wire), "warning", text, self.context.now))
@@ -67,8 +67,15 @@ class Reception:
         heard = (node.sources[medium] for node in self.peers.nodes.values() if medium in node.sources)
         return any(_host(peer) == host for peer in (*self.context.transmitter.peers.get(medium, ()), *heard))
 
+    def _keep_unopened(self, peer: str) -> None:
+        host = _host(peer)
+        self.unopened.pop(host, None)
+        self.unopened[host] = (peer, self.context.now)
+        if len(self.unopened) > MAX_NODES:
+            del self.unopened[next(iter(self.unopened))]
+
     def unopened_lately(self) -> list[str]:
-        return sorted(peer for peer, at in self.unopened.items() if self.context.now - at < LATELY_MS)
+        return sorted(peer for peer, at in self.unopened.values() if self.context.now - at < LATELY_MS)
 
     def _authentic(self, wire: Wire, fields: Fields) -> None:
         source, kind, generation = fields.text("src"), fields.text("t"), fields.hexadecimal("hg") or 0

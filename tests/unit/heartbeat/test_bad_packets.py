@@ -7,7 +7,9 @@ import pytest
 
 from ha.heartbeat.core.throttle import INTERVAL_MS, MAX_SUBJECTS
 from ha.heartbeat.model.authkeys import parse_authkeys
+from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.heartbeat.model.wire import Fields, pack
+from ha.heartbeat.msg import GetStrangers, Strangers
 from ha.machine import Client, Note, Packet, Received, Wire
 from tests.unit.heartbeat.wire_world import World
 
@@ -48,3 +50,21 @@ def test_a_flood_does_not_make_the_log_repeat_other_complaints(world: World) -> 
     assert any(isinstance(effect, Note) for effect in world.step("a", nonsense))
     noted(world, *MANY_HOSTS)
     assert not any(isinstance(effect, Note) for effect in world.step("a", nonsense))
+
+
+def unopened(world: World) -> list[str]:
+    world.step("a", Received(Client("ha", 1, 0), GetStrangers()))
+    answer = world.hosts["a"].replies[-1].message
+    assert isinstance(answer, Strangers)
+    return answer.unopened
+
+
+def test_a_new_node_with_a_wrong_key_is_told_of_however_many_came_before(world: World) -> None:
+    noted(world, *MANY_HOSTS, "10.0.0.7:694")
+    assert "10.0.0.7:694" in unopened(world)
+    assert len(unopened(world)) == MAX_NODES
+
+
+def test_a_host_with_many_ports_is_told_of_once(world: World) -> None:
+    noted(world, "10.0.0.7:694", *MANY_PORTS)
+    assert unopened(world) == ["10.0.0.7:694", MANY_PORTS[-1]]
