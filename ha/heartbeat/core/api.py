@@ -145,7 +145,7 @@ class Api:
             if fields.decimal(field) not in (None, true):
                 raise BadRequest(f"{field} is not what the kernel says of you")
         casual = name in ("", str(client.pid))
-        if not self._authorized(CASUAL if casual else name, client):
+        if not self._authorized(name, casual, client):
             raise BadRequest(
                 f"uid {client.uid} may not sign on as {'a casual client' if casual else name}: see apiauth"
             )
@@ -168,10 +168,11 @@ class Api:
         ]
         return [(OK, answer)]
 
-    def _authorized(self, name: str, client: Client) -> bool:
+    def _authorized(self, name: str, casual: bool, client: Client) -> bool:
         """apiauth in numbers: names were resolved when the file was read. root always may."""
         rules = self.context.ha_cf.apiauth
-        rule = rules.get(name) or rules.get(ANYBODY) or rules.get(CASUAL)
+        is_listed = name in rules and name != CASUAL  # to call oneself so is to have a name
+        rule = rules.get(CASUAL if casual else name if is_listed else ANYBODY)
         if client.uid == 0:
             return True
         return rule is not None and (str(client.uid) in rule.uids or str(client.gid) in rule.gids)

@@ -44,6 +44,7 @@ DEFAULT_APIAUTH: Mapping[str, ApiAuth] = {
     "ping": ApiAuth(gids=("haclient",)),
     "lha-snmpagent": ApiAuth(uids=("root",)),
     CASUAL: ApiAuth(uids=("root",), gids=("haclient",)),
+    ANYBODY: ApiAuth(uids=("root",)),
 }
 
 

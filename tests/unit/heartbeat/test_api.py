@@ -3,11 +3,14 @@
 
 from __future__ import annotations
 
+import os
+
 import pytest
 
 from ha.heartbeat.core.incoming import MAX_LANES
 from ha.heartbeat.core.modules import MAX_HELD_MODULES
-from ha.heartbeat.model.api import MAX_API_CLIENTS, ApiHangUp, ApiSend
+from ha.heartbeat.io.config import numeric_apiauth
+from ha.heartbeat.model.api import ANYBODY, MAX_API_CLIENTS, ApiHangUp, ApiSend
 from ha.heartbeat.model.wire import Fields, Framing, decode_unsigned, encode_unsigned
 from ha.heartbeat.msg import ApiFrame
 from ha.machine import Client, Execute, Lost, Note, Received
@@ -248,3 +251,20 @@ def test_messages_for_absent_namesakes_take_no_room_from_a_worker_that_restarts(
     world.run(50)
     world.connect("b", "cib")
     assert world.hosts["b"].bodies("cib", "a") == [b"update"]
+
+
+@pytest.mark.parametrize(("rule", "admitted"), [("anon", {""}), ("default", {"chat", "anon"}), ("chat", {"chat"})])
+def test_anon_is_for_clients_without_a_name_and_default_for_the_others(rule: str, admitted: set[str]) -> None:
+    world = World(["a", "b"], config=f"apiauth {rule} uid=100")
+    world.start("a")
+    results = {
+        name: ask(world, client(-number, uid=100), "signon", from_id=name)[0]["result"]
+        for number, name in enumerate(("", "chat", "anon"), start=1)
+    }
+    assert {name for name, result in results.items() if result == "OK"} == admitted
+
+
+def test_who_runs_the_node_may_sign_on_by_any_name() -> None:
+    rules = numeric_apiauth({})
+    assert set(rules[ANYBODY].uids) == {str(ROOT), str(os.geteuid())}
+    assert not rules[ANYBODY].gids
