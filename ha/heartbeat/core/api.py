@@ -12,6 +12,7 @@ from collections.abc import Callable
 from msgspec import Struct
 
 from ha.heartbeat.core.context import Context
+from ha.heartbeat.core.legacy import RESOURCES, SERVICE
 from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.core.peers import Peers
 from ha.heartbeat.core.pings import Pings
@@ -45,10 +46,10 @@ SET_BY_US = ("src", "srcuuid", "from_id", "to_id", "seq", "hg", "ts", "ttl", "au
 """Fields that no client may set: what it says in a compressed payload would be taken for a message of this node."""
 
 OWN_TYPES = (
-    "status", "reqnodes", "repnodes", "hbapi-clstat", "query-cstatus", "respond-cstatus", "shutdone", "starting",
-    "resource", "ask_resources", "hb_takeover",
+    *SERVICE, *RESOURCES, QUERY_OF_CLIENT, RESPONSE_OF_CLIENT, "ifstat", "ip-request", "ip-request-resp", "addnode",
+    "delnode", "setweight", "setsite",
 )  # fmt: skip
-OWN_PREFIXES = ("NS_", "hbapi-")
+OWN_PREFIXES = ("ns_", "hbapi-")
 """Types of heartbeat's own: from a client, signed by us, they would be orders to other nodes."""
 
 Pairs = list[tuple[str, Value]]
@@ -340,7 +341,7 @@ class Api:
             if node.ours and dest in ("", node.name):
                 self.peers.submit(node, Frame("message", name, name, body))
         kind = fields.text("t")
-        if kind in OWN_TYPES or kind.startswith(OWN_PREFIXES):
+        if not _is_type_of_clients(kind):
             self.context.complain("own type", "warning", f"{session.name} may not send {kind[:40]!a} to other nodes")
             return
         addressee = self.peers.nodes.get(dest)
@@ -405,6 +406,13 @@ class Api:
 
     def program_changed(self, node: str, module: str, up: bool) -> None:
         self._event([*_client_status(module, up), ("src", node)], for_casual=False)
+
+
+def _is_type_of_clients(kind: str) -> bool:
+    """As a Heartbeat 3.0.6 reads it: a string ends at a NUL, some types are compared without case, and a packet without
+    a type is dropped, which leaves a gap in our numbers."""
+    lower = kind.lower()
+    return bool(kind) and kind.isprintable() and lower not in OWN_TYPES and not lower.startswith(OWN_PREFIXES)
 
 
 def _client_status(module: str, up: bool) -> Pairs:

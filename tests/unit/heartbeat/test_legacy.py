@@ -308,3 +308,15 @@ def test_history_is_bounded() -> None:
     assert history.repeat(1, 3, 0) == ([], [1, 2, 3])
     found, _ = history.repeat(3 * HISTORY_PACKETS - 1 - 200, 3 * HISTORY_PACKETS, 0)
     assert len(found) == 50
+
+
+@pytest.mark.parametrize(
+    "kind",
+    ["stonith", "SHUTDONE", "shutdone\0", "status\0", "", "ns_rexmit", "delnode", "addnode", "setweight", "setsite",
+     "ip-request", "ip-request-resp", "ifstat"],
+)  # fmt: skip
+def test_no_client_gives_it_orders_in_another_spelling(peer: OldPeer, kind: str) -> None:
+    peer.status("active")
+    chat = Chat(peer.world)
+    assert chat.say(t=kind, st="dead", node="b") == []
+    assert len(chat.say(t="stonith-ng")) == 1
