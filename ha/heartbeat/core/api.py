@@ -41,7 +41,7 @@ DEFAULT_WEIGHT = "100"
 _KEEP = 1  # in a filter: events that change something
 
 QUERY_OF_CLIENT, RESPONSE_OF_CLIENT = "query-cstatus", "respond-cstatus"
-MAX_LEGACY_MESSAGE_BYTES = 60_000  # one UDP datagram with our fields and the signature
+MAX_LEGACY_MESSAGE_BYTES = 60_000  # before compression: so it is kept for repetitions
 SET_BY_US = ("src", "srcuuid", "from_id", "to_id", "seq", "hg", "ts", "ttl", "auth", ALGORITHM, PAYLOAD)
 """Fields that no client may set: what it says in a compressed payload would be taken for a message of this node."""
 
@@ -246,18 +246,21 @@ class Api:
             there = self.context.modules.names()
             online = client in there or PREFIX + client in there
             return [(OK, [("subt", RESPONSE_OF_CLIENT), *_client_state(name, client, online)])]
-        self._client_of(session, name, client)
+        if not self._client_of(session, name, client):
+            raise BadRequest("that is no name of a client")
         return []
 
-    def _client_of(self, session: Session, name: str, client: str) -> None:
+    def _client_of(self, session: Session, name: str, client: str) -> bool:
+        """Answers the session, or asks a Heartbeat 3.0.6 to. False when that cannot be asked."""
         node = self.peers.nodes.get(name)
         if node is not None and node.alive and not node.ours:
-            self.context.broadcast([("t", QUERY_OF_CLIENT), ("dest", name), ("cn", client), ("from_id", session.name)])
-            return
+            query: Pairs = [("t", QUERY_OF_CLIENT), ("dest", name), ("cn", client), ("from_id", session.name)]
+            return self._to_legacy(session, query)
         there = list(node.modules) if node is not None else self.context.modules.names()
         online = client in there or PREFIX + client in there
         answer: Pairs = [("t", RESPONSE_OF_CLIENT), ("dest", self.context.node), ("result", OK)]
         self._send(session, [*answer, ("to_id", session.name), *_client_state(name, client, online), ("src", name)])
+        return True
 
     def _getparm(self, _session: Session, fields: Fields) -> list[tuple[str, Pairs]]:
         name, ha_cf = fields.text("pname"), self.context.ha_cf
@@ -354,13 +357,17 @@ class Api:
             if dest in ("", name):
                 self._client_of(session, name, client)
 
-    def _to_legacy(self, session: Session, items: Pairs) -> None:
-        """By a numbered packet, as a Heartbeat 3.0.6 sends it: one datagram, so its size is limited."""
-        if len(encode_unsigned(Fields(items))) > MAX_LEGACY_MESSAGE_BYTES:
-            text = f"a message of {session.name} is too large for nodes that run Heartbeat 3.0.6"
-            self.context.complain("legacy size", "error", f"{text} (limit {MAX_LEGACY_MESSAGE_BYTES} bytes)")
-            return
-        self.context.broadcast(items)
+    def _to_legacy(self, session: Session, items: Pairs) -> bool:
+        """By a numbered packet, as a Heartbeat 3.0.6 sends it: one datagram, so of limited size. Whether it went."""
+        try:
+            if len(encode_unsigned(Fields(items))) > MAX_LEGACY_MESSAGE_BYTES:
+                raise WireError(f"limit {MAX_LEGACY_MESSAGE_BYTES} bytes")
+            self.context.broadcast(items)
+        except WireError as error:
+            text = f"a message of {session.name} is too large for nodes that run Heartbeat 3.0.6 ({error})"
+            self.context.complain("legacy size", "error", text)
+            return False
+        return True
 
     def arrived(self, frame: Frame) -> None:
         """A message for the client of that name on this node. Without one it is dropped, as in Heartbeat."""

@@ -73,10 +73,14 @@ class Context:
     def broadcast(
         self, items: list[tuple[str, Value]], times: int = 1, compact: bool = False
     ) -> list[tuple[str, Value]]:
-        """A numbered packet to all nodes, kept for those that ask for it again. Returns its fields."""
-        self.seq += 1
-        numbered: list[tuple[str, Value]] = [*items, ("seq", f"{self.seq:x}")]
-        self.history.keep(self.seq, numbered)
+        """A numbered packet to all nodes, kept for those that ask for it again. Returns its fields.
+
+        Raises WireError when they make no packet that can be sent. No number is taken then: a Heartbeat 3.0.6 would ask
+        for it again and again."""
+        numbered: list[tuple[str, Value]] = [*items, ("seq", f"{self.seq + 1:x}")]
         said = [*numbered, ("srcuuid", self.transmitter.uuid)]
-        self.effects.extend(self.transmitter.to_all(said, self.now, compact) * times)
+        sends = self.transmitter.to_all(said, self.now, compact)
+        self.seq += 1
+        self.history.keep(self.seq, numbered)
+        self.effects.extend(sends * times)
         return said

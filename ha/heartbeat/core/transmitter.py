@@ -9,12 +9,13 @@ from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.model import AuthKeys, HaCf
 from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.heartbeat.model.medium import is_socket_name
-from ha.heartbeat.model.wire import Compression, Fields, Nonces, Value, compress, pack
+from ha.heartbeat.model.wire import Compression, Fields, Nonces, Value, WireError, compress, pack
 from ha.heartbeat.model.wire.sealed import SALT_BYTES
 from ha.machine import Instant, Packet, Send, Wire
 
 LOOPBACK_FRAGMENT_BYTES = 32 * 1024
 ETHERNET_FRAGMENT_BYTES = 1200  # fits an MTU of 1500 with IP, UDP, our fields and the signature
+MAX_BROADCAST_BYTES = 65_000  # UDP carries 65,507; a repetition may be signed by a key with a longer digest
 
 UNNUMBERED = "NS_"  # types that begin so carry no seq
 
@@ -81,8 +82,10 @@ class Transmitter:
 
     def to_all(self, items: Sequence[tuple[str, Value]], now: Instant, compact: bool = False) -> list[Send]:
         """`compact`: strings and bytes alone, in the shorter form where all know it. A node that does not, and starts
-        now, is heard before it has missed anything."""
+        now, is heard before it has missed anything. Raises WireError for what fits no datagram."""
         packet = self._packet(items, now, compact and self.is_compact)
+        if len(packet.data) > MAX_BROADCAST_BYTES:
+            raise WireError(f"a packet of {len(packet.data)} bytes, limit {MAX_BROADCAST_BYTES}")
         confirmed = Packet(data=packet.data, confirmed=True)
         return [
             Send(Wire(medium, peer), confirmed if (medium, peer) in self.confirmed else packet)

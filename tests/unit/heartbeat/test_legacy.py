@@ -152,7 +152,7 @@ class Chat:
         self.heard: list[Fields] = []
         self.say(t="hbapi-req", reqtype="signon", from_id="chat", pid="77", uid="0", gid="0")
 
-    def say(self, **fields: str) -> list[Fields]:
+    def say(self, **fields: str | bytes) -> list[Fields]:
         """Send; what node a puts on the wire for it."""
         frame = ApiFrame(data=encode_unsigned(Fields(fields.items())))
         effects = self.world.step("a", Received(self.client, frame))
@@ -320,3 +320,33 @@ def test_no_client_gives_it_orders_in_another_spelling(peer: OldPeer, kind: str)
     chat = Chat(peer.world)
     assert chat.say(t=kind, st="dead", node="b") == []
     assert len(chat.say(t="stonith-ng")) == 1
+
+
+def assert_no_gap(chat: Chat, before: list[Fields]) -> None:
+    assert chat.say(t="hello")[0].hexadecimal("seq") == (before[0].hexadecimal("seq") or 0) + 1
+
+
+@pytest.mark.parametrize("length", [100_000, 262_000])
+@pytest.mark.parametrize(
+    "asks", [{"t": "hbapi-req", "reqtype": "clientstatus", "node": "b"}, {"t": "query-cstatus", "dest": "b"}]
+)
+def test_a_question_that_fits_no_datagram_takes_no_number(peer: OldPeer, asks: dict[str, str], length: int) -> None:
+    peer.status("active")
+    chat = Chat(peer.world)
+    before = chat.say(t="hello")
+    chat.read()
+    assert chat.say(**asks, cn="x" * length) == []
+    assert [answer.text("result") for answer in chat.read()] == (["badreq"] if "reqtype" in asks else [])
+    assert_no_gap(chat, before)
+
+
+def test_a_message_that_outgrows_a_datagram_in_lines_takes_no_number() -> None:
+    """Binary travels as base64 there."""
+    world = World(["a", "b"], config="msgfmt classic")
+    world.start("a")
+    OldPeer(world).status("active")
+    chat = Chat(world)
+    before = chat.say(t="hello")
+    assert chat.say(t="hello", data=bytes(55_000)) == []
+    assert any("too large" in note.text for _, note in world.hosts["a"].notes)
+    assert_no_gap(chat, before)
