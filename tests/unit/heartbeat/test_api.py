@@ -10,8 +10,8 @@ import pytest
 from ha.heartbeat.core.incoming import MAX_LANES
 from ha.heartbeat.core.modules import MAX_HELD_MODULES
 from ha.heartbeat.io.config import numeric_apiauth
-from ha.heartbeat.model.api import ANYBODY, MAX_API_CLIENTS, ApiHangUp, ApiSend
-from ha.heartbeat.model.wire import Fields, Framing, decode_unsigned, encode_unsigned
+from ha.heartbeat.model.api import ANYBODY, MAX_API_CLIENTS, MAX_API_MESSAGE_BYTES, ApiHangUp, ApiSend
+from ha.heartbeat.model.wire import MAX_FIELDS, Fields, Framing, decode_unsigned, encode_unsigned
 from ha.heartbeat.msg import ApiFrame
 from ha.machine import Client, Execute, Lost, Note, Received
 from tests.unit.heartbeat.wire_world import World
@@ -268,3 +268,16 @@ def test_who_runs_the_node_may_sign_on_by_any_name() -> None:
     rules = numeric_apiauth({})
     assert set(rules[ANYBODY].uids) == {str(ROOT), str(os.geteuid())}
     assert not rules[ANYBODY].gids
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [{f"f{number}": "" for number in range(MAX_FIELDS - 1)}, {"f": "x" * (MAX_API_MESSAGE_BYTES - 40)}],
+    ids=["fields", "bytes"],
+)
+def test_a_message_without_room_for_our_fields_is_passed_to_nobody(world: World, fields: dict[str, str]) -> None:
+    """Its readers would take it for nonsense."""
+    who, data = signed_on(world, -1, "chat"), encode_unsigned(Fields([("t", "x"), *fields.items()]))
+    decode_unsigned(data)
+    effects = world.step("a", Received(who, ApiFrame(data=data)))
+    assert [e.request for e in effects if isinstance(e, Execute)] == [ApiHangUp(-1)]

@@ -10,7 +10,16 @@ import pytest
 
 from ha.heartbeat.core.sequence import HISTORY_PACKETS, History, PeerSequence
 from ha.heartbeat.model.api import ApiSend
-from ha.heartbeat.model.wire import Compression, Fields, compress, decode_unsigned, encode_unsigned, pack, unpack
+from ha.heartbeat.model.wire import (
+    MAX_FIELDS,
+    Compression,
+    Fields,
+    compress,
+    decode_unsigned,
+    encode_unsigned,
+    pack,
+    unpack,
+)
 from ha.heartbeat.msg import ApiFrame
 from ha.machine import Client, Packet, Received, Send, Wire
 from tests.unit.heartbeat.wire_world import KEYS, World
@@ -349,4 +358,15 @@ def test_a_message_that_outgrows_a_datagram_in_lines_takes_no_number() -> None:
     before = chat.say(t="hello")
     assert chat.say(t="hello", data=bytes(55_000)) == []
     assert any("too large" in note.text for _, note in world.hosts["a"].notes)
+    assert_no_gap(chat, before)
+
+
+@pytest.mark.parametrize("config", ["msgfmt netstring", "msgfmt classic"])
+def test_a_message_without_room_for_the_fields_of_a_packet_takes_no_number(config: str) -> None:
+    world = World(["a", "b"], config=config)
+    world.start("a")
+    OldPeer(world).status("active")
+    chat = Chat(world)
+    before = chat.say(t="hello")
+    assert chat.say(t="hello", **{f"f{number}": "" for number in range(MAX_FIELDS - 4)}) == []
     assert_no_gap(chat, before)

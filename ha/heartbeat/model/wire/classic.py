@@ -39,6 +39,8 @@ def fits(fields: Fields) -> bool:
 
 def encode_lines(fields: Fields) -> bytes:
     """The field lines that a signature covers. Raises WireError for values that lines cannot carry."""
+    if len(fields.items) > MAX_FIELDS:
+        raise WireError(f"more than {MAX_FIELDS} fields")
     return b"".join(_encode_line(name, value) for name, value in fields.items if name != AUTH)
 
 

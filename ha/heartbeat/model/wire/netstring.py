@@ -40,6 +40,8 @@ def encode(fields: Fields, depth: int = 0) -> bytes:
     """The framed fields, from "###" to "%%%" and its newline. Raises WireError when they cannot be framed."""
     if depth >= MAX_NESTING:
         raise WireError(f"messages nested deeper than {MAX_NESTING}")
+    if len(fields.items) > MAX_FIELDS:
+        raise WireError(f"more than {MAX_FIELDS} fields")
     parts = [START]
     for name, value in fields.items:
         if type(value) is str and name.isascii() and value.isascii():  # nearly all are

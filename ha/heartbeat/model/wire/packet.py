@@ -99,10 +99,14 @@ _recent = lru_cache(RECENT)(_unpack)
 
 
 def encode_unsigned(fields: Fields, framing: Framing = "netstring") -> bytes:
-    """A message between processes of one machine: the kernel vouches for them."""
-    if framing == "netstring" or not classic.fits(fields):
-        return netstring.encode(fields)
-    return classic.frame(classic.encode_lines(fields), "")
+    """A message between processes of one machine: the kernel vouches for them.
+
+    Raises WireError when it is beyond the limits of its reader."""
+    in_lines = framing == "classic" and classic.fits(fields)
+    data = classic.frame(classic.encode_lines(fields), "") if in_lines else netstring.encode(fields)
+    if len(data) > MAX_PACKET_BYTES:
+        raise WireError(f"message longer than {MAX_PACKET_BYTES} bytes")
+    return data
 
 
 def decode_unsigned(data: bytes) -> tuple[Fields, Framing]:
