@@ -145,8 +145,9 @@ class Outgoing:
         self.recover_below = self.next_number
 
     def _mark_missing(self, missing: tuple[tuple[int, int], ...], now: Instant) -> None:
+        oldest = next(iter(self.pieces), self.next_number)  # at most MAX_CHUNKS_UNDER_WAY back, whatever the peer says
         for first, last in missing:
-            for number in range(max(first, 1), min(last, self.next_number - 1) + 1):
+            for number in range(max(first, oldest), min(last, self.next_number - 1) + 1):
                 piece = self.pieces.get(number)
                 if piece is None or (piece.repeats and now - piece.sent_at < self.round_trip_ms):
                     continue

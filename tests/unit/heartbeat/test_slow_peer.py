@@ -37,3 +37,13 @@ def test_what_a_slow_peer_is_sent_stays_in_proportion(service_ms: int) -> None:
         for outbound in b.due(now):
             a.receive(outbound.packet, now, [])
     assert chunks < 1.1 * FRAMES
+
+
+def test_an_acknowledgement_costs_no_more_in_an_old_association() -> None:
+    """Its ranges may begin at 1: who walks them from there does not come back."""
+    outgoing = Outgoing(fragment_bytes=1200, max_repeat_ms=250)
+    outgoing.next_number = number = 2**60
+    outgoing.submit(Frame("up", "cib"))
+    outgoing.due(0)
+    assert outgoing.acknowledge(0, number, ((1, number),), 1)
+    assert [piece.number for piece, _ in outgoing.due(1)] == [number]
