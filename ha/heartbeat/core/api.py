@@ -211,6 +211,13 @@ class Api:
         state = node.state if node is not None else self.context.state
         return "dead" if state == "left" else state
 
+    def _weight(self, name: str) -> str:
+        """Its votes, of which a ping node has none. Where no node was given a weight, what a 3.0.6 says then."""
+        votes = self.peers.votes
+        if all(count == 1 for count in votes.values()):
+            return DEFAULT_WEIGHT
+        return "0" if name in self.pings.pings else str(votes.get(name, 1))
+
     def _node(self, fields: Fields) -> str:
         name = fields.text("node").lower()
         if name != self.context.node and name not in self.peers.nodes and name not in self.pings.pings:
@@ -453,7 +460,7 @@ REQUESTS: dict[str, Handler] = {
     "set_sendqlen": Api._accept,
     "nodelist": Api._nodelist,
     "nodestatus": _about_node("st", Api._state),
-    "nodeweight": _about_node("weight", lambda _api, _name: DEFAULT_WEIGHT),
+    "nodeweight": _about_node("weight", Api._weight),
     "nodesite": _about_node("site", lambda _api, _name: ""),
     "nodetype": _about_node("nodetype", Api._type),
     "numnodes": Api._numnodes,

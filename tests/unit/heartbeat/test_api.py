@@ -12,8 +12,8 @@ from ha.heartbeat.core.modules import MAX_HELD_MODULES
 from ha.heartbeat.io.config import numeric_apiauth
 from ha.heartbeat.model.api import ANYBODY, MAX_API_CLIENTS, MAX_API_MESSAGE_BYTES, ApiHangUp, ApiSend
 from ha.heartbeat.model.wire import MAX_FIELDS, Fields, Framing, decode_unsigned, encode_unsigned
-from ha.heartbeat.msg import ApiFrame
-from ha.machine import Client, Execute, Lost, Note, Received
+from ha.heartbeat.msg import ApiFrame, SetNodes
+from ha.machine import Client, Execute, Local, Lost, Note, Received
 from tests.unit.heartbeat.wire_world import World
 
 ROOT, NOBODY = 0, 65534
@@ -281,3 +281,18 @@ def test_a_message_without_room_for_our_fields_is_passed_to_nobody(world: World,
     decode_unsigned(data)
     effects = world.step("a", Received(who, ApiFrame(data=data)))
     assert [e.request for e in effects if isinstance(e, Execute)] == [ApiHangUp(-1)]
+
+
+def test_the_weight_of_a_node_is_that_of_ha_cf_and_then_what_the_cluster_agrees_on() -> None:
+    world = World(["a", "b"], config="node_weight b 3")
+    world.start()
+    world.run(1_000)
+    who = signed_on(world)
+
+    def weights() -> list[object]:
+        return [ask(world, who, "nodeweight", node=node)[0]["weight"] for node in "ab"]
+
+    assert weights() == ["1", "3"]
+    for votes, expected in (({"a": 0, "b": 2}, ["0", "2"]), ({"a": 1, "b": 1}, ["100", "100"])):
+        world.step("a", Received(Local("ccm"), SetNodes(nodes=votes)))
+        assert weights() == expected
