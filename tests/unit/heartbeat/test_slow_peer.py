@@ -8,6 +8,7 @@ from collections import deque
 import pytest
 
 from ha.heartbeat.core.association import Association
+from ha.heartbeat.core.outgoing import Outgoing
 from ha.heartbeat.model.stream import Chunk, Frame, StreamPacket
 
 FRAMES = 400

@@ -152,9 +152,10 @@ def test_a_packet_has_a_greatest_size() -> None:
 
 
 def test_fields_have_a_greatest_number() -> None:
-    packet = pack(Fields([("a", "1")] * (MAX_FIELDS + 1)), CRC)
-    with pytest.raises(WireError):
-        unpack(packet, CRC)
+    with pytest.raises(WireError, match="more than"):
+        pack(Fields([("a", "1")] * (MAX_FIELDS + 1)), CRC)
+    with pytest.raises(WireError, match="more than"):
+        unpack(signed(b"###\n" + b"6:(0)a=1," * (MAX_FIELDS + 1) + b"%%%\n"), CRC)
 
 
 def signed(body: bytes) -> bytes:
