@@ -185,3 +185,7 @@ def test_an_old_node_takes_the_lead_from_a_new_dc_unless_the_cib_is_too_new_for_
     for node in set(c.layout.nodes) - {old}:
         c.run(node, "crm_standby", "--node", node, "-v", "on")
     wait_for(lambda: c.where(SERVICE) == [old], "the old node carries out the new DC's orders")
+
+    for node in set(c.layout.nodes) - {old}:
+        c.order(f"off {node}")
+    wait_for(lambda: not c.where(SERVICE), "without quorum it stops the service, whatever it does not understand")

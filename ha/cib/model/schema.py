@@ -134,8 +134,10 @@ class Schema:
         if "validate-with" in transaction.root_changes():  # what was not judged so far may stand anywhere
             return _check_name(root) or _doubled_section(root) or self._judge("cib", root, transaction.line)
         if self._changes_outline(transaction):
-            refusal = _check_name(root) or _doubled_section(root) or self._judge("cib", _outline(root))
-            if refusal is not None:
+            unknown = _check_name(root)
+            refusal = unknown or _doubled_section(root) or self._judge("cib", _outline(root))
+            # The CIB of a later release is not ours to configure, but it must tell when we have lost the quorum (P1).
+            if refusal is not None and (unknown is None or transaction.touches_configuration):
                 return refusal
         for element in self._concerned(transaction):
             start = str(element.tag)

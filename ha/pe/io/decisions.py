@@ -9,7 +9,7 @@ import time
 import traceback
 from typing import TYPE_CHECKING
 
-from ha.cib.model.release import too_new
+from ha.cib.model.release import why_not_to_decide
 from ha.pe.io.collector import paused_collector
 from ha.pe.io.kept_cib import KeptCib
 from ha.pe.io.saved_inputs import SavedInputs
@@ -61,7 +61,7 @@ def decide(request: Decide, inputs: SavedInputs, kept: KeptCib) -> Decided:
 
 
 def _decide(request: Decide, inputs: SavedInputs, kept: KeptCib) -> Decided:
-    if why := too_new(request.cib_xml):
+    if why := why_not_to_decide(request.cib_xml):
         return Decided(error=why, is_too_new=True)  # what the engine would pass over may be what forbids a start
     began = time.monotonic_ns()
     try:
