@@ -27,6 +27,7 @@ from msgspec import Struct
 from ha.runner.model import End, Fate, Holder, Job
 from ha.runner.spool import Spool
 
+FIRST_INHERITED_DESCRIPTOR = 3
 READ_BYTES = 65_536
 MAX_STAT_BYTES = 4_096
 MAX_LAST_READS = 16
@@ -125,6 +126,13 @@ def share_the_risk() -> None:
             os.write(descriptor, b"0")
         finally:
             os.close(descriptor)
+
+
+def keep_only(descriptor: int) -> int:
+    """In a fork: close all others but the three standard ones. Returns its new number."""
+    kept = os.dup2(descriptor, FIRST_INHERITED_DESCRIPTOR)
+    os.closerange(FIRST_INHERITED_DESCRIPTOR + 1, os.sysconf("SC_OPEN_MAX"))
+    return kept
 
 
 def detach() -> Holder:

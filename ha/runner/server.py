@@ -24,11 +24,10 @@ from typing import NoReturn
 import setproctitle
 from msgspec import Struct
 
-from ha.runner.process import detach, run
+from ha.runner.process import detach, keep_only, run
 from ha.runner.spool import Spool
 
 MAX_PACKET_BYTES = 512
-FIRST_INHERITED_DESCRIPTOR = 3
 EX_SOFTWARE = 70
 
 SPARE_AFTER_MS = 20
@@ -89,7 +88,7 @@ class ForkServer:
 def _become_server(end: socket.socket, spool: Spool, title: str) -> NoReturn:
     """In the forked child: keep the socket and the three standard descriptors, nothing else of the worker's."""
     try:
-        descriptor = _keep_only(end.detach())
+        descriptor = keep_only(end.detach())
         gc.disable()
         gc.freeze()
         signal.set_wakeup_fd(-1)
@@ -181,7 +180,7 @@ class _Server:
 
 def _become_runner(order: int, spool: Spool) -> NoReturn:
     try:
-        order = _keep_only(order)
+        order = keep_only(order)
         setproctitle.setproctitle(SPARE_TITLE)
         holder = detach()
         job_id = os.read(order, MAX_PACKET_BYTES).decode("ascii")
@@ -194,10 +193,3 @@ def _become_runner(order: int, spool: Spool) -> NoReturn:
         raise
     finally:
         os._exit(EX_SOFTWARE)
-
-
-def _keep_only(descriptor: int) -> int:
-    """Close all others but the three standard ones. Returns its new number."""
-    kept = os.dup2(descriptor, FIRST_INHERITED_DESCRIPTOR)
-    os.closerange(FIRST_INHERITED_DESCRIPTOR + 1, os.sysconf("SC_OPEN_MAX"))
-    return kept

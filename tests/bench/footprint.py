@@ -86,6 +86,7 @@ def main() -> int:
         dc = c.run(node, "crmadmin", "-D").stdout.split()[-1]
         pause(REST_S)
         workers = c.workers(dc)
+        workers["spare"] = c.pid_of(dc, "spare")
         for worker in ("lrmd", "stonithd"):
             below = [pid for pid in family(workers[worker]) if pid != workers[worker]]
             workers |= {f"{worker} +{number}": pid for number, pid in enumerate(below, 1)}

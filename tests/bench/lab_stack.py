@@ -28,7 +28,12 @@ TOOLS = (
     "rmd", "ha", "attrd_updater", "cibadmin", "cl_status", "crm_attribute", "crm_failcount", "crm_master", "crm_mon",
     "crm_node", "crm_resource", "crm_standby", "crm_verify", "crmadmin", "pacemakerd", "stonith_admin",
 )  # fmt: skip
-TITLES = (*(f"ha-{worker} {{}}" for worker in WORKERS), "ha-runners {} lrmd", "ha-runners {} stonithd", SPARE_TITLE)
+TITLES = (
+    *(f"ha-{worker} {{}}" for worker in (*WORKERS, "spare")),
+    "ha-runners {} lrmd",
+    "ha-runners {} stonithd",
+    SPARE_TITLE,
+)
 """Of all processes of a node at rest."""
 
 FENCE_AGENT = """#!/bin/bash

@@ -84,6 +84,8 @@ class Matrix:
     def one(self, node: str, worker: str, number: signal.Signals) -> float | None:
         """Seconds until the worker was back; None when it did not live there (pengine, tengine: on the DC alone)."""
         pause(max(0.0, self.well_at_s.get((node, worker), 0) - time.monotonic()))
+        if self.mode in ("idle", "load"):  # in the others the node may still be busy with the blow before
+            wait_for(lambda: self.c.pid_of(node, "spare"), f"{node} is at rest, with a spare", BACK_TIMEOUT_S)
         judge = self.order_a_move() if self.mode == "transition" else lambda: None
         if self.mode == "dc-change":
             self.kill_the_dcs_crmd()

@@ -206,3 +206,12 @@ def children_of(pid: int) -> list[int]:
 
 def title_of(pid: int) -> str:
     return Path(f"/proc/{pid}/cmdline").read_bytes().rstrip(b"\0 ").decode()
+
+
+def titles_below(rmd: int) -> list[str]:
+    """Of its children, sorted. One that is ending has none."""
+    titles = []
+    for pid in children_of(rmd):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            titles.append(title_of(pid))
+    return sorted(titles)

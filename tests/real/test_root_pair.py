@@ -17,7 +17,7 @@ from ha.apphbd.core import MAX_SHORT_LIVES
 from ha.apphbd.msg import Clients, GetClients
 from ha.ipc.client import Connection
 from ha.rmd.msg import ResetNode
-from tests.real.rmd_node import FAST_PAIR, Node, alive, children_of, title_of
+from tests.real.rmd_node import FAST_PAIR, Node, alive, children_of, title_of, titles_below
 from tests.real.waiting import wait_for
 
 pytestmark = pytest.mark.real
@@ -88,7 +88,7 @@ def test_when_rmd_is_killed_its_workers_end_and_apphbd_becomes_the_new_rmd() -> 
         assert await_new_rmd(node, rmd) == apphbd
         assert not alive(one)
         await_one_rmd(node, apphbd)
-        assert sorted(map(title_of, children_of(apphbd))) == ["ha-apphbd n1", "ha-one n1"]
+        wait_for(lambda: titles_below(apphbd) == ["ha-apphbd n1", "ha-one n1", "ha-spare n1"], "there is one of each")
         assert "the former one: it died" in node.log()
 
 

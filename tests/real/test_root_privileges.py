@@ -121,5 +121,5 @@ def test_workers_that_need_no_root_drop_it_and_die_with_rmd(node: str) -> None:
     os.kill(rmd, signal.SIGKILL)
     wait_for(lambda: not alive(again) and not alive(two), "the workers end with rmd")
     new = wait_for(lambda: pid_of(node, "rmd"), "apphbd becomes the new rmd")
-    wait_for(lambda: len(children_of(new)) == 3, "it has three workers again")
+    wait_for(lambda: len(children_of(new)) == 4, "it has three workers again, and a spare")
     assert uid_of(wait_for(lambda: pid_of(node, "one"), "one is back")) == hacluster

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from ha.apphbd.io.realtime import HURRIED
-from tests.real.rmd_node import Node, alive, children_of, stat_of, title_of
+from tests.real.rmd_node import Node, alive, children_of, stat_of, title_of, titles_below
 from tests.real.waiting import wait_for
 
 pytestmark = pytest.mark.real
@@ -200,7 +200,7 @@ def test_every_process_names_its_module_and_node() -> None:
         rmd = node.rmd_pid
         assert rmd is not None
         assert title_of(rmd) == "ha-rmd n1"
-        assert sorted(title_of(pid) for pid in children_of(rmd)) == ["ha-apphbd n1", "ha-one n1"]
+        wait_for(lambda: titles_below(rmd) == ["ha-apphbd n1", "ha-one n1", "ha-spare n1"], "all have their names")
         assert all(stat_of(pid)[1] == rmd for pid in children_of(rmd))
 
 

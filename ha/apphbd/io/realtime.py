@@ -12,13 +12,12 @@ import ctypes
 import gc
 import os
 import resource
-from collections.abc import Iterator
 
 PRIORITY = 2
 """apphbd's, of SCHED_RR: above ccm, which has the lowest, and so above everything that is not real-time."""
 
 HURRIED = os.SCHED_FIFO | os.SCHED_RESET_ON_FORK
-"""No worker has this policy but while it starts."""
+"""No process of a node has this policy but while it starts."""
 
 MCL_CURRENT = 1
 MCL_FUTURE = 2
@@ -66,42 +65,26 @@ def _is_capable(capability: int) -> bool:
 
 def become_ordinary() -> None:
     """Give both up: in an rmd that apphbd has become, say, once its workers run."""
-    _leave_real_time()
+    if os.sched_getscheduler(0) & ~os.SCHED_RESET_ON_FORK != os.SCHED_OTHER:
+        _set_ordinary(0)
     _libc.munlockall()
 
 
-def _leave_real_time() -> None:
-    if os.sched_getscheduler(0) & ~os.SCHED_RESET_ON_FORK == os.SCHED_OTHER:
-        return
-    try:
-        os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
-    except PermissionError:  # only root may clear the flag
-        os.sched_setscheduler(0, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))
-
-
-def hurry(apphbd_pid: int, policy: int = HURRIED) -> bool:
+def hurry(apphbd_pid: int, pid: int = 0) -> None:
     """For a worker that is missed, until its first beat: nothing ordinary holds it up. Only below an apphbd that has
     real-time priority, and so would find it hung. What it forks, and its threads, are ordinary."""
     with contextlib.suppress(PermissionError, ProcessLookupError):
         if apphbd_pid and os.sched_getparam(apphbd_pid).sched_priority == PRIORITY:
-            os.sched_setscheduler(0, policy, os.sched_param(PRIORITY - 1))
-            return True
-    return False
-
-
-@contextlib.contextmanager
-def hurried_fork(apphbd_pid: int) -> Iterator[None]:
-    """In rmd, which hands the priority down: on a busy machine the fork would wait long for its turn to take it."""
-    is_raised = os.sched_getscheduler(0) == os.SCHED_OTHER and hurry(apphbd_pid, os.SCHED_FIFO)
-    try:
-        yield
-    finally:
-        if is_raised:
-            _leave_real_time()
+            os.sched_setscheduler(pid, HURRIED, os.sched_param(PRIORITY - 1))
 
 
 def slow_down(pid: int = 0) -> None:
-    """Ends `hurry`, unless the process has taken a priority of its own meanwhile. Only root could clear the flag."""
+    """Ends `hurry`, unless the process has taken a priority of its own meanwhile."""
     with contextlib.suppress(ProcessLookupError):
         if os.sched_getscheduler(pid) == HURRIED:
-            os.sched_setscheduler(pid, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))
+            _set_ordinary(pid)
+
+
+def _set_ordinary(pid: int) -> None:
+    """Only root could clear the flag."""
+    os.sched_setscheduler(pid, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))

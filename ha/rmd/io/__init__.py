@@ -4,6 +4,7 @@
 options      where supervisor's configuration comes from
 process      one worker or program: forked, reaped, restarted
 child        what happens in the fork until the worker's main is called
+spare        a fork that waits to become the next worker
 loop         the supervisor itself: waits, reaps, restarts, stops in good order
 guard        dealings with apphbd, and what becomes of the hung
 requests     rmd.sock: what the crmd and programs ask

@@ -46,11 +46,18 @@ _libc = ctypes.CDLL(None, use_errno=True)
 """Loaded in rmd, so that nothing has to be looked up in the fork."""
 
 
-def block_signals() -> set[int | signal.Signals]:
-    """Before the fork. Returns what was blocked, for `signal.pthread_sigmask` in the parent.
+def fork() -> int:
+    """The child goes on with `begin`. Raises OSError.
 
     The other signals do the same in both processes, and to name all 64 takes Python a millisecond on each side."""
-    return signal.pthread_sigmask(signal.SIG_BLOCK, HANDLED_BY_RMD)
+    blocked = signal.pthread_sigmask(signal.SIG_BLOCK, HANDLED_BY_RMD)
+    pid = -1
+    try:
+        pid = os.fork()
+    finally:
+        if pid != 0:
+            signal.pthread_sigmask(signal.SIG_SETMASK, blocked)
+    return pid
 
 
 def begin(*, executes: bool) -> None:
@@ -69,11 +76,11 @@ def begin(*, executes: bool) -> None:
     signal.pthread_sigmask(signal.SIG_SETMASK, set())
 
 
-def prepare_descriptors(pipes: dict[str, int], *, redirect_stderr: bool, handed: Sequence[int]) -> None:
-    """Standard streams from the pipes; `handed` become FIRST_HANDED and so on; everything else is closed."""
-    os.dup2(pipes["child_stdin"], 0)
-    os.dup2(pipes["child_stdout"], 1)
-    os.dup2(pipes["child_stdout"] if redirect_stderr else pipes["child_stderr"], 2)
+def prepare_descriptors(descriptors: Sequence[int]) -> None:
+    """The first three become the standard streams, the others FIRST_HANDED and so on; everything else is closed."""
+    streams, handed = descriptors[:FIRST_HANDED], descriptors[FIRST_HANDED:]
+    for number, descriptor in enumerate(streams):
+        os.dup2(descriptor, number)
     after = FIRST_HANDED + len(handed)
     # First out of the way of each other's new numbers.
     aside = [fcntl.fcntl(descriptor, fcntl.F_DUPFD_CLOEXEC, after) for descriptor in handed]

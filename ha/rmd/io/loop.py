@@ -45,6 +45,7 @@ from ha.rmd.io.process import Worker
 from ha.rmd.io.recoveries import RecoveryRunner
 from ha.rmd.io.requests import Requests
 from ha.rmd.io.reset import reset_machine
+from ha.rmd.io.spare import Spare
 from ha.rmd.io.systemd import Systemd
 from ha.rmd.io.trial import Trial
 from ha.rmd.model import APPHBD, CRMD, HARESOURCES, HEARTBEAT, LRMD, Escalation, Settings
@@ -89,6 +90,7 @@ class RootSupervisor(Supervisor):
         self._departure = Departure(settings.leave_timeout_ms)
         self.recoveries = RecoveryRunner(self, settings.recoveries)
         self.stops_by_hand = StopsByHand()
+        self.spare = Spare(self)
         self._requests: Requests | None = None
         self._journal = Journal("rmd", node, root)
         self._readers: dict[int, Callable[[], None]] = {}
@@ -289,6 +291,7 @@ class RootSupervisor(Supervisor):
         self._journal.flush()
         self._guard.turn()
         self.recoveries.turn()
+        self.spare.turn()
         now = self.now()
         if self.systemd.watchdog_interval_ms and now >= self._watchdog_at:
             self._watchdog_at = now + self.systemd.watchdog_interval_ms
@@ -321,8 +324,7 @@ class RootSupervisor(Supervisor):
         waits = [MAX_WAIT_S]
         if self._head_start_until is not None:
             waits.append(max(0, self._head_start_until - now) / 1000)
-        if (recovery_at := self.recoveries.due) is not None:
-            waits.append(max(0, recovery_at - now) / 1000)
+        waits += [max(0, due - now) / 1000 for due in (self.recoveries.due, self.spare.due) if due is not None]
         if self._departure.due is not None:
             waits.append(max(0.001, (self._departure.due - now) / 1000))
         if self.systemd.watchdog_interval_ms:
@@ -398,6 +400,7 @@ class RootSupervisor(Supervisor):
         if self._requests is not None:
             self._requests.close()
         self._guard.close()
+        self.spare.dismiss()
         self.options.close_httpservers()
         self.options.cleanup()
         self._journal.flush()

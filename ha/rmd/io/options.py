@@ -189,6 +189,7 @@ class RootOptions(ServerOptions):
     """supervisor's options. Mistakes raise ConfigError instead of ending the process."""
 
     supervisor: RootSupervisor
+    spawning: Worker
 
     def __init__(self, root: Root, *, foreground: bool) -> None:
         super().__init__()
@@ -242,15 +243,8 @@ class RootOptions(ServerOptions):
         parser.remove_option(section, "user")
 
     def fork(self) -> int:
-        """Signals are blocked across the fork: see `child`."""
-        blocked = child.block_signals()
-        pid = -1
-        try:
-            pid = os.fork()
-        finally:
-            if pid != 0:
-                signal.pthread_sigmask(signal.SIG_SETMASK, blocked)
-        return pid
+        """supervisor's call in the middle of a spawn."""
+        return self.supervisor.spare.take(self.spawning) or child.fork()
 
     def setsignals(self) -> None:
         super().setsignals()

@@ -21,7 +21,7 @@ from supervisor.process import Subprocess
 from supervisor.states import RUNNING_STATES, ProcessStates
 
 from ha.apphbd.io.pulse import make_page
-from ha.apphbd.io.realtime import hurried_fork, hurry, slow_down
+from ha.apphbd.io.realtime import hurry, slow_down
 from ha.apphbd.io.rmd import CHANNEL_VARIABLE
 from ha.apphbd.msg import BEATS_VARIABLE, PULSE_VARIABLE
 from ha.machine import Instant
@@ -85,6 +85,11 @@ class Worker(Subprocess):
         return self.supervisor.accepts_starts or (self.supervisor.reloads and self.function is not None)
 
     @property
+    def is_loaded(self) -> bool:
+        """It is a worker whose code is in the image."""
+        return self._main is not None
+
+    @property
     def is_unloadable(self) -> bool:
         """It is a worker whose code could not be imported when last tried."""
         return self._unloadable
@@ -142,13 +147,14 @@ class Worker(Subprocess):
             self.supervisor.beat_line.drain()
         elif self.watched:
             self._open_pulse()
-        with hurried_fork(self._hurried_below()):
-            pid: int | None = super().spawn()
+        self.config.options.spawning = self
+        pid: int | None = super().spawn()
         if self.state == ProcessStates.BACKOFF:
             self._not_started()
         return pid
 
-    def _hurried_below(self) -> int:
+    @property
+    def hurried_below(self) -> int:
         """The pid of apphbd if this is a worker that is missed, else 0."""
         apphbd = self.supervisor.worker(APPHBD)
         return apphbd.pid if apphbd is not None and self.was_ready and self.watched else 0
@@ -201,17 +207,28 @@ class Worker(Subprocess):
         return result
 
     def _spawn_as_child(self, filename: str, argv: list[str]) -> None:
-        hurry(self._hurried_below())
+        hurry(self.hurried_below)
         child.begin(executes=self.function is None)
         if self.function is not None:
-            self._become_worker()
+            self.become(self.descriptors())
         for variable in SYSTEMD_VARIABLES:
             os.environ.pop(variable, None)
         if self.notify is not None:
             self.notify.tell(os.environ)
         super()._spawn_as_child(filename, argv)
 
-    def _become_worker(self) -> NoReturn:
+    def descriptors(self) -> list[int]:
+        """What its process begins with: the standard streams; of a worker also the line of beats, and apphbd's channel
+        or another's page."""
+        error = self.pipes["child_stdout" if self.config.redirect_stderr else "child_stderr"]
+        streams = [self.pipes["child_stdin"], self.pipes["child_stdout"], error]
+        if self.function is None:
+            return streams
+        own = self.supervisor.channel.theirs if self.name == APPHBD else self.pulse
+        return [*streams, self.supervisor.beat_line.end_of(self.name), *([] if own is None else [own])]
+
+    def become(self, descriptors: list[int]) -> NoReturn:
+        """In a fork, which may be older than this start: of the worker's state it knows the `descriptors` alone."""
         supervisor = self.supervisor
         assert self._main is not None
         parent = supervisor.pid
@@ -219,17 +236,12 @@ class Worker(Subprocess):
             if self.recovery.rtprio:
                 child.take_priority(self.recovery.rtprio)
             os.setpgid(0, 0)
-            handed = [supervisor.beat_line.end_of(self.name)]
-            if self.name == APPHBD:
-                handed.append(supervisor.channel.theirs)
-            elif self.pulse is not None:
-                handed.append(self.pulse)
-            child.prepare_descriptors(self.pipes, redirect_stderr=self.config.redirect_stderr, handed=handed)
+            child.prepare_descriptors(descriptors)
             self._set_environment()
             os.environ[BEATS_VARIABLE] = str(child.FIRST_HANDED)
             if self.name == APPHBD:
                 os.environ[CHANNEL_VARIABLE] = f"{child.FIRST_HANDED + 1}:{parent}"
-            elif self.pulse is not None:
+            elif len(descriptors) > child.FIRST_HANDED + 1:
                 os.environ[PULSE_VARIABLE] = str(child.FIRST_HANDED + 1)
             if self.config.umask is not None:
                 os.umask(self.config.umask)
@@ -258,7 +270,7 @@ class Worker(Subprocess):
 
     def _prepare_child_fds(self) -> None:
         """For programs that are executed."""
-        child.prepare_descriptors(self.pipes, redirect_stderr=self.config.redirect_stderr, handed=[])
+        child.prepare_descriptors(self.descriptors())
 
     def set_uid(self) -> str | None:
         """In the fork, after descriptors and before main or exec. Returns why it could not be done."""

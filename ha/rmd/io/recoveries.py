@@ -138,7 +138,7 @@ class RecoveryRunner:
         pid = 0
         if not failure:
             try:
-                pid = self._supervisor.options.fork()
+                pid = child.fork()
             except OSError as error:
                 failure = f"no process can be made: {error.strerror}"
         if failure:
@@ -192,7 +192,7 @@ class RecoveryRunner:
                 os.ftruncate(log, 0)
         except OSError:
             pass  # a full or read-only disk must not keep a script from running: its output is lost, its status not
-        child.prepare_descriptors({"child_stdin": null, "child_stdout": log}, redirect_stderr=True, handed=[])
+        child.prepare_descriptors([null, log, log])
 
 
 def environment_of(account: Account, event: ClientEvent) -> dict[str, str]:

@@ -45,8 +45,7 @@ def _in_the_fork(order: tuple[int, int], report: int) -> bytes:
         os.dup2(file, FIRST_HANDED + number)
     null = fcntl.fcntl(os.open(os.devnull, os.O_RDWR), fcntl.F_DUPFD, FAR_FROM_THE_HANDED)
     report = fcntl.fcntl(report, fcntl.F_DUPFD, FAR_FROM_THE_HANDED)
-    pipes = {"child_stdin": null, "child_stdout": report, "child_stderr": null}
-    prepare_descriptors(pipes, redirect_stderr=False, handed=[FIRST_HANDED + number for number in order])
+    prepare_descriptors([null, report, null, *(FIRST_HANDED + number for number in order)])
     said = [os.pread(FIRST_HANDED + number, 100, 0) for number in range(2)]
     os.closerange(FIRST_HANDED, FIRST_HANDED + 2)
     left = [number for number in range(FIRST_HANDED, 2 * FAR_FROM_THE_HANDED) if _is_open(number)]
