@@ -2,7 +2,7 @@
 """Heartbeat: a high-availability cluster manager for Linux. This page is the map.
 
     systemd / init
-       └─ rmd ─────────── forks, restarts, stops every worker; embeds `supervisor`
+       └─ rmd ─────────── forks, restarts, stops every worker, with a spare fork at hand; embeds `supervisor`
            ├─ apphbd ──── takes a beat from every worker's loop, pets /dev/watchdog; rmd and it watch each other
            ├─ logd ────── takes every worker's log lines, never waited for; shows them to other nodes' programs
            ├─ heartbeat ─ the only one with a network: signed, ordered messages between the nodes

@@ -28,7 +28,7 @@ class Journal:
     def __init__(self, worker: str, node: str, root: Root) -> None:
         self._worker = worker
         self._node = node
-        self._path = str(root.socket(RECORDS_SOCKET))
+        self._path = root.socket_address(RECORDS_SOCKET)
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
         self._held: deque[Record] = deque()
         self._dropped = 0

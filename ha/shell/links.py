@@ -155,7 +155,7 @@ class Switchboard:
     def _dial(self, name: str) -> None:
         stream = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
         try:
-            stream.connect(str(self.root.socket(name)))
+            stream.connect(self.root.socket_address(name))
         except (FileNotFoundError, ConnectionRefusedError, BlockingIOError, PermissionError):
             stream.close()
             self.host.call_at(self.host.now() + REDIAL_MS, lambda: self._dial(name))

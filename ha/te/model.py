@@ -40,7 +40,6 @@ _UNITS_MS: Mapping[str, float] = {
     "hr": 3_600_000,
 }
 _DURATION = re.compile(r"\s*(\d{1,15})\s*([a-z]*)\s*")
-
 _NUMBER = re.compile(r"-?\d{1,15}")
 
 

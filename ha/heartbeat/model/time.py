@@ -7,6 +7,7 @@ import re
 
 MAX_TIME_MS = 7 * 24 * 3600 * 1000
 _TIME = re.compile(r"(\d{1,12}(?:\.\d{0,9})?|\.\d{1,9})(ms|msec|us|usec)?", re.ASCII)
+_NUMBER = re.compile(r"-?\d{1,10}", re.ASCII)
 _TRUE = ("yes", "y", "1", "true", "on")
 _FALSE = ("no", "n", "0", "false", "off")
 
@@ -38,6 +39,6 @@ def parse_boolean(word: str) -> bool:
 
 
 def parse_number(word: str, least: int, most: int) -> int:
-    if not re.fullmatch(r"-?\d{1,10}", word, re.ASCII) or not least <= int(word) <= most:
+    if not _NUMBER.fullmatch(word) or not least <= int(word) <= most:
         raise ValueError(f"{word!r} is no whole number from {least} to {most}")
     return int(word)
