@@ -9,6 +9,8 @@ Rules of this file
   when it fires all are looked at. So a beat costs a table look-up. Only rmd's, which wakes us anyway, puts it off.
 * Beats come by datagrams, rmd's words by the pair's own channel: between the two there is no order. A beat of a
   process that rmd has reported Gone counts no more, until rmd expects that process number again.
+* An rmd that waits for a processor is not replaced: that would end every worker, also those that have real-time
+  priority and are well, and its successor would wait as long.
 * The watchdog is petted only while rmd is well, and while the cluster's lease allows it (ha.apphbd.core.lease). It is
   never petted again once rmd could not be replaced.
 * The failure of an application that asked for a reset is kept before it is told. A successor pets no more either, and
@@ -25,6 +27,7 @@ from ha.apphbd.core.programs import RMD, Programs
 from ha.apphbd.core.watched import EventName, Key, Watched
 from ha.apphbd.model import End, KeepFailure, ReplaceRmd
 from ha.apphbd.model.registrations import SAVE_DELAY_MS, Ended, KeepRegistrations, LoadRegistrations
+from ha.apphbd.model.starvation import ReadUsage, Starvation, Usage
 from ha.apphbd.msg import (
     Beat,
     ClientEvent,
@@ -105,6 +108,9 @@ class Apphbd:
         self._armed: dict[str, Instant] = {}
         self._shutting_down = False
         self._replacing = False
+        self._starvation = Starvation()
+        self._rmd_missed_since: Instant | None = None
+        """Its last beat, once its deadline has passed."""
         self._refused = 0
         self._failure = failure
         """The first for which the node must be reset."""
@@ -142,6 +148,8 @@ class Apphbd:
                     self._report(client, report, silent_ms, effects)
             case Finished("registrations", tuple() as registrations):
                 self._applications.adopt(registrations, now, effects)
+            case Finished("usage", (Usage() | None) as usage):
+                self._judge_rmd(usage, now, effects)
             case Finished(operation, Ended()):
                 for client, report, silent_ms in self._applications.ended(operation, now):
                     self._report(client, report, silent_ms, effects)
@@ -230,6 +238,8 @@ class Apphbd:
         if report is not None:
             self._report(client, report, silent_ms, effects)
         if self._is_rmd(client):
+            self._rmd_missed_since = None
+            self._starvation.forget(client.pid)
             effects.append(Send(RMD, self._beat_back(beat)))
             return False
         armed = self._armed.get("clients")
@@ -354,6 +364,8 @@ class Apphbd:
             match client.state:
                 case "well" if not client.deadline_ms or now < client.since + client.deadline_ms:
                     self._become_late(client, now, effects)
+                case "starting" | "well" | "late" if self._is_rmd(client):
+                    self._miss_rmd(client, now, effects)
                 case "starting" | "well" | "late":
                     self._become_hung(client, now, effects)
                 case "hung":
@@ -377,6 +389,24 @@ class Apphbd:
             self._arm("clients", max(earliest, now), effects)
 
     # rmd and the watchdog --------------------------------------------------------------------------------------------
+
+    def _miss_rmd(self, rmd: Watched, now: Instant, effects: list[Effect]) -> None:
+        if self._rmd_missed_since is None:
+            self._rmd_missed_since = rmd.since
+        rmd.state, rmd.since = "late", now - rmd.deadline_ms // 2  # should it be excused
+        effects.append(Execute("usage", ReadUsage(rmd.pid)))
+
+    def _judge_rmd(self, usage: Usage | None, now: Instant, effects: list[Effect]) -> None:
+        assert self._rmd_pid is not None
+        rmd = self._clients.get(("rmd", self._rmd_pid))
+        if rmd is None or self._rmd_missed_since is None:
+            return  # it has died, or beats again
+        if self._starvation.excuses(rmd.pid, usage, rmd.deadline_ms, now):
+            silent_ms = now - self._rmd_missed_since
+            effects.append(Note("warning", f"{rmd.label}: no heartbeat for {silent_ms} ms: it waits for a processor"))
+        else:
+            rmd.since = self._rmd_missed_since
+            self._become_hung(rmd, now, effects)
 
     @staticmethod
     def _beat_back(beat: Beat) -> Beat:

@@ -8,6 +8,7 @@ progress  how far a worker's loop has come, in the same page
 notices   datagrams of programs that speak the notify protocol
 ancestry  which process descends from which
 process_groups  what programs of stanzas have started (rmd uses it too)
+usage     what a process has had of the processors (rmd uses it too)
 applications  the classic apphb socket
 failure_file  the failure for which the node is to be reset, for a successor
 links     a listening stream socket for workers and programs (rmd uses it too)

@@ -24,9 +24,11 @@ from ha.apphbd.io.pulse import TOGETHER_MS, Pulses
 from ha.apphbd.io.registrations import RegistrationFile
 from ha.apphbd.io.rmd import NotReplaced, Rmd, Succession, end_and_await
 from ha.apphbd.io.stderr import to_stderr
+from ha.apphbd.io.usage import usage_of
 from ha.apphbd.io.watchdog import Watchdog
 from ha.apphbd.model import End, KeepFailure, ReplaceRmd
 from ha.apphbd.model.registrations import AwaitEnd, KeepRegistrations, LoadRegistrations
+from ha.apphbd.model.starvation import ReadUsage
 from ha.apphbd.msg import Beat, ClientEvent, Expect, Gone, Goodbye, Notice, Promised
 from ha.ipc.codec import CodecError
 from ha.ipc.journal import Journal
@@ -266,6 +268,8 @@ class Loop:
                 self.note(level, text)
             case Execute(operation, LoadRegistrations()):
                 self.finished(operation, self._registrations.load())
+            case Execute(operation, ReadUsage(pid)):
+                self.finished(operation, usage_of(pid))
             case Execute(request=KeepRegistrations(registrations)):
                 self._registrations.keep(registrations)
             case Execute(request=KeepFailure(failure)):

@@ -62,13 +62,6 @@ def of_the_hung(pid: int) -> str:
     return ", ".join(parts)
 
 
-def waited_ms(pid: int) -> int | None:
-    """How long the process has been ready to run, and did not for want of a processor; None if the kernel keeps no
-    account of it."""
-    words = _proc(pid, "schedstat").split()
-    return int(words[1]) // 1_000_000 if len(words) == 3 else None
-
-
 def _proc(pid: int, name: str) -> str:
     try:
         with open(f"/proc/{pid}/{name}", encoding="utf-8", errors="replace") as file:

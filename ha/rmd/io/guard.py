@@ -10,6 +10,8 @@ from supervisor.states import ProcessStates
 
 from ha.apphbd.io.progress import last_step
 from ha.apphbd.io.pulse import last_beat
+from ha.apphbd.io.usage import usage_of
+from ha.apphbd.model.starvation import Starvation
 from ha.apphbd.msg import (
     Beat,
     ClientEvent,
@@ -23,7 +25,6 @@ from ha.apphbd.msg import (
 from ha.ipc.codec import CodecError
 from ha.machine import Instant, Message
 from ha.rmd.core.pair import PairWatch
-from ha.rmd.core.starvation import Starvation
 from ha.rmd.io import evidence
 from ha.rmd.io.lease import LeaseKeeper
 from ha.rmd.io.pair import BeatLine, Channel
@@ -206,7 +207,7 @@ class Guard:
                 path = evidence.stacks_file(self.supervisor.root, worker.name)
                 self.supervisor.warn(f"{label}: no beat for {silent_ms} ms: its stacks go to {path}")
                 evidence.ask_for_stacks(worker.pid)
-                self._starvation.late(worker.pid, silent_ms, evidence.waited_ms(worker.pid), self.supervisor.now())
+                self._starvation.late(worker.pid, silent_ms, usage_of(worker.pid), self.supervisor.now())
             case "NOHB" if worker.function is None and worker.killing:
                 self.supervisor.info(f"{label}: no beat for {silent_ms} ms while it stops: it has stopwaitsecs")
             case "NOHB":
@@ -230,7 +231,8 @@ class Guard:
     def _judge(self, worker: Worker, silent_ms: int) -> None:
         """Its deadline has passed."""
         pid, now = worker.pid, self.supervisor.now()
-        if self._starvation.excuses(pid, evidence.waited_ms(pid), worker.deadline_ms, now):
+        usage = None if worker.function is None else usage_of(pid)  # a program has chosen its deadline itself
+        if self._starvation.excuses(pid, usage, worker.deadline_ms or worker.restarts.start_deadline_ms, now):
             self.supervisor.warn(f"{worker.name} (pid {pid}): no beat for {silent_ms} ms: it waits for a processor")
         else:
             self._kill_hung(worker, f"no beat for {silent_ms} ms")

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -19,6 +21,7 @@ from ha.apphbd.core import (
 from ha.apphbd.core.watched import FORGET_MS
 from ha.apphbd.model import End, ReplaceRmd
 from ha.apphbd.model.registrations import KeepRegistrations, LoadRegistrations, Registration
+from ha.apphbd.model.starvation import MOST, ReadUsage, Usage
 from ha.apphbd.msg import Beat, ClientEvent, Clients, Expect, GetClients, Gone, Goodbye, ShuttingDown
 from ha.machine import (
     Arm,
@@ -57,11 +60,13 @@ class World:
         self.now = 0
         self.timers: dict[str, int] = {}
         self.effects: list[tuple[int, Effect]] = []
+        self.usage_of_rmd: Callable[[], Usage | None] = lambda: None
         self.kept: tuple[Registration, ...] = ()
         self.step(Started("i", 1, {}))
 
     def step(self, event: Event) -> list[Effect]:
         effects = self.machine.step(event, self.now)
+        answers: list[Event] = []
         for effect in effects:
             match effect:
                 case Arm(timer, deadline):
@@ -70,10 +75,14 @@ class World:
                     self.timers.pop(timer, None)
                 case Execute(request=KeepRegistrations(registrations)):
                     self.kept = registrations
+                case Execute(operation, ReadUsage()):
+                    answers.append(Finished(operation, self.usage_of_rmd()))
                 case Execute(request=LoadRegistrations()):
                     pass  # there are none, unless a test says so
                 case _:
                     self.effects.append((self.now, effect))
+        for answer in answers:
+            self.step(answer)
         return effects
 
     def run_to(self, now: int, *, held_up: bool = False) -> None:
@@ -224,6 +233,33 @@ def test_a_silent_rmd_is_replaced_once_with_its_workers_named() -> None:
     world.order(Expect(module="cib", pid=5, deadline_ms=10_000))
     world.run_to(5_000)
     assert world.requests() == [ReplaceRmd(RMD_PID, (5,), "no heartbeat for 1000 ms", 1)]
+
+
+@pytest.mark.parametrize(
+    ("share_of_time_run", "is_runnable", "replaced_after_ms"),
+    [(0, False, 1_000), (1, True, 1_500), (0, True, MOST * 1_000)],
+    ids=["frozen", "spinning", "starved"],
+)
+def test_only_an_rmd_that_waits_for_a_processor_is_waited_for(
+    share_of_time_run: int, is_runnable: bool, replaced_after_ms: int
+) -> None:
+    world = World()
+    world.usage_of_rmd = lambda: Usage(share_of_time_run * world.now, 0, is_runnable)
+    world.beat_of_rmd()
+    world.run_to(9_000)
+    (request,) = world.requests()
+    assert isinstance(request, ReplaceRmd)
+    assert request.reason == f"no heartbeat for {replaced_after_ms} ms"
+
+
+def test_an_rmd_that_is_starved_again_and_again_lives_and_so_does_the_machine() -> None:
+    world = World(watchdog_interval_ms=1_000)
+    world.usage_of_rmd = lambda: Usage(0, 0, is_runnable=True)
+    for at in range(0, 20_001, 4_000):
+        world.run_to(at)
+        world.beat_of_rmd()
+    assert not world.requests()
+    assert sum(isinstance(effect, Tickle) for _, effect in world.effects) == 21
 
 
 def test_rmd_is_never_reported_to_itself() -> None:

@@ -11,7 +11,8 @@ from typing import Any
 import pytest
 
 from ha.apphbd.io.pulse import Pulse, make_page
-from ha.rmd.core.starvation import MOST, Starvation
+from ha.apphbd.io.usage import usage_of
+from ha.apphbd.model.starvation import MOST, Starvation, Usage
 from ha.rmd.io.guard import Guard
 from ha.rmd.model import Settings
 from ha.root import Root
@@ -19,28 +20,47 @@ from ha.root import Root
 PID, DEADLINE_MS = 7, 1000
 
 
+def waited(waited_ms: int) -> Usage:
+    return Usage(ran_ms=0, waited_ms=waited_ms, is_runnable=False)
+
+
+@pytest.mark.parametrize(("ran_ms", "is_excused"), [(0, True), (100, True), (290, False)])
+def test_a_wait_that_is_not_over_counts_although_the_kernel_has_not_added_it(ran_ms: int, is_excused: bool) -> None:
+    starvation = Starvation()
+    starvation.late(PID, 700, Usage(0, 0, is_runnable=True), now=700)
+    assert starvation.excuses(PID, Usage(ran_ms, 0, is_runnable=True), DEADLINE_MS, now=1_000) == is_excused
+
+
+def test_the_kernel_tells_that_we_run_and_nothing_of_who_is_not_there() -> None:
+    ours = usage_of(os.getpid())
+    if ours is None:
+        pytest.skip("this kernel keeps no account")
+    assert ours.is_runnable and ours.ran_ms > 0
+    assert usage_of(1 << 23) is None
+
+
 def test_who_waited_most_of_the_time_is_judged_again() -> None:
     starvation = Starvation()
-    starvation.late(PID, 700, 5_000, now=700)
-    assert starvation.excuses(PID, 5_200, deadline_ms=DEADLINE_MS, now=1_000)
+    starvation.late(PID, 700, waited(5_000), now=700)
+    assert starvation.excuses(PID, waited(5_200), deadline_ms=DEADLINE_MS, now=1_000)
     assert starvation.overdue(now=1_499) == {}
     assert starvation.due() == 1_500
     assert starvation.overdue(now=1_500) == {PID: 1_500}
-    assert not starvation.excuses(PID, 5_300, deadline_ms=DEADLINE_MS, now=1_500), "it ran, for long"
+    assert not starvation.excuses(PID, waited(5_300), deadline_ms=DEADLINE_MS, now=1_500), "it ran, for long"
     assert starvation.due() is None
 
 
 def test_who_runs_or_sleeps_is_hung() -> None:
     starvation = Starvation()
-    starvation.late(PID, 700, 5_000, now=700)
-    assert not starvation.excuses(PID, 5_100, deadline_ms=DEADLINE_MS, now=1_000)
+    starvation.late(PID, 700, waited(5_000), now=700)
+    assert not starvation.excuses(PID, waited(5_100), deadline_ms=DEADLINE_MS, now=1_000)
 
 
 def test_patience_has_an_end() -> None:
     starvation = Starvation()
-    starvation.late(PID, 700, 0, now=700)
+    starvation.late(PID, 700, waited(0), now=700)
     judged = [now for now in range(1_000, 9_000, 500)
-              if starvation.excuses(PID, now, deadline_ms=DEADLINE_MS, now=now)]  # fmt: skip
+              if starvation.excuses(PID, waited(now), deadline_ms=DEADLINE_MS, now=now)]  # fmt: skip
     assert judged[-1] < MOST * DEADLINE_MS <= judged[-1] + 500
 
 
@@ -52,8 +72,8 @@ def test_a_kernel_that_does_not_tell_excuses_nobody() -> None:
 
 def test_who_beats_again_is_forgotten() -> None:
     starvation = Starvation()
-    starvation.late(PID, 700, 0, now=700)
-    assert starvation.excuses(PID, 300, deadline_ms=DEADLINE_MS, now=1_000)
+    starvation.late(PID, 700, waited(0), now=700)
+    assert starvation.excuses(PID, waited(300), deadline_ms=DEADLINE_MS, now=1_000)
     starvation.forget(PID)
     assert starvation.overdue(now=9_000) == {}
 
@@ -65,7 +85,7 @@ def test_one_that_was_excused_and_beats_again_lives_before_apphbd_has_told(
     page, pid = make_page("heartbeat"), 1 << 23  # of no process: the kernel has no further excuse for it
     kills: list[int] = []
     worker = SimpleNamespace(
-        name="heartbeat", pid=pid, pulse=page, deadline_ms=300, kill_hung=lambda: kills.append(pid)
+        name="heartbeat", function="main", pid=pid, pulse=page, deadline_ms=300, kill_hung=lambda: kills.append(pid)
     )
     rmd: Any = SimpleNamespace(
         root=Root(str(tmp_path)), now=lambda: 1_460, workers=lambda: [worker], worker=lambda name: None, error=print
@@ -73,7 +93,7 @@ def test_one_that_was_excused_and_beats_again_lives_before_apphbd_has_told(
     Pulse(os.dup(page), 100, 200, 300).beat(beat_at)
     watch = Guard(rmd, Settings(), pytest.fail)
     with watch.beat_line._heard, watch.beat_line._said, open(page, "rb"):
-        watch._starvation.late(pid, 200, 0, 1_200)
-        assert watch._starvation.excuses(pid, 100, 300, 1_300)
+        watch._starvation.late(pid, 200, waited(0), 1_200)
+        assert watch._starvation.excuses(pid, waited(100), 300, 1_300)
         watch.turn()
     assert bool(kills) == is_killed

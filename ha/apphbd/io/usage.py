@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What a process has had of the processors. Source: proc(5), stat; Documentation/scheduler/sched-stats.rst."""
+
+from __future__ import annotations
+
+from ha.apphbd.model.starvation import Usage
+
+NS_PER_MS = 1_000_000
+
+
+def usage_of(pid: int) -> Usage | None:
+    """None if it has ended, or the kernel keeps no such account."""
+    try:
+        with open(f"/proc/{pid}/schedstat", "rb") as times, open(f"/proc/{pid}/stat", "rb") as stat:
+            ran_ns, waited_ns, _ = map(int, times.read().split())
+            state = stat.read().rpartition(b")")[2].split()[:1]
+    except (OSError, ValueError):
+        return None
+    return Usage(ran_ns // NS_PER_MS, waited_ns // NS_PER_MS, is_runnable=state == [b"R"])
