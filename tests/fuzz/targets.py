@@ -14,6 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+from ha import __version__
 from ha.apphbd.model import notices, read_apphbd_cf, registrations, watchdog_of_ha_cf
 from ha.apphbd.model.applications import ProtocolError, Requests
 from ha.cib.model import acl_xpath
@@ -25,6 +26,7 @@ from ha.cli.cluster import invitation
 from ha.cli.config.convert import corosync
 from ha.cli.config.convert.model import ConversionError
 from ha.cli.report.archive import ArchiveError, read_archive
+from ha.cli.server import request
 from ha.cli.timeline import log_lines
 from ha.crm.core.traits import read_traits
 from ha.directives import ConfigError
@@ -93,6 +95,11 @@ def _serial_line(data: bytes) -> None:
 def _frames(data: bytes) -> None:
     for body in FrameReader(MAX_FRAME_BYTES).feed(data):
         codec.decode(body)
+
+
+def _tool_request(data: bytes) -> None:
+    """Of this version, whichever that is: any other is refused at once."""
+    request.unpack(__version__.encode() + b"\0" + data)
 
 
 def _cib(data: bytes) -> None:
@@ -164,6 +171,7 @@ TARGETS: dict[str, Target] = {
     "serial-line": Target(_serial_line),
     "ipc": Target(_frames, (FrameError, codec.CodecError)),
     "ipc-message": Target(codec.decode, (codec.CodecError,)),
+    "tool-request": Target(_tool_request, (request.RequestError,)),
     "apphb": Target(lambda data: Requests().feed(data), (ProtocolError,)),
     "notify": Target(lambda data: notices.parse(data, "program", 1), (notices.NoticeError,)),
     "applications": Target(registrations.decode, (registrations.RegistrationsError,)),
