@@ -38,6 +38,16 @@ def test_a_worker_that_is_missed_goes_first_until_it_is_ready() -> None:
         assert os.sched_getparam(second).sched_priority == 0
 
 
+def test_so_does_the_heartbeat_worker_after_the_death_of_rmd() -> None:
+    with Node({"heartbeat": {"command": "tests.real.workers:telling_its_policy"}}).start() as node:
+        if not os.sched_getparam(node.pid("apphbd")).sched_priority:
+            pytest.skip("no right to real-time priority")
+        rmd = node.rmd_pid
+        assert rmd is not None and f"policy {HURRIED}" not in node.log("heartbeat")
+        os.kill(rmd, signal.SIGKILL)
+        wait_for(lambda: f"policy {HURRIED}" in node.log("heartbeat"), "it has begun in a hurry")
+
+
 def test_a_frozen_worker_is_killed_and_replaced_with_evidence() -> None:
     with Node({"one": BEATING}).start() as node:
         former = node.pid("one")

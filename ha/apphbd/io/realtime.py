@@ -78,6 +78,13 @@ def hurry(apphbd_pid: int, pid: int = 0) -> None:
             os.sched_setscheduler(pid, HURRIED, os.sched_param(PRIORITY - 1))
 
 
+def hurry_to_end(pid: int) -> None:
+    """By apphbd, for a process that it has killed and waits for: each of its threads needs a processor to end."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            hurry(os.getpid(), int(thread))
+
+
 def slow_down(pid: int = 0) -> None:
     """Ends `hurry`, unless the process has taken a priority of its own meanwhile."""
     with contextlib.suppress(ProcessLookupError):

@@ -16,6 +16,7 @@ import time
 from collections.abc import Iterable
 
 from ha.apphbd.io.process_groups import kill_groups, members_of
+from ha.apphbd.io.realtime import hurry_to_end
 from ha.apphbd.model import ReplaceRmd
 from ha.ipc import codec
 from ha.ipc.limits import MAX_DATAGRAM_BYTES
@@ -117,8 +118,9 @@ def _end_and_await(request: ReplaceRmd, watched: dict[int, int], *, again: bool)
     """`watched` is filled with descriptors of the processes."""
     _watch((request.pid, *request.workers), watched)
     if not again:
-        for descriptor in watched:  # a program that has changed its user has lost its PR_SET_PDEATHSIG
+        for descriptor, pid in watched.items():  # a program that has changed its user has lost its PR_SET_PDEATHSIG
             _kill(descriptor)
+            hurry_to_end(pid)
         kill_groups(request.programs)
     _watch(members_of(request.programs), watched)  # after the kill: they can fork no more
     # They are waited for so that there are never two of one.

@@ -31,7 +31,7 @@ from ha.rmd.io import child, evidence
 from ha.rmd.io.loading import LoadError, load
 from ha.rmd.io.notify import NotifySocket
 from ha.rmd.io.systemd import VARIABLES as SYSTEMD_VARIABLES
-from ha.rmd.model import APPHBD, Escalation, Recovery, recovery, worker_function
+from ha.rmd.model import APPHBD, HEARTBEAT, Escalation, Recovery, recovery, worker_function
 from ha.root import Root
 
 if TYPE_CHECKING:
@@ -197,6 +197,8 @@ class Worker(Subprocess):
         self.restart_at = self.supervisor.now() + self.restarts.died(0, self.supervisor.now()).delay_ms
 
     def _spawn_as_parent(self, pid: int) -> int:
+        if self.name in (APPHBD, HEARTBEAT):
+            hurry(self.supervisor.pid, pid)  # by an rmd that was apphbd a moment ago: the whole node is missed
         result: int = super()._spawn_as_parent(pid)
         self.forked_at = self.supervisor.now()
         self.ready_ms = 0
@@ -370,8 +372,9 @@ class Worker(Subprocess):
         if self.notify is not None:
             self.notify.became_ready()
         self.ready_ms = self.supervisor.now() - self.forked_at
-        if self.watched:
+        if self.function is not None:
             slow_down(self.pid)  # one that runs in `ha.shell` has not waited for that
+        if self.watched:
             self.restarts.became_ready(self.ready_ms, self.deadline_ms)
         self.delay = 0
         self.backoff = 0
