@@ -6,7 +6,7 @@ from __future__ import annotations
 from ha.machine import Instant
 
 LATENESS_TOLERANCE_MS = 50
-"""rmd woken later than this was itself held up, and accuses nobody for the time it did not see."""
+"""rmd that beats later than this was itself held up, and accuses nobody for the time it did not see."""
 
 
 class PairWatch:
@@ -31,7 +31,7 @@ class PairWatch:
             self._limit_ms = self._deadline_ms
 
     def held_up(self, late_ms: int, now: Instant) -> None:
-        """rmd was woken `late_ms` after the moment it had asked for."""
+        """rmd comes to its own beat `late_ms` after that was due."""
         if late_ms > LATENESS_TOLERANCE_MS and self._since is not None:
             self._since = now
 

@@ -110,16 +110,13 @@ class Guard:
 
     # Each turn of the loop -------------------------------------------------------------------------------------------
 
-    def held_up(self, late_ms: int) -> None:
-        """The loop was woken `late_ms` later than it had asked for."""
-        self._watch.held_up(late_ms, self.supervisor.now())
-
     def due(self) -> Instant:
         """When the loop must turn for the pair's sake."""
         return min(due for due in (self._beat_at, self._watch.due, self._starvation.due()) if due is not None)
 
     def turn(self) -> None:
         now = self.supervisor.now()
+        self._watch.held_up(now - self._beat_at, now)  # asleep or at work: apphbd beats only in answer
         apphbd = self.supervisor.worker(APPHBD)
         if apphbd is not None and apphbd.pid and not apphbd.killing and self._watch.frozen(now):
             self._kill_hung(apphbd, f"no beat for {self._watch.silent_ms(now)} ms")

@@ -304,11 +304,8 @@ class RootSupervisor(Supervisor):
         poll = self._poll()
         self._guard.has_news = False
         while True:
-            before = self.now()
-            asked_ms = max(0, min(round_at, self._guard.due()) - before)
-            ready = poll.poll(asked_ms)
+            ready = poll.poll(max(0, min(round_at, self._guard.due()) - self.now()))
             now = self.now()
-            self._guard.held_up(now - before - asked_ms)
             for descriptor, mask in ready:
                 self._dispatch(descriptor, mask)
             others = any(descriptor != self._guard.descriptor for descriptor, _ in ready)

@@ -4,6 +4,8 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -96,4 +98,21 @@ def test_one_that_was_excused_and_beats_again_lives_before_apphbd_has_told(
         watch._starvation.late(pid, 200, waited(0), 1_200)
         assert watch._starvation.excuses(pid, waited(100), 300, 1_300)
         watch.turn()
+    assert bool(kills) == is_killed
+
+
+@pytest.mark.parametrize(("turns_at", "is_killed"), [(range(0, 1_400, 110), True), ((0, 2_000), False)])
+def test_an_rmd_that_was_held_up_in_its_work_does_not_accuse_apphbd(
+    tmp_path: Path, turns_at: Sequence[int], is_killed: bool
+) -> None:
+    kills: list[int] = []
+    apphbd = SimpleNamespace(name="apphbd", pid=1 << 23, pulse=None, killing=False, kill_hung=lambda: kills.append(1))
+    rmd: Any = SimpleNamespace(root=Root(str(tmp_path)), worker=lambda name: apphbd, error=print)
+    watch = Guard(rmd, Settings(), pytest.fail)
+    with watch.beat_line._heard, watch.beat_line._said:
+        watch._watch.started(0)
+        watch._watch.beat(0)
+        for now in turns_at:
+            rmd.now = partial(int, now)
+            watch.turn()
     assert bool(kills) == is_killed
