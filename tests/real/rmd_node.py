@@ -208,10 +208,10 @@ def title_of(pid: int) -> str:
     return Path(f"/proc/{pid}/cmdline").read_bytes().rstrip(b"\0 ").decode()
 
 
-def titles_below(rmd: int) -> list[str]:
-    """Of its children, sorted. One that is ending has none."""
-    titles = []
+def titles_below(rmd: int) -> dict[int, str]:
+    """Of its children, by pid. One that is ending has none."""
+    titles = {}
     for pid in children_of(rmd):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            titles.append(title_of(pid))
-    return sorted(titles)
+            titles[pid] = title_of(pid)
+    return titles

@@ -72,7 +72,7 @@ def node(tmp_path: Path) -> Iterator[str]:
     rmd = subprocess.Popen(
         ["unshare", "-m", "sh", "-c", SCRIPT, "sh", str(tmp_path), name, sys.executable], env=environment
     )
-    wait_for(lambda: rmd.poll() is not None or len(processes(name)) == 4, "rmd and its three workers run")
+    wait_for(lambda: rmd.poll() is not None or len(processes(name)) == 5, "rmd, three workers and a spare run")
     yield name
     for title in (f"ha-apphbd {name}", f"ha-rmd {name}"):
         for pid in [pid for pid, found in processes(name).items() if found == title]:

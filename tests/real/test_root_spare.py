@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.real.rmd_node import Node, alive, children_of, stat_of, title_of
+from tests.real.rmd_node import Node, alive, stat_of, title_of, titles_below
 from tests.real.waiting import wait_for
 
 pytestmark = pytest.mark.real
@@ -19,7 +19,7 @@ BEATING = {"command": "tests.real.workers:beating"}
 
 def spare_of(node: Node) -> int:
     def found() -> list[int]:
-        return [pid for pid in children_of(node.rmd_pid or 0) if alive(pid) and title_of(pid) == "ha-spare n1"]
+        return [pid for pid, title in titles_below(node.rmd_pid or 0).items() if title == "ha-spare n1"]
 
     (spare,) = wait_for(found, "there is a spare")
     return spare
