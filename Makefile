@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # make demo   a three-node cluster on this machine, without root
-# make test   everything that proves the program, in about ten minutes
+# make test   everything that proves the program, in about a quarter of an hour
 # make help   the rest
 
 PYTHON ?= python3
