@@ -17,7 +17,7 @@ PRIORITY = 2
 """apphbd's, of SCHED_RR: above ccm, which has the lowest, and so above everything that is not real-time."""
 
 HURRIED = os.SCHED_FIFO | os.SCHED_RESET_ON_FORK
-"""No process of a node has this policy but while it starts."""
+"""No process of a node has this policy but while it starts or ends."""
 
 MCL_CURRENT = 1
 MCL_FUTURE = 2
@@ -93,5 +93,5 @@ def slow_down(pid: int = 0) -> None:
 
 
 def _set_ordinary(pid: int) -> None:
-    """Only root could clear the flag."""
+    """With SCHED_RESET_ON_FORK, which only root could clear."""
     os.sched_setscheduler(pid, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))
