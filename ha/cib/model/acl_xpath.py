@@ -20,19 +20,23 @@ from ha.cib.model.refusal import Rc, Refusal
 MAX_LEGS = 32
 """Of one XPath: each may visit the whole CIB."""
 
+# Groups repeat as (?>(?:...)*): in Python 3.11.2 a possessive (?:...)*+ keeps what its failed last round has matched.
 _NAME = r"(?:\*|[A-Za-z_][\w.-]*+)"
 _JUDGED = "\0"
 """Takes the place of a test that was found cheap. No XML holds it."""
 _STEP = rf"(?:self::|child::)?{_NAME}{_JUDGED}*+"
-_NEAR = rf"(?:(?:name|local-name|position|last)\(\)|(?:\.\./)++@{_NAME}|(?:\./)?(?:{_STEP}/)*+(?:@{_NAME}|{_STEP}))"
+_NEAR = (
+    rf"(?:(?:name|local-name|position|last)\(\)|(?>(?:\.\./)+)@{_NAME}"
+    rf"|(?:\./)?(?>(?:{_STEP}/)*)(?:@{_NAME}|{_STEP}))"
+)
 _LITERAL = rf"(?:{TEXT}|\d++)"
 _TERM = (
     rf"(?:(?:starts-with|contains) *+\( *+{_NEAR} *+, *+{TEXT} *+\)"
     rf"|(?:count\({_NEAR}\)|{_NEAR})(?: *+(?:!=|[<>]=?|=) *+{_LITERAL})?|\d++)"
 )
-_NEGATED = rf"(?:not *+\(|[( ])*+{_TERM}[) ]*+"
-_TEST = re.compile(rf" *+\[{_NEGATED}(?:(?:and|or){_NEGATED})*+\]")
-_LEG = re.compile(rf"(?P<how>//|/|(?<![^|])|(?<= ))(?P<steps>\.\.|\.|@{_NAME}$|{_STEP}(?:/{_STEP})*+)")
+_NEGATED = rf"(?>(?:not *+\(|[( ])*){_TERM}[) ]*+"
+_TEST = re.compile(rf" *+\[{_NEGATED}(?>(?:(?:and|or){_NEGATED})*)\]")
+_LEG = re.compile(rf"(?P<how>//|/|(?<![^|])|(?<= ))(?P<steps>\.\.|\.|@{_NAME}$|{_STEP}(?>(?:/{_STEP})*))")
 
 Leg = tuple[str, str]
 """("/", "//", or "" at the beginning of a relative path; the steps that follow)."""
