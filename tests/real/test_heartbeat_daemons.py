@@ -252,12 +252,12 @@ def test_ping_nodes(short_path: Path, capsys: pytest.CaptureFixture[str]) -> Non
     not may_ping(socket.AF_INET6, socket.IPPROTO_ICMPV6, "::1"), reason="no ICMPv6 socket is permitted here, or no ::1"
 )
 def test_ping_nodes_over_ipv6(short_path: Path) -> None:
-    """::1 answers; 100::1 (discarded, RFC 6666) cannot."""
+    """::1 answers; ff01::dead, a group without members that no packet leaves the machine for (RFC 4291), cannot."""
     (node,) = ucast(short_path, 1)
-    node.root.ha_cf.write_text(node.root.ha_cf.read_text() + "bcast lo\ndeadping 300ms\nping ::1\nping 100::1\n")
+    node.root.ha_cf.write_text(node.root.ha_cf.read_text() + "bcast lo\ndeadping 300ms\nping ::1\nping ff01::dead\n")
     with running([node]):
         wait_for(lambda: node.state_of("::1") == "ping", "::1 answers")
-        wait_for(lambda: node.state_of("100::1") == "dead", "100::1 does not answer")
+        wait_for(lambda: node.state_of("ff01::dead") == "dead", "ff01::dead does not answer")
 
 
 class Cable:

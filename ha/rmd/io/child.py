@@ -90,7 +90,8 @@ def prepare_descriptors(descriptors: Sequence[int]) -> None:
 
 
 def take_priority(rtprio: int) -> None:
-    """Before privileges are dropped. Where rmd has no right to it heartbeat has none either, and warns of that."""
+    """Before privileges are dropped, and for its threads too, unlike `ha.apphbd.io.realtime.take_priority`. Where rmd
+    has no right to it heartbeat has none either, and warns of that."""
     with contextlib.suppress(PermissionError):
         os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(rtprio))
 
