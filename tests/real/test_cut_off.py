@@ -30,7 +30,8 @@ def test_a_start_on_a_node_that_is_cut_off_is_over_before_the_next_one_begins() 
         home, *others = sorted(c.layout.nodes, key=lambda node: node != first.node)
         assert "Starting" in wait_for(lambda: displayed(c, others[0]), "everybody sees that it starts")
         for command in (("ha", "status"), ("ha", "explain", "slow"), ("crm_resource", "--why")):
-            assert f"The DC is waiting:\n  - start of slow on {home} (timeout" in c.run(others[0], *command).stdout
+            waits = c.run(others[0], *command).stdout.partition("The DC is waiting:\n")[2]
+            assert f"  - start of slow on {home} (timeout" in waits  # the fence device may still be starting, too
         for other in others:
             c.order(f"cut {home} {other}")
         wait_for(lambda: "started" in [event.action for event in c.events()], "it runs", 5 * GRACE_S + 30)
