@@ -234,14 +234,14 @@ def may_ping(family: int = socket.AF_INET, protocol: int = socket.IPPROTO_ICMP, 
 
 @pytest.mark.skipif(not may_ping(), reason="no ICMP socket is permitted here (net.ipv4.ping_group_range, CAP_NET_RAW)")
 def test_ping_nodes(short_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """127.0.0.1 answers; 240.0.0.1 (reserved, RFC 1112) cannot."""
+    """127.0.0.1 answers; 127.255.255.255, a broadcast address for which no packet leaves the machine, cannot."""
     (node,) = ucast(short_path, 1)
     node.root.ha_cf.write_text(
-        node.root.ha_cf.read_text() + "bcast lo\ndeadping 300ms\nping 127.0.0.1\nping_group far 240.0.0.1\n"
+        node.root.ha_cf.read_text() + "bcast lo\ndeadping 300ms\nping 127.0.0.1\nping_group far 127.255.255.255\n"
     )
     with running([node]):
         wait_for(lambda: node.state_of("127.0.0.1") == "ping", "127.0.0.1 answers")
-        wait_for(lambda: node.state_of("far") == "dead", "240.0.0.1 does not answer")
+        wait_for(lambda: node.state_of("far") == "dead", "127.255.255.255 does not answer")
         assert cl_status.main(["--root", node.root.prefix, "listnodes", "-p"]) == 0
         assert capsys.readouterr().out == "127.0.0.1\nfar\n"
         assert cl_status.main(["--root", node.root.prefix, "nodetype", "far"]) == 0
