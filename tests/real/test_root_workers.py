@@ -220,7 +220,7 @@ def test_a_worker_has_only_its_own_descriptors_and_signals() -> None:
         pid = node.pid("two")
         links = [os.readlink(f"/proc/{pid}/fd/{name}") for name in os.listdir(f"/proc/{pid}/fd")]
         assert not any(node.root.prefix in link and "stacks" not in link for link in links), links
-        assert len([link for link in links if link.startswith("socket:")]) <= 1, links  # the beat under way
+        assert len([link for link in links if link.startswith("socket:")]) == 1, links  # the line it beats on
 
 
 def test_a_worker_that_cannot_be_configured_ends_the_start_with_its_own_words() -> None:

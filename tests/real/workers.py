@@ -143,11 +143,10 @@ def _beat_of(name: str) -> Beat:
 
 
 def _send(message: Beat | Goodbye) -> None:
-    with socket.socket(fileno=os.dup(int(os.environ[BEATS_VARIABLE]))) as line:
-        try:
-            line.send(codec.encode(message))
-        except BlockingIOError:
-            return  # apphbd is being restarted: the next beat arrives
+    try:
+        os.write(int(os.environ[BEATS_VARIABLE]), codec.encode(message))
+    except BlockingIOError:
+        return  # apphbd is being restarted: the next beat arrives
 
 
 def misconfigured(root: Root) -> int:
