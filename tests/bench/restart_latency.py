@@ -135,11 +135,7 @@ def main() -> int:
     options = parser.parse_args()
     rounds = options.rounds
     beating = {"command": "tests.real.workers:beating", "environment": 'HA_RESTARTS="10000/60"'}
-    pair_deadline_ms = 300
-    with Node(
-        {f"w{number}": beating for number in range(WORKERS)},
-        rmd_cf=f"pair_interval_ms 50\npair_deadline_ms {pair_deadline_ms}\n",
-    ).start() as node:
+    with Node({f"w{number}": beating for number in range(WORKERS)}).start() as node:
         watcher = Watcher(node)
         pause(SETTLE_S)
         show("worker killed -> ready", worker_times(watcher, signal.SIGKILL, rounds), "20 ms")
@@ -149,7 +145,7 @@ def main() -> int:
         show("apphbd killed -> ready", pair_times(watcher, "apphbd", signal.SIGKILL, few), "-")
         show("rmd killed -> worker ready", pair_times(watcher, "rmd", signal.SIGKILL, few), "500 ms")
         stopped = pair_times(watcher, "rmd", signal.SIGSTOP, few)
-        show("rmd frozen -> worker ready", stopped, f"{pair_deadline_ms} ms (the pair's deadline) + 500 ms")
+        show("rmd frozen -> worker ready", stopped, "500 ms")
     if options.peers:
         beside_peers(max(3, rounds // 2))
     return 0

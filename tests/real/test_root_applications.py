@@ -280,7 +280,7 @@ def test_a_failure_that_has_ended_the_node_does_not_end_it_at_each_start() -> No
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root may ask for a reset")
 @pytest.mark.parametrize("end", ["rmd stays frozen", "rmd dies", "apphbd dies"])
 def test_a_failure_that_must_reset_the_node_outlives_either_of_the_pair_and_not_the_node(end: str) -> None:
-    deadline_ms = 2_000 if end == "rmd stays frozen" else 30_000
+    deadline_ms = 6_000 if end == "rmd stays frozen" else 90_000
     with Node({"one": BEATING}, rmd_cf=f"pair_deadline_ms {deadline_ms}\n").start() as node:
         rmd, apphbd = node.rmd_pid, node.pid("apphbd")
         assert rmd is not None and node.process is not None
@@ -308,7 +308,7 @@ def test_a_failure_that_must_reset_the_node_outlives_either_of_the_pair_and_not_
 
 
 def test_a_hang_is_told_to_rmd_also_when_applications_have_filled_its_channel() -> None:
-    with Node({"one": BEATING}, rmd_cf="pair_deadline_ms 8000\n").start() as node, dial(node) as link:
+    with Node({"one": BEATING}, rmd_cf="pair_deadline_ms 90000\n").start() as node, dial(node) as link:
         rmd, one = node.rmd_pid, node.pid("one")
         assert rmd is not None
         os.kill(rmd, signal.SIGSTOP)  # busy, for less than its deadline

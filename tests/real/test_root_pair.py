@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import os
 import queue
+import re
 import signal
 import socket
 import sys
@@ -102,6 +103,16 @@ def test_when_rmd_is_frozen_it_is_killed_and_replaced() -> None:
         assert not alive(rmd)
         assert not alive(one)
         await_one_rmd(node, new)
+
+
+def test_a_frozen_rmd_is_not_waited_for_until_its_deadline() -> None:
+    with Node({"one": BEATING}, rmd_cf="pair_deadline_ms 6000\n").start() as node:
+        rmd = node.rmd_pid
+        assert rmd is not None
+        os.kill(rmd, signal.SIGSTOP)
+        await_new_rmd(node, rmd)
+        found = wait_for(lambda: re.search(r"former one: no heartbeat for (\d+) ms", node.log()), "it says why")
+        assert 2_000 <= int(found[1]) < 6_000
 
 
 def test_the_pair_survives_it_again_and_again() -> None:

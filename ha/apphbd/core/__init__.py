@@ -11,6 +11,8 @@ Rules of this file
   process that rmd has reported Gone counts no more, until rmd expects that process number again.
 * An rmd that waits for a processor is not replaced: that would end every worker, also those that have real-time
   priority and are well, and its successor would wait as long.
+* An rmd that is late is spoken to, which makes it runnable if it is in its loop. One that sleeps on is frozen, and
+  replaced at once. One that computes, or waits for a disk, has until its deadline.
 * The watchdog is petted only while rmd is well, and while the cluster's lease allows it (ha.apphbd.core.lease). It is
   never petted again once rmd could not be replaced.
 * The failure of an application that asked for a reset is kept before it is told. A successor pets no more either, and
@@ -148,6 +150,8 @@ class Apphbd:
                     self._report(client, report, silent_ms, effects)
             case Finished("registrations", tuple() as registrations):
                 self._applications.adopt(registrations, now, effects)
+            case Finished("roused", (Usage() | None) as usage):
+                self._judge_roused_rmd(usage, now, effects)
             case Finished("usage", (Usage() | None) as usage):
                 self._judge_rmd(usage, now, effects)
             case Finished(operation, Ended()):
@@ -240,7 +244,7 @@ class Apphbd:
         if self._is_rmd(client):
             self._rmd_missed_since = None
             self._starvation.forget(client.pid)
-            effects.append(Send(RMD, self._beat_back(beat)))
+            effects.append(Send(RMD, self._beat_back(beat.interval_ms)))
             return False
         armed = self._armed.get("clients")
         return armed is not None and at + client.warntime_ms >= armed
@@ -278,6 +282,8 @@ class Apphbd:
         client.state = "late"
         effects.append(Note("info", f"{client.label}: late heartbeat: {now - client.since} ms"))
         self._report(client, "HBWARN", now - client.since, effects)
+        if self._is_rmd(client):
+            effects += [Send(RMD, self._beat_back(client.interval_ms)), Execute("roused", ReadUsage(client.pid))]
 
     def _become_hung(self, client: Watched, now: Instant, effects: list[Effect]) -> None:
         client.state = "hung"
@@ -390,6 +396,12 @@ class Apphbd:
 
     # rmd and the watchdog --------------------------------------------------------------------------------------------
 
+    def _judge_roused_rmd(self, usage: Usage | None, now: Instant, effects: list[Effect]) -> None:
+        assert self._rmd_pid is not None
+        rmd = self._clients.get(("rmd", self._rmd_pid))
+        if rmd is not None and rmd.state == "late" and usage is not None and usage.is_asleep:
+            self._become_hung(rmd, now, effects)
+
     def _miss_rmd(self, rmd: Watched, now: Instant, effects: list[Effect]) -> None:
         if self._rmd_missed_since is None:
             self._rmd_missed_since = rmd.since
@@ -409,10 +421,9 @@ class Apphbd:
             self._become_hung(rmd, now, effects)
 
     @staticmethod
-    def _beat_back(beat: Beat) -> Beat:
+    def _beat_back(interval_ms: int) -> Beat:
         """apphbd beats as often as rmd does, and needs no clock of its own for it."""
         # rmd knows the process it forked and judges by its own deadline: number and times are left to the shell.
-        interval_ms = beat.interval_ms
         return Beat(module="apphbd", pid=0, interval_ms=interval_ms, warntime_ms=interval_ms, deadline_ms=interval_ms)
 
     def _pet(self, now: Instant, effects: list[Effect]) -> None:

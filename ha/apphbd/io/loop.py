@@ -269,7 +269,9 @@ class Loop:
             case Execute(operation, LoadRegistrations()):
                 self.finished(operation, self._registrations.load())
             case Execute(operation, ReadUsage(pid)):
-                self.finished(operation, usage_of(pid))
+                usage = usage_of(pid)
+                self._rmd_speaks()  # it may have beaten, and gone back to sleep, just before
+                self.finished(operation, usage)
             case Execute(request=KeepRegistrations(registrations)):
                 self._registrations.keep(registrations)
             case Execute(request=KeepFailure(failure)):

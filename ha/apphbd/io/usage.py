@@ -13,7 +13,8 @@ def usage_of(pid: int) -> Usage | None:
     try:
         with open(f"/proc/{pid}/schedstat", "rb") as times, open(f"/proc/{pid}/stat", "rb") as stat:
             ran_ns, waited_ns, _ = map(int, times.read().split())
-            state = stat.read().rpartition(b")")[2].split()[:1]
+            state = stat.read().rpartition(b") ")[2][:1]
     except (OSError, ValueError):
         return None
-    return Usage(ran_ns // NS_PER_MS, waited_ns // NS_PER_MS, is_runnable=state == [b"R"])
+    ran_ms, waited_ms = ran_ns // NS_PER_MS, waited_ns // NS_PER_MS
+    return Usage(ran_ms, waited_ms, is_runnable=state == b"R", is_asleep=state in {b"S", b"T"})

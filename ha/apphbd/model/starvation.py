@@ -18,11 +18,12 @@ MOST = 5
 
 class Usage(Struct, frozen=True):
     """What the kernel says of a process: how long in all its life it ran, and waited for a processor, and whether it
-    does one of the two now."""
+    does one of the two now. `is_asleep`: it sleeps or was stopped, and waits for neither a disk nor a debugger."""
 
     ran_ms: int
     waited_ms: int
     is_runnable: bool
+    is_asleep: bool = False
 
 
 class ReadUsage(Struct, frozen=True):

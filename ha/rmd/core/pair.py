@@ -31,9 +31,10 @@ class PairWatch:
             self._limit_ms = self._deadline_ms
 
     def held_up(self, late_ms: int, now: Instant) -> None:
-        """rmd comes to its own beat `late_ms` after that was due."""
+        """rmd comes to its own beat `late_ms` after that was due. The rest of the silence counts: on a busy machine
+        rmd is a little late again and again."""
         if late_ms > LATENESS_TOLERANCE_MS and self._since is not None:
-            self._since = now
+            self._since = min(now, self._since + late_ms)
 
     @property
     def due(self) -> Instant | None:

@@ -537,6 +537,7 @@ class RootSupervisor(Supervisor):
             self.failure = f"the new image cannot load {', '.join(broken)}: the old one goes on"
             self.critical(self.failure)
             raise asyncore.ExitNow
+        self.announce_long_step()  # their ends are waited for, and the old apphbd still watches
         for together in rounds(former.workers):
             self._silent_since = self.now()
             for worker in handover.end(together, UNCONFIRMED_KILL_MS):

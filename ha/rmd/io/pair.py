@@ -14,7 +14,8 @@ from ha.machine import Message
 from ha.rmd.model import APPHBD, Settings
 
 BUSY_DEADLINE_MS = 8_000
-"""What rmd promises before it does what may take long: reading workers' code from a slow disk."""
+"""What rmd promises before it does what may take long: reading workers' code from a slow disk, asking the name
+service for a stanza's user."""
 
 
 class BeatLine:
@@ -89,14 +90,13 @@ class Channel:
 
     def beat(self, *, busy: bool = False) -> None:
         """Say that rmd is well; `busy`: and that it may be silent for a while now."""
-        deadline_ms = BUSY_DEADLINE_MS if busy else self._settings.pair_deadline_ms
         self.send(
             Beat(
                 module="rmd",
                 pid=os.getpid(),
                 interval_ms=self._settings.pair_interval_ms,
-                warntime_ms=deadline_ms,
-                deadline_ms=deadline_ms,
+                warntime_ms=BUSY_DEADLINE_MS if busy else self._settings.pair_warntime_ms,
+                deadline_ms=BUSY_DEADLINE_MS if busy else self._settings.pair_deadline_ms,
             )
         )
 

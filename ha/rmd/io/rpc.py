@@ -28,6 +28,14 @@ ASK_AGAIN_S = 0.05
 class RootInterface(SupervisorNamespaceRPCInterface):
     supervisord: RootSupervisor
 
+    def reloadConfig(self) -> Any:
+        """`reread` and `update`. A name service that is slow to find a stanza's user makes no frozen rmd."""
+        self.supervisord.announce_long_step()
+        try:
+            return super().reloadConfig()
+        finally:
+            self.supervisord.end_long_step()
+
     def stopProcess(self, name: str, wait: bool = True) -> Any:
         self._update("stopProcess")
         _, worker = self._getGroupAndProcess(name)

@@ -137,7 +137,7 @@ class Settings(Struct, frozen=True):
     leave_timeout_ms: int = 20 * 60_000
     """How long the crmd may take to move the resources off before the lrmd stops them, and how long that may take
     before the node is reset."""
-    pair_interval_ms: int = 330
+    pair_interval_ms: int = 165
     """rmd and apphbd beat to each other this often."""
     pair_deadline_ms: int = 1_000
     """After this silence the one kills the other and starts it again."""
@@ -150,6 +150,11 @@ class Settings(Struct, frozen=True):
                 f"rmd.cf: pair_deadline_ms {self.pair_deadline_ms} is less than twice pair_interval_ms "
                 f"{self.pair_interval_ms}"
             )
+
+    @property
+    def pair_warntime_ms(self) -> int:
+        """After this silence an rmd that does not wake up when it is spoken to is replaced, before its deadline."""
+        return max(self.pair_deadline_ms // 3, 2 * self.pair_interval_ms)
 
 
 def read_rmd_cf(text: str, source: str, reset: Reset = Reset.NONE) -> Settings:

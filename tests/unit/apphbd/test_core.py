@@ -252,6 +252,33 @@ def test_only_an_rmd_that_waits_for_a_processor_is_waited_for(
     assert request.reason == f"no heartbeat for {replaced_after_ms} ms"
 
 
+@pytest.mark.parametrize(
+    ("usage", "replaced_after_ms"),
+    [(Usage(0, 0, is_runnable=False, is_asleep=True), 333), (Usage(0, 0, is_runnable=False), 1_000), (None, 1_000)],
+    ids=["asleep", "waiting for a disk", "unknown"],
+)
+def test_a_late_rmd_is_spoken_to_and_replaced_if_it_sleeps_on(usage: Usage | None, replaced_after_ms: int) -> None:
+    world = World()
+    world.usage_of_rmd = lambda: usage
+    world.beat("rmd", RMD_PID, warn=333, deadline=1_000)
+    world.run_to(5_000)
+    assert [at for at, effect in world.effects if isinstance(effect, Send)] == [0, 333]
+    assert world.requests() == [ReplaceRmd(RMD_PID, (), f"no heartbeat for {replaced_after_ms} ms", 1)]
+
+
+def test_a_late_rmd_that_has_answered_and_sleeps_again_lives() -> None:
+    world = World()
+
+    def answer_and_sleep() -> Usage:
+        world.beat("rmd", RMD_PID, warn=333, deadline=1_000)
+        return Usage(0, 0, is_runnable=False, is_asleep=True)
+
+    world.usage_of_rmd = answer_and_sleep
+    answer_and_sleep()
+    world.run_to(5_000)
+    assert not world.requests()
+
+
 def test_an_rmd_that_is_starved_again_and_again_lives_and_so_does_the_machine() -> None:
     world = World(watchdog_interval_ms=1_000)
     world.usage_of_rmd = lambda: Usage(0, 0, is_runnable=True)

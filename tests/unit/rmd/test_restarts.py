@@ -117,5 +117,5 @@ def test_rmd_held_up_itself_accuses_nobody(late_ms: int, frozen: bool) -> None:
     watch = PairWatch(start_deadline_ms=5000, deadline_ms=300)
     watch.started(0)
     watch.beat(0)
-    watch.held_up(late_ms, 10_000)
-    assert watch.frozen(10_000) is frozen
+    watch.held_up(late_ms, 300)
+    assert watch.frozen(300) is frozen

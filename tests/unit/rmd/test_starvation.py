@@ -101,7 +101,11 @@ def test_one_that_was_excused_and_beats_again_lives_before_apphbd_has_told(
     assert bool(kills) == is_killed
 
 
-@pytest.mark.parametrize(("turns_at", "is_killed"), [(range(0, 1_400, 110), True), ((0, 2_000), False)])
+@pytest.mark.parametrize(
+    ("turns_at", "is_killed"),
+    [(range(0, 1_400, 55), True), ((0, 2_000), False), ((0, *range(225, 2_000, 165)), True)],
+    ids=["in time", "held up", "a little late at every beat"],
+)
 def test_an_rmd_that_was_held_up_in_its_work_does_not_accuse_apphbd(
     tmp_path: Path, turns_at: Sequence[int], is_killed: bool
 ) -> None:
