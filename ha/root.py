@@ -20,6 +20,7 @@ NAME_IN_USE = "node"
 # A unix socket's path must fit sun_path (108 bytes with the NUL, unix(7)); the longest name below the root is
 # /run/heartbeat/.heartbeat.sock.4194304 with 38.
 MAX_ROOT_LENGTH = 64
+KERNEL_BOOT_ID = "/proc/sys/kernel/random/boot_id"
 
 
 class RootError(ValueError):
@@ -145,6 +146,23 @@ class Root:
         if not name or len(name) > MAX_NODE_NAME_LENGTH or any(c.isspace() for c in name):
             raise RootError(f"{nodeinfo}: {name!r} is no node name (1 to {MAX_NODE_NAME_LENGTH} characters, no blanks)")
         return name.lower()
+
+    def boot_id(self) -> str:
+        """What changes with each boot of the node.
+
+        A node that lives below a root directory of its own may be "booted" without its machine: whoever powers it on
+        (the playground) writes a new one to run/heartbeat/boot_id. Otherwise it is the kernel's.
+        """
+        try:
+            return (self.run_dir / "boot_id").read_text(encoding="ascii").strip()
+        except FileNotFoundError:
+            return kernel_boot_id()
+
+
+def kernel_boot_id() -> str:
+    """Names this life of the machine, for which process numbers and CLOCK_BOOTTIME hold. Source: random(4)."""
+    with open(KERNEL_BOOT_ID, encoding="ascii") as file:
+        return file.read().strip()
 
 
 def shipped(name: str) -> Path:

@@ -4,12 +4,11 @@
 from __future__ import annotations
 
 from ha.attrd.core import build
-from ha.heartbeat.io.config import boot_id
 from ha.root import Root
 from ha.shell import run_worker
 
 
 def main(root: Root) -> int:
     """Run until SIGTERM; returns the exit status."""
-    settings = {"node": root.node_name(), "boot_id": boot_id(root)}
+    settings = {"node": root.node_name(), "boot_id": root.boot_id()}
     return run_worker("attrd", build(**settings), root=root, settings=settings)

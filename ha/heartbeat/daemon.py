@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ha.heartbeat.core import build
 from ha.heartbeat.io import identity
-from ha.heartbeat.io.config import boot_id, load, load_authkeys, numeric_apiauth
+from ha.heartbeat.io.config import load, load_authkeys, numeric_apiauth
 from ha.heartbeat.io.keyfile import KeyFile
 from ha.heartbeat.io.media import Media
 from ha.heartbeat.io.realtime import Punctual
@@ -44,7 +44,7 @@ def main(root: Root) -> int:
         print(f"heartbeat: {error}", file=sys.stderr)
         Journal("heartbeat", node, root).write("critical", str(error), boot_time_ms())
         return os.EX_CONFIG
-    boot, pair = boot_id(root), os.environ.get(PAIR_VARIABLE, "")
+    boot, pair = root.boot_id(), os.environ.get(PAIR_VARIABLE, "")
     machine = build(node=node, ha_cf=ha_cf, keys=keys, boot_id=boot, pair_id=pair, watch_keys=True)
     settings = {"node": node, "ha_cf": ha_cf, "keys": keys, "boot_id": boot, "pair_id": pair, "watch_keys": True}
     adapters: list[Adapter] = [

@@ -24,6 +24,7 @@ from urllib.parse import quote, unquote
 import msgspec
 from msgspec.msgpack import Decoder
 
+from ha.root import kernel_boot_id
 from ha.runner.model import MAX_JOB_BYTES, MAX_RESULT_BYTES, End, Holder, Job
 
 MAX_RECORD_BYTES = 4_000_000
@@ -54,7 +55,7 @@ class Spool:
 
     def boot(self) -> str:
         """The identity of this life of the machine: new after a reboot, or when the run directory was emptied."""
-        kernel = Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
+        kernel = kernel_boot_id()
         path = self.directory / "boot"
         known = _read(path, MAX_HOLDER_BYTES)
         if known is not None and known.decode("ascii", "replace").startswith(kernel + " "):

@@ -13,10 +13,9 @@ import os
 import msgspec
 
 from ha import whole_file
-from ha.apphbd.io.lease_file import boot_id
 from ha.apphbd.msg import ClientEvent
 from ha.rmd.msg import PAIR_VARIABLE
-from ha.root import Root
+from ha.root import Root, kernel_boot_id
 
 FILE = "reset-due"
 """Below the run directory."""
@@ -53,4 +52,4 @@ def load(root: Root) -> ClientEvent | None:
 
 
 def _this_start() -> str:
-    return f"{boot_id()} {os.environ.get(PAIR_VARIABLE, '')}"
+    return f"{kernel_boot_id()} {os.environ.get(PAIR_VARIABLE, '')}"

@@ -10,19 +10,13 @@ from pathlib import Path
 
 from ha import whole_file
 from ha.machine import Instant
-from ha.root import Root
+from ha.root import Root, kernel_boot_id
 
-BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 MAX_BYTES = 256
 
 
 class LeaseFileError(ValueError):
     """It cannot be read; the text says why."""
-
-
-def boot_id() -> str:
-    """Names this life of the machine."""
-    return BOOT_ID.read_text().strip()
 
 
 def path(root: Root) -> Path:
@@ -34,7 +28,7 @@ def keep(root: Root, until: Instant | None) -> None:
     if until is None:
         path(root).unlink(missing_ok=True)
     else:
-        whole_file.replace(path(root), f"{boot_id()} {until}\n".encode(), durable=False)
+        whole_file.replace(path(root), f"{kernel_boot_id()} {until}\n".encode(), durable=False)
 
 
 def load(root: Root) -> Instant | None:
@@ -48,4 +42,4 @@ def load(root: Root) -> Instant | None:
         raise LeaseFileError(f"{path(root)}: {error.strerror}") from error
     if len(words) != 2 or not words[1].isdigit() or len(words[1]) > 18:
         raise LeaseFileError(f"{path(root)}: this is no lease of ours")
-    return int(words[1]) if words[0] == boot_id() else None
+    return int(words[1]) if words[0] == kernel_boot_id() else None

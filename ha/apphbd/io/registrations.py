@@ -11,7 +11,6 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from ha import whole_file
-from ha.apphbd.io.lease_file import boot_id
 from ha.apphbd.model.registrations import (
     MAX_FILE_BYTES,
     AwaitEnd,
@@ -22,7 +21,7 @@ from ha.apphbd.model.registrations import (
     encode,
 )
 from ha.machine import Level
-from ha.root import Root
+from ha.root import Root, kernel_boot_id
 
 FILE = "applications"
 """Below the run directory. Where that is on a disk it outlives a boot, and the processes that it names: then it counts
@@ -46,7 +45,7 @@ class RegistrationFile:
         self.path = root.run_dir / FILE
         self._host = host
         self._begun: dict[int, int] = {}
-        self._boot_id = boot_id()
+        self._boot_id = kernel_boot_id()
 
     def load(self) -> tuple[Registration, ...]:
         """Of a former apphbd. A file that is no good is told, and is as good as none."""

@@ -9,7 +9,6 @@ from ha.directives import ConfigError, decoded
 from ha.haresources.core.settings import Settings
 from ha.haresources.model.execution import FenceDevice
 from ha.haresources.model.haresources import MAX_HARESOURCES_BYTES, Haresources, HaresourcesError, parse
-from ha.heartbeat.io.config import boot_id
 from ha.heartbeat.model.ha_cf import HaCf
 from ha.rmd.io.configuration import read_node_settings
 from ha.rmd.model import Reset
@@ -59,7 +58,7 @@ def settings_of(root: Root, ha_cf: HaCf, haresources: Haresources) -> Settings:
         node=node,
         peer=next(name for name in ha_cf.nodes if name != node),
         haresources=haresources,
-        boot_id=boot_id(root),
+        boot_id=root.boot_id(),
         auto_failback=ha_cf.auto_failback == "on",
         devices=devices,
         unfenced_takeover_ms=ha_cf.unfenced_takeover_ms,

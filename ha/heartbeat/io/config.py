@@ -8,7 +8,6 @@ import os
 import pwd
 import stat
 from collections.abc import Mapping
-from pathlib import Path
 
 from ha.directives import ConfigError, decoded
 from ha.heartbeat.model.api import DEFAULT_APIAUTH
@@ -17,8 +16,6 @@ from ha.heartbeat.model.authkeys import parse as parse_authkeys
 from ha.heartbeat.model.ha_cf import MAX_HA_CF_BYTES, ApiAuth, HaCf, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
 from ha.root import Root
-
-BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
 def load(root: Root) -> HaCf:
@@ -58,19 +55,6 @@ def load_authkeys(root: Root) -> AuthKeys:
         return parse_authkeys(decoded(data, str(path), MAX_AUTHKEYS_BYTES), str(path))
     except ConfigError as error:
         raise AuthKeysError(str(error)) from error
-
-
-def boot_id(root: Root) -> str:
-    """What changes with each boot of the node.
-
-    A node that lives below a root directory of its own may be "booted" without its machine: whoever powers it on
-    (the playground) writes a new one to run/heartbeat/boot_id. Otherwise it is the kernel's.
-    """
-    path = root.run_dir / "boot_id"
-    try:
-        return path.read_text(encoding="ascii").strip()
-    except FileNotFoundError:
-        return BOOT_ID.read_text(encoding="ascii").strip()
 
 
 def numeric_apiauth(rules: Mapping[str, ApiAuth]) -> dict[str, ApiAuth]:

@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 
+import ha.root
 from ha.apphbd.daemon import former_failure
-from ha.apphbd.io import failure_file, lease_file
+from ha.apphbd.io import failure_file
 from ha.apphbd.io.registrations import RegistrationFile
 from ha.apphbd.model.registrations import Registration
 from ha.apphbd.msg import ClientEvent
@@ -21,8 +22,8 @@ FAILURE = ClientEvent(event="HUP", module="vital/one", pid=7, silent_ms=5, reset
 
 @pytest.fixture
 def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Root:
-    monkeypatch.setattr(lease_file, "BOOT_ID", tmp_path / "boot_id")
-    lease_file.BOOT_ID.write_text("this boot")
+    monkeypatch.setattr(ha.root, "KERNEL_BOOT_ID", str(tmp_path / "boot_id"))
+    Path(ha.root.KERNEL_BOOT_ID).write_text("this boot")
     monkeypatch.setenv(PAIR_VARIABLE, "this start")
     made = Root(str(tmp_path))
     made.run_dir.mkdir(parents=True)
@@ -39,7 +40,7 @@ def test_a_failure_counts_until_the_node_is_started_anew(root: Root, monkeypatch
 
 def test_a_failure_does_not_count_after_a_boot(root: Root) -> None:
     failure_file.keep(root, FAILURE)
-    lease_file.BOOT_ID.write_text("next boot")
+    Path(ha.root.KERNEL_BOOT_ID).write_text("next boot")
     assert former_failure(root) is None
 
 
@@ -56,5 +57,5 @@ def test_an_application_that_ended_with_the_machine_has_not_failed(root: Root) -
     nobody: Any = None
     RegistrationFile(root, nobody).keep((vital,))
     assert [one.name for one in RegistrationFile(root, nobody).load()] == ["vital"]
-    lease_file.BOOT_ID.write_text("next boot")
+    Path(ha.root.KERNEL_BOOT_ID).write_text("next boot")
     assert RegistrationFile(root, nobody).load() == ()
