@@ -32,6 +32,8 @@ AGAIN_TIMEOUT_S = 1.0
 
 PATIENCE_S = 10.0
 """An apphbd that died is back within a second or two; one that is away for longer is told to the program."""
+RETRY_S = 0.02
+"""Between two tries to reach a successor."""
 
 
 class Refused(Exception):
@@ -108,14 +110,24 @@ class Application:
         self._register_anew()
 
     def unregister(self) -> None:
-        """Watch me no more. Raises NotConnected when there is no apphbd that could be told."""
+        """Watch me no more. Raises NotConnected when for ANSWER_TIMEOUT_S there is no apphbd that could be told."""
         try:
             self._ask(AppUnregister())
         except NotConnected:  # it was replaced, and its successor awaits this program's end
             self._hang_up()
-            self._open(ANSWER_TIMEOUT_S)
+            self._await_successor()
             self._ask(AppUnregister())
         self._hang_up()
+
+    def _await_successor(self) -> None:
+        until_s = time.monotonic() + ANSWER_TIMEOUT_S
+        while self._link is None:
+            try:
+                self._open(ANSWER_TIMEOUT_S)
+            except NotConnected:
+                if time.monotonic() >= until_s:
+                    raise
+                time.sleep(RETRY_S)
 
     def _register_anew(self) -> None:
         now_s = time.monotonic()

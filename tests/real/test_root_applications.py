@@ -175,6 +175,15 @@ def test_a_python_program_registers_again_when_the_pair_was_replaced(victim: str
         assert "backup/nightly" not in watched(node)
 
 
+def test_a_python_program_that_ends_while_apphbd_is_replaced_tells_the_successor() -> None:
+    with Node({"one": BEATING}).start() as node:
+        application = Application.register(node.root, "backup", "nightly", interval_ms=600_000)
+        wait_for((node.root.run_dir / "applications").exists, "the registration is kept")
+        os.kill(node.pid("apphbd"), signal.SIGSTOP)
+        application.unregister()
+        assert "backup/nightly" not in watched(node)
+
+
 def kill_and_await(node: Node, victim: str) -> None:
     former, rmd = node.pid("apphbd"), node.rmd_pid
     assert rmd is not None

@@ -83,6 +83,8 @@ class Applications:
                 effects.append(Reply(program, AppAnswer(error=0 if allowed or not reset else errno.EPERM)))
             case AppUnregister():
                 self._forget(program, client)
+                if client.reset:  # it ends when it is answered, and a successor would reset the node for that
+                    effects.append(Execute("keep", self.kept()))
                 effects.append(Reply(program, AppAnswer(error=0)))
                 return [(client, "HBUNREG", now - client.since)]
         return []

@@ -21,6 +21,7 @@ from ha.apphbd.model.registrations import (
     SAVE_DELAY_MS,
     AwaitEnd,
     Ended,
+    KeepRegistrations,
     Registration,
     RegistrationsError,
     decode,
@@ -261,6 +262,16 @@ def test_what_there_is_is_kept_for_a_successor() -> None:
     world.say(AppUnregister())
     world.run_to(2 * SAVE_DELAY_MS)
     assert not world.kept
+
+
+def test_one_that_asked_for_a_reset_is_struck_out_before_it_is_let_go() -> None:
+    """A successor would take its end for a failure."""
+    world = subscribed()
+    world.register()
+    world.say(AppBoot(reset=True))
+    world.run_to(SAVE_DELAY_MS)
+    effects = world.step(Received(DEMO, AppUnregister()))
+    assert effects[:2] == [Execute("keep", KeepRegistrations(())), Reply(DEMO, AppAnswer(error=0))]
 
 
 def test_of_a_former_apphbds_application_the_end_alone_is_a_failure() -> None:
