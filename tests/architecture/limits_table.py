@@ -48,6 +48,7 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("heartbeat.model.api.MAX_API_MESSAGE_BYTES", "bytes", "a message there", CLOSED),
         ("heartbeat.model.api.MAX_API_QUEUED_BYTES", "bytes", "what a client has not read there", CLOSED),
         ("cli.server.desk.MAX_CALLS", "commands", "toolsd at once", "the command works by itself"),
+        ("cli.server.desk.MAX_SILENT", "connections", "those there that have said nothing", "the oldest is closed"),
         ("cli.server.request.MAX_REQUEST_BYTES", "bytes", "a command's arguments and environment", "toolsd refuses it"),
         ("rmd.io.loop.MAX_REQUEST_BYTES", "bytes", "a request of supervisorctl", CLOSED),
         ("lrm.io.systemd.bus.MAX_BUFFERED_BYTES", "bytes", "a message of the system bus", "the operation fails"),

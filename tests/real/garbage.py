@@ -5,8 +5,9 @@
 
 On every UDP port: random bytes, truncated and mutated real packets, packets signed with a wrong key; what the kernel
 dropped before the worker could read it is sent again. On every unix socket of a node: random bytes, truncated and
-mutated real messages, framed random bytes, each on a connection of its own, and messages of 10 MB. Prints how many a
-second were taken, and how memory and logs grew.
+mutated real messages, framed random bytes, each on a connection of its own, and messages of 10 MB. toolsd's real
+messages are tools' requests, and most mutated ones cost it a fork. Prints how many a second were taken, and how
+memory and logs grew.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from ha.cib.msg import Query
+from ha.cli.server import request
 from ha.crm.msg import GetState
 from ha.heartbeat.model.authkeys import parse as parse_authkeys
 from ha.heartbeat.model.wire.fields import Fields
@@ -84,12 +86,19 @@ REAL = (
     frame(codec.encode(GetState(request_id="x")), MAX_FRAME_BYTES),
     frame(codec.encode(Query(request_id="x", xpath="//nvpair[@id='x']")), MAX_FRAME_BYTES),
 )
-MESSAGES: dict[str, Source] = {
-    "random bytes": lambda chance: chance.randbytes(chance.randrange(1, 1500)),
-    "truncated": lambda chance: truncated(chance, chance.choice(REAL)),
-    "mutated": lambda chance: mutated(chance, chance.choice(REAL)),
-    "framed random bytes": lambda chance: frame(chance.randbytes(chance.randrange(1, 1500)), MAX_FRAME_BYTES),
-}
+TOOL_REQUESTS = tuple(
+    frame(request.OPENING + b"\0".join(words), request.MAX_REQUEST_BYTES)
+    for words in ((b"crm_node", b"1", b"-n", b"LANG=C"), (b"crm_mon", b"2", b"-1", b"-X", b"TZ=UTC", b"CIB_file=/x"))
+)
+
+
+def messages(real: Sequence[bytes]) -> dict[str, Source]:
+    return {
+        "random bytes": lambda chance: chance.randbytes(chance.randrange(1, 1500)),
+        "truncated": lambda chance: truncated(chance, chance.choice(real)),
+        "mutated": lambda chance: mutated(chance, chance.choice(real)),
+        "framed random bytes": lambda chance: frame(chance.randbytes(chance.randrange(1, 1500)), MAX_FRAME_BYTES),
+    }
 
 
 def truncated(chance: random.Random, data: bytes) -> bytes:
@@ -148,6 +157,16 @@ def flood_unix(path: Path, source: Source, count: int, chance: random.Random) ->
         # The worker may hang up before it was sent all.
         with contextlib.suppress(BrokenPipeError, ConnectionResetError), connected(path, kind) as out:
             out.sendall((HELLO if number % 2 else b"") + source(chance))
+
+
+def flood_toolsd(path: Path, source: Source, count: int, chance: random.Random) -> None:
+    """toolsd forks for no caller that has gone: so the sender of a whole message stays for the answer."""
+    for _ in range(count):
+        data = source(chance)
+        with contextlib.suppress(BrokenPipeError, ConnectionResetError), connected(path, socket.SOCK_STREAM) as out:
+            out.sendall(data)
+            if request.read_number(data) <= len(data) - request.NUMBER_BYTES:
+                out.recv(request.NUMBER_BYTES)
 
 
 def kind_of(path: Path) -> int:
@@ -263,14 +282,16 @@ def run(
         if entrances and path.name not in entrances:
             continue
         began = time.monotonic()
-        for source in MESSAGES.values():
-            flood_unix(path, source, count, chance)
+        flood, real = (flood_toolsd, TOOL_REQUESTS) if path.stem == "toolsd" else (flood_unix, REAL)
+        kinds = messages(real)
+        for source in kinds.values():
+            flood(path, source, count, chance)
             judge.judge()
-        speed = rate(len(MESSAGES) * count, began)
+        speed = rate(len(kinds) * count, began)
         giants(path, giants_each)
         judge.judge()
         judge.judge_logs()
-        tell(f"{path.name}: {count} of each of {len(MESSAGES)} kinds, {speed}; {giants_each} of {GIANT_BYTES} bytes")
+        tell(f"{path.name}: {count} of each of {len(kinds)} kinds, {speed}; {giants_each} of {GIANT_BYTES} bytes")
         assert c.events() == events, f"{path.name}: the service noticed"
     c.settle()
     judge.judge()

@@ -3,7 +3,7 @@
 
 What cannot be taken over has to be the same already: a caller in another container, behind a filter of system calls or
 with fewer capabilities does its work by itself. Nothing is done with more rights than the caller has: a worker of root
-gives up its own before it looks at a word of what the caller says.
+gives up its own before it looks at more than the version in what the caller says.
 
 Source: unix(7) SO_PEERCRED; proc(5) status; fcntl(2) F_SETOWN, O_ASYNC.
 """

@@ -11,6 +11,8 @@ from ha import __version__
 MAX_REQUEST_BYTES = 4 << 20
 """Linux gives a program 2 MB of arguments and environment, by default."""
 NUMBER_BYTES = 4
+OPENING = __version__.encode() + b"\0"
+"""What follows the size in every request."""
 GO = b"!"
 
 
