@@ -14,12 +14,13 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 from ha.recording import RecordingError, read
 from ha.sim.replay import replay
 from ha.sim.scenario import Scenario, ScenarioError, printed
-from ha.sim.stack import build_recorded, make_world, swarm_configuration
+from ha.sim.stack import GROUNDS, build_recorded, make_world, swarm_configuration
 from ha.sim.swarm import Result, Swarm
 
 EXIT_OK = 0
@@ -32,12 +33,12 @@ SHOWN_LINES = 60
 """The end of a failed seed's trace that the swarm prints; replay prints all of it."""
 
 
-def run_seed(seed: int) -> Result:
+def run_seed(seed: int, ground: str = GROUNDS[0]) -> Result:
     """One run, and only then what it left behind is collected: a world is small, and soon nothing of it is left."""
     gc.freeze()
     gc.disable()
     try:
-        return Swarm(seed, make_world, swarm_configuration).run()
+        return Swarm(seed, make_world, swarm_configuration, ground).run()
     finally:
         gc.enable()
         gc.collect()
@@ -66,18 +67,19 @@ def seeds(text: str) -> range:
     return chosen
 
 
-def _results(chosen: range, jobs: int) -> Iterator[Result]:
+def _results(chosen: range, jobs: int, ground: str) -> Iterator[Result]:
+    run = partial(run_seed, ground=ground)
     if jobs == 1:
-        yield from map(run_seed, chosen)
+        yield from map(run, chosen)
         return
     with multiprocessing.Pool(jobs) as pool:
-        yield from pool.imap(run_seed, chosen)
+        yield from pool.imap(run, chosen)
 
 
 def swarm(options: argparse.Namespace) -> int:
     begun = time.monotonic()
     failed: list[Result] = []
-    for number, result in enumerate(_results(options.seeds, options.jobs), start=1):
+    for number, result in enumerate(_results(options.seeds, options.jobs, options.ground), start=1):
         if not result.ok:
             failed.append(result)
             _print_failure(result, SHOWN_LINES)
@@ -96,13 +98,14 @@ def _print_failure(result: Result, last_lines: int) -> None:
     plan = result.plan
     print(f"\nseed {result.seed} at commit {commit()}: {result.failure}")
     print(f"  {plan.nodes} nodes, fencing {'on' if plan.fencing else 'off'}, troubles: {plan.profile}")
-    print(f"  virtual time {result.virtual_ms / 1000:.3f} s; replay: python -m ha.sim replay {result.seed}")
+    ground = "" if plan.ground == GROUNDS[0] else f" --ground {plan.ground}"
+    print(f"  virtual time {result.virtual_ms / 1000:.3f} s; replay: python -m ha.sim replay {result.seed}{ground}")
     for line in result.trace[-last_lines:]:
         print("  " + line)
 
 
 def replay_seed(options: argparse.Namespace) -> int:
-    result = run_seed(options.seed)
+    result = run_seed(options.seed, options.ground)
     if result.ok:
         print(f"seed {result.seed} at commit {commit()}: ok, fingerprint {result.fingerprint}")
         return EXIT_OK
@@ -150,6 +153,10 @@ def recording(options: argparse.Namespace) -> int:
     return status
 
 
+def _add_ground(command: argparse.ArgumentParser) -> None:
+    command.add_argument("--ground", choices=GROUNDS, default=GROUNDS[0], help="what the modules above ccm stand on")
+
+
 def parser() -> argparse.ArgumentParser:
     top = argparse.ArgumentParser(prog="python -m ha.sim", description=__doc__.splitlines()[0])
     commands = top.add_subparsers(required=True, metavar="COMMAND")
@@ -157,9 +164,11 @@ def parser() -> argparse.ArgumentParser:
     command.add_argument("--seeds", type=seeds, default=range(1, 201), metavar="A..B")
     command.add_argument("--jobs", type=int, default=2)
     command.add_argument("--stop", action="store_true", help="at the first failure")
+    _add_ground(command)
     command.set_defaults(run=swarm)
     command = commands.add_parser("replay", help="one seed of the swarm, with its whole trace when it fails")
     command.add_argument("seed", type=int)
+    _add_ground(command)
     command.set_defaults(run=replay_seed)
     command = commands.add_parser("scenario", help="files in operators' words, compared with their golden trace")
     command.add_argument("files", type=Path, nargs="+", metavar="FILE")

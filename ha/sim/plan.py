@@ -144,6 +144,8 @@ class Plan(Struct, frozen=True):
     variations: tuple[str, ...] = ()
     """Lines that are merged into the configuration."""
 
+    ground: str = "heartbeat"
+
     @property
     def troublemakers(self) -> tuple[Troublemaker, ...]:
         return self._of_its_kind() + MECHANICS * 3 * self.mechanics
@@ -171,14 +173,22 @@ class Plan(Struct, frozen=True):
         """Of `ha.sim.stack`."""
         return {
             "media": str(self.media), "profile": self.times, "older": f"n{self.older}",
-            "tie_breaker": self.tie_breaker, "detector": self.detector,
+            "tie_breaker": self.tie_breaker, "detector": self.detector, "ground": self.ground,
             **({"watchdog": str(self.watchdog_ms)} if self.watchdog_ms else {}),
             **({"disks": "lazy"} if self.exile else {}),
             **({"listed": str(self.nodes), "autojoin": self.autojoin} if self.newcomers else {}),
         }  # fmt: skip
 
 
-def plan(seed: int) -> Plan:
+def plan(seed: int, ground: str = "heartbeat") -> Plan:
+    """On `ha.sim.rings` a seed is about the same, less what that ground leaves out."""
+    drawn = _drawn(seed)
+    if ground == drawn.ground:
+        return drawn
+    return replace(drawn, ground=ground, tie_breaker="", newcomers=0, disaster=False, detector="fixed")
+
+
+def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
     if seed >= HASTY_SEEDS:
         return _hasty(chance)

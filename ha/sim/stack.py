@@ -22,8 +22,10 @@ from ha.heartbeat.model import AuthKeys, HaCf, parse, parse_authkeys
 from ha.heartbeat.model.api import ApiHangUp, ApiSend
 from ha.machine import Client, Effect, Event, Instant, Local, Machine, Members, Received, Send
 from ha.recording import Header, RecordingError
+from ha.sim import rings
 from ha.sim.adapters import cib, lrm, pe, register, stonith
 from ha.sim.administrators import LIVE
+from ha.sim.configuration import ConfigurationError
 from ha.sim.network import PING_ADDRESS
 from ha.sim.plan import REPLICA, Plan
 from ha.sim.promises import all_promises
@@ -36,6 +38,8 @@ KEYS = f"auth 1\n1 chacha20-poly1305 {bytes(range(32)).hex()}\n"
 MEDIA = ("bcast eth0", "bcast eth1")
 """Two rings, as an operator is told to have."""
 
+GROUNDS = ("heartbeat", "rings")
+"""What the modules above ccm may stand on: the production cores, or `ha.sim.rings`."""
 
 TIE_BREAKERS = {
     "": (),
@@ -166,9 +170,24 @@ def production(options: dict[str, str]) -> Stack:
 
 
 def make_world(names: list[str], options: dict[str, str], seed: int, wrap: Wrap | None = None) -> World:
+    """Option `ground`: one of GROUNDS. Raises ConfigurationError for another, and for what it cannot do."""
     world = World(production(options), names, seed=seed, options=options, wrap=wrap)
+    ground = options.get("ground", GROUNDS[0])
+    if ground not in GROUNDS:
+        raise ConfigurationError(f"there is no ground {ground}; there are {', '.join(GROUNDS)}")
+    if ground == "rings":
+        _put_on_rings(world)
     world.watch(*all_promises(world))
     return world
+
+
+def _put_on_rings(world: World) -> None:
+    options = world.options
+    if lacking := [name for name in ("tie_breaker", "listed") if options.get(name)]:
+        raise ConfigurationError(f"the ground rings knows no {lacking[0]}")
+    config = _ha_cf_of(tuple(world.nodes), options)
+    votes = {node: config.weights.get(node, 1) for node in config.nodes}
+    rings.put_beneath(world, votes=votes, media=MEDIA[: int(options.get("media", "1"))], deadtime_ms=config.deadtime_ms)
 
 
 def swarm_configuration(plan: Plan) -> list[str]:

@@ -73,9 +73,11 @@ class Result(Struct):
 class Swarm:
     """One seed's run. `configuration` is in the words of `ha.sim.configuration`."""
 
-    def __init__(self, seed: int, make_world: MakeWorld, configuration: Callable[[Plan], list[str]]) -> None:
+    def __init__(
+        self, seed: int, make_world: MakeWorld, configuration: Callable[[Plan], list[str]], ground: str = "heartbeat"
+    ) -> None:
         self.seed = seed
-        self.plan = plan(seed)
+        self.plan = plan(seed, ground)
         names = [f"n{number}" for number in range(1, self.plan.nodes + self.plan.newcomers + 1)]
         self.world = make_world(names, self.plan.options, seed)
         self.cluster = Cluster(self.world)

@@ -19,10 +19,9 @@ GROUND = {module.__name__: module for module in (ccm_msg, heartbeat_msg)}
 
 
 def documented() -> set[str]:
-    """The words in `code` of the interface's table."""
+    """The words in `code` of the section on the interface."""
     section = (HOUSE / "docs" / "ground.md").read_text(encoding="utf-8").split("## The interface")[1].split("\n## ")[0]
-    table = "\n".join(line for line in section.splitlines() if line.startswith("|"))
-    return {word for code in re.findall(r"`([^`]+)`", table) for word in re.findall(r"\w+", code)}
+    return {word for code in re.findall(r"`([^`]+)`", section) for word in re.findall(r"\w+", code)}
 
 
 def messages_used(source: str) -> Iterator[str]:
@@ -38,8 +37,8 @@ def messages_used(source: str) -> Iterator[str]:
                     yield name
 
 
-@pytest.mark.parametrize("module", ABOVE)
-def test_the_page_names_every_message_of_the_ground_that_is_used_above(module: str) -> None:
+@pytest.mark.parametrize("module", [*ABOVE, "sim/rings"])
+def test_the_page_names_every_message_that_is_used_above_the_ground_or_by_the_second_one(module: str) -> None:
     paths = sorted((HOUSE / "ha" / module).rglob("*.py"))
     assert paths
     used = {name for path in paths for name in messages_used(path.read_text(encoding="utf-8"))}

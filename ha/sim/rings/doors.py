@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The two workers that the modules link to. They may be killed and frozen as any: only what is under way is lost.
+
+What a module says that docs/ground.md does not name is a broken invariant.
+"""
+
+from __future__ import annotations
+
+from ha.ccm.msg import (
+    MAX_MULTICAST_BYTES,
+    ChangeNodes,
+    ConfirmedDown,
+    MembershipEvent,
+    Multicast,
+    NodesChanged,
+    Synchronized,
+)
+from ha.heartbeat.msg import Deliver, NothingRuns, Transmit
+from ha.machine import Connected, Effect, Event, Instant, Local, Lost, Note, Received, Remote, Send, Stopping
+from ha.sim.rings.channels import Channels
+from ha.sim.rings.membership import Membership, event_of
+
+FIXED_NODES = "on this ground the nodes are those of ha.cf"
+
+
+class HeartbeatDoor:
+    def __init__(self, node: str, channels: Channels) -> None:
+        self._node = node
+        self._channels = channels
+        self._nothing_runs = False
+        channels.signed_on[node] = []
+
+    def step(self, event: Event, now: Instant) -> list[Effect]:
+        node, channels = self._node, self._channels
+        match event:
+            case Connected(Local(module)) if module != "ccm":
+                self._nothing_runs = self._nothing_runs and module != "crmd"
+                channels.sign(node, module, up=True)
+            case Lost(Local(module)) if module != "ccm":
+                channels.sign(node, module, up=False)
+            case Received(Local(module), Transmit() as message):
+                channels.transmit(node, module, message)
+            case Received(Local("crmd"), NothingRuns()):
+                self._nothing_runs = True
+            case Received(Remote(module=module), message):
+                return [Send(Local(module), message)] if module in channels.signed_on[node] else []
+            case Received(Local(module), message):
+                raise AssertionError(f"{module} tells heartbeat {message}")
+            case Stopping() if self._nothing_runs:
+                channels.sight.end(node, channels.sight.life(node), "left")
+        return []
+
+
+class CcmDoor:
+    def __init__(self, node: str, membership: Membership) -> None:
+        self._node = node
+        self._membership = membership
+        self._view = membership.view_of(node)
+        self._linked: list[str] = []
+
+    def step(self, event: Event, now: Instant) -> list[Effect]:
+        match event:
+            case Connected(Local(module)) if module != "heartbeat":
+                self._linked.append(module)
+                return [] if self._view is None else [Send(Local(module), event_of(self._view))]
+            case Lost(Local(module)) if module in self._linked:
+                self._linked.remove(module)
+            case Received(Remote(), MembershipEvent(view=view) as message) if view is not None:
+                self._view = view
+                text = f"ring {view.id.instance} ({', '.join(view.names())}) {'with' if view.quorate else 'WITHOUT'}"
+                return [Note("notice", f"{text} quorum"), *(Send(Local(module), message) for module in self._linked)]
+            case Received(Remote(module=module), message):
+                return [Send(Local(module), message)] if module in self._linked else []
+            case Received(Local(module), message):
+                return self._told(module, message)
+        return []
+
+    def _told(self, module: str, message: object) -> list[Effect]:
+        node, membership = self._node, self._membership
+        match module, message:
+            case _, Multicast(to_module=to_module, body=body) if to_module == module:
+                assert len(body) <= MAX_MULTICAST_BYTES, f"{module} multicasts {len(body)} bytes"
+                membership.multicast(node, Deliver(from_node=node, from_module=module, body=body))
+            case "cib", Synchronized(view=view):
+                membership.synchronized(node, view)
+            case "crmd", ConfirmedDown(nodes=targets):
+                for target in targets:
+                    membership.confirmed_down(node, target)
+            case "crmd", ChangeNodes(request_id=request_id):
+                return [Send(Local(module), NodesChanged(request_id=request_id, refused=FIXED_NODES))]
+            case _:
+                raise AssertionError(f"{module} tells ccm {message}")
+        return []
