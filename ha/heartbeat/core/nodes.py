@@ -85,8 +85,8 @@ class Node(Struct):
     """No probe of it is answered before then."""
     suspected: bool = False
     """Silent for longer than usual, see `suspicion`."""
-    port_closed: bool = False
-    """Since it was last heard its machine has said that nobody listens at heartbeat's port."""
+    closed_ports: dict[str, Instant] = {}
+    """By medium: when, since it was last heard, its machine first said that nobody listens at heartbeat's port."""
     ends: bool = False
     """A Heartbeat 3.0.6 that has said goodbye: its packets go on for seconds, and say nothing until it starts anew."""
     greeting: bool = False

@@ -189,7 +189,7 @@ class Peers:
         elif context.transmitter.is_elsewhere(node, context.now) and context.transmitter.meet(node, wire):
             text = f"no ucast line of ha.cf has reached it, so it is spoken to at {wire.peer}, from where it is heard"
             context.note("notice", f"node {node.name}: {text}")
-        node.port_closed = False
+        node.closed_ports.clear()
         if node.suspected:
             node.suspected = False
             self.changed = True  # the others should not count on us any more
@@ -387,22 +387,26 @@ class Peers:
                 self.overdue(node)
 
     def port_closed(self, wire: Wire) -> None:
-        """A dead process on a live kernel, or somebody who says so: evidence, and a witness for a suspicion."""
+        """A dead process on a live kernel, or somebody who says so: a hint. It is kept as evidence, the node is asked
+        at once, and suspected as soon as it may be; with a fixed deadtime that is no sooner."""
+        context = self.context
         for node in self.nodes.values():
-            if node.alive and not node.port_closed and node.targets.get(wire.medium) == wire.peer:
-                node.port_closed = True
+            if node.alive and wire.medium not in node.closed_ports and node.targets.get(wire.medium) == wire.peer:
+                node.closed_ports[wire.medium] = context.now
                 text = f"node {node.name}: its machine says that nobody listens at {wire.peer}"
-                self.context.complain(f"closed {node.name}", "info", text)
-                if node.suspected:
-                    self.overdue(node)
+                context.complain(f"closed {node.name}", "info", text)
+                if context.transmitter.is_refused(node):
+                    self.probes.hurry()
+                    context.wake_by(f"dead:{node.name}", self.suspicion.suspect_at(node))
 
     def _miss(self, node: Node, grounds: str = "") -> None:
         context, worst_ms = self.context, node.silence.longest_ms
+        closed = " and ".join(f"{context.now - at} ms ago on {medium}" for medium, at in node.closed_ports.items())
         self.die(
             node,
             f"{node.silence.evidence(context.now, context.times)}, "
             f"packet {node.sequence.last} of generation {node.generation}, longest silence before {worst_ms} ms"
-            f"{', its port is closed' if node.port_closed else ''}{grounds}",
+            f"{', its port is closed, first said ' + closed if closed else ''}{grounds}",
         )
 
     def _never_proved(self, node: Node) -> str:

@@ -3,7 +3,8 @@
 
 Keepalives alone give a node four chances in a deadtime: where a fifth of the packets is lost, one link of five nodes
 misses them all every few seconds. From warntime on PROBES questions are as many more chances, and cost nothing at rest.
-No deadline moves: who answers none is dead when it would have been.
+No deadline moves: who answers none is dead when it would have been. A node whose port is said to be closed is late from
+that moment on.
 
 One packet names all who are late, so a switch that fails causes no storm. The answer is the latest status once more,
 with the number it had: it is news only to whom it did not reach, so neither question nor answer is worth replaying.
@@ -18,6 +19,7 @@ from collections.abc import Mapping
 from ha.heartbeat.core.context import Context
 from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.model.wire import Value
+from ha.machine import Instant
 
 PROBE = "NS_ha_probe"
 TIMER = "probe"
@@ -32,6 +34,8 @@ class Probes:
         self.nodes = nodes
         self.status: list[tuple[str, Value]] = []
         """Our latest one, as it was sent."""
+        self.next_at: Instant = 0
+        """No probe is sent before then."""
 
     def watch(self) -> None:
         """With every keepalive: wake up for whoever will be late before the next one. At rest nobody will."""
@@ -43,16 +47,25 @@ class Probes:
         if late_at < context.now + context.times.keepalive_ms:
             context.wake_by(TIMER, late_at)
 
+    def hurry(self) -> None:
+        """Somebody has become late before its time: ask now, or with the next probe where they have begun."""
+        self.context.wake_by(TIMER, self.next_at)
+
     def fired(self) -> None:
         context, late_ms = self.context, self._late_ms()
         context.fired(TIMER)
-        late = [node.name for node in self._answering() if context.now >= node.silence.last_heard + late_ms]
+        late = [
+            node.name
+            for node in self._answering()
+            if context.now >= node.silence.last_heard + late_ms or context.transmitter.is_refused(node)
+        ]
         if not late:
             self.watch()
             return
         items: list[tuple[str, Value]] = [("t", PROBE), ("late", " ".join(late))]
         context.effects.extend(context.transmitter.to_all(items, context.now, compact=True))
-        context.wake_by(TIMER, context.now + max((context.times.shortest_ms - late_ms) // PROBES, MIN_INTERVAL_MS))
+        self.next_at = context.now + max((context.times.shortest_ms - late_ms) // PROBES, MIN_INTERVAL_MS)
+        context.wake_by(TIMER, self.next_at)
 
     def asked(self, asker: Node, late: str) -> None:
         """A probe has come. Its copies, by other media or from somebody who recorded it, are not answered."""

@@ -2,12 +2,14 @@
 """The detector's adaptive mode: a node may be given up before deadtime, where all that is seen speaks for it.
 
     suspected   silent on each of its links for longer than the packets there let expect (`arrivals`), at least for
-                the least deadtime, and for as much longer as our own loop was late. The others are told at once
+                the least deadtime, and for as much longer as our own loop was late. The others are told at once.
+                Where its machine says that its port is closed no packet is to be expected: the least deadtime is enough
     dead        two other observers do not hear it either (one, if there is no second; none, if nobody else is left, or
                 if its machine says that its port is closed); or deadtime is over, whatever others say
 
 So one observer with a bad link, or one that is busy itself, cuts nobody out before deadtime, and never is anybody given
-less than the least deadtime, in which a heartbeat worker that died or hung is heard again (docs/timing.md).
+less than the least deadtime, in which a heartbeat worker that died or hung is heard again (docs/timing.md). That holds
+for a closed port too: a worker that is being replaced has one, and anybody can forge the ICMP that tells of it.
 
 Prior art: suspicion before death, and fewer confirmations for a longer wait, as in SWIM (Das et al. 2002) and
 Lifeguard (Dadgar et al. 2018).
@@ -39,8 +41,12 @@ class Suspicion:
 
     def suspect_at(self, node: Node) -> Instant:
         """When the silence becomes suspicious. Every link that worked has to be silent for too long."""
-        times = self.context.times
-        limits = [link.last_heard + link.arrivals.limit_ms(times) for link in node.links.values() if link.up]
+        times, is_refused = self.context.times, self.context.transmitter.is_refused(node)
+        limits = [
+            link.last_heard + (times.shortest_ms if is_refused else link.arrivals.limit_ms(times))
+            for link in node.links.values()
+            if link.up
+        ]
         if not times.least_deadtime_ms or not limits:
             return node.silence.deadline
         return min(max(limits) + self.punctuality.worst_ms(self.context.now), node.silence.deadline)
@@ -49,7 +55,8 @@ class Suspicion:
         assert node.alive
         node.suspected = True
         silent_ms = self.context.now - node.silence.last_heard
-        self.context.note("info", f"node {node.name} is suspected: silent for {silent_ms} ms, longer than usual")
+        why = "and its port is closed" if self.context.transmitter.is_refused(node) else "longer than usual"
+        self.context.note("info", f"node {node.name} is suspected: silent for {silent_ms} ms, {why}")
 
     def confirmed(self, node: Node) -> str:
         """Who bears out our suspicion, in words; "" while it takes more than that."""
@@ -60,4 +67,4 @@ class Suspicion:
         agreeing = [other.name for other in observers if node.name in other.misses]
         if len(agreeing) >= min(CONFIRMERS, len(observers)):
             return f"nor do {', '.join(agreeing)} hear it" if agreeing else "nobody else is there to ask"
-        return "its machine says that its port is closed" if node.port_closed else ""
+        return "its machine says that its port is closed" if self.context.transmitter.is_refused(node) else ""

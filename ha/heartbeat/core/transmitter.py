@@ -175,6 +175,14 @@ class Transmitter:
             if peer and peer in self.peers.get(medium, ()):
                 node.targets[medium] = peer
 
+    def is_refused(self, node: Node) -> bool:
+        """Whether the node's port is said to be closed on every working medium that can tell. A process that dies
+        closes them all: one alone is a firewall's doing."""
+        if not node.closed_ports:
+            return False
+        working = {medium for medium in node.targets if self._works(node, medium)}
+        return bool(working) and working <= node.closed_ports.keys()
+
     def _works(self, node: Node, medium: str) -> bool:
         link = node.links.get(self.links[medium])
         return link is not None and link.up
