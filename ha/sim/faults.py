@@ -229,7 +229,7 @@ def cut_link(trouble: Trouble) -> None:
         return
     one, other = trouble.chance.sample(names, 2)
     trouble.cluster.cut(one, other, both_ways=trouble.chance.random() < 0.5)
-    trouble.later(100, 15_000, lambda: _mend(trouble, one, other))
+    trouble.later(100, 15_000, lambda: mend(trouble, one, other))
 
 
 def flap_link(trouble: Trouble) -> None:
@@ -241,7 +241,7 @@ def flap_link(trouble: Trouble) -> None:
     for _ in range(trouble.chance.randrange(2, 6)):
         trouble.at(at_ms, lambda: trouble.cluster.cut(one, other, both_ways=both_ways))
         at_ms += trouble.chance.randrange(50, 3_000)
-        trouble.at(at_ms, lambda: _mend(trouble, one, other))
+        trouble.at(at_ms, lambda: mend(trouble, one, other))
         at_ms += trouble.chance.randrange(50, 2_000)
 
 
@@ -250,10 +250,10 @@ def isolate_node(trouble: Trouble) -> None:
     for other in trouble.cluster.world.nodes:
         if other != node.name:
             trouble.cluster.cut(node.name, other)
-            trouble.later(100, 15_000, lambda other=other: _mend(trouble, node.name, other))  # type: ignore[misc]
+            trouble.later(100, 15_000, lambda other=other: mend(trouble, node.name, other))  # type: ignore[misc]
 
 
-def _mend(trouble: Trouble, one: str, other: str) -> None:
+def mend(trouble: Trouble, one: str, other: str) -> None:
     trouble.cluster.world.log("network", "operator", f"mend {one} <-> {other}")
     trouble.cluster.world.network.heal(one, other)
     trouble.cluster.world.network.heal(other, one)
@@ -355,7 +355,7 @@ def isolate_stuck_node(trouble: Trouble) -> None:
     for other in trouble.cluster.world.nodes:
         if other != node.name:
             trouble.cluster.cut(node.name, other)
-            trouble.at(STUCK_MS, lambda other=other: _mend(trouble, node.name, other))  # type: ignore[misc]
+            trouble.at(STUCK_MS, lambda other=other: mend(trouble, node.name, other))  # type: ignore[misc]
 
     def free() -> None:
         stuck.count = 0
@@ -423,7 +423,7 @@ def split(trouble: Trouble) -> None:
     for one in names:
         for other in names:
             if one in half and other not in half:
-                trouble.at(mended_ms, lambda one=one, other=other: _mend(trouble, one, other))  # type: ignore[misc]
+                trouble.at(mended_ms, lambda one=one, other=other: mend(trouble, one, other))  # type: ignore[misc]
 
 
 Troublemaker = Callable[[Trouble], None]

@@ -3,6 +3,9 @@
 
 Every node has one interface on every medium. A Wire without a peer reaches all others that listen on the medium; one
 with a peer reaches the node whose address it is (`ADDRESS:PORT`, the address alone counts).
+
+A machine that runs while its heartbeat does not answers a packet with ICMP's "port unreachable", which has the way back
+to go like any packet. As in `ha.heartbeat.io.udp`, only ucast media hear of it.
 """
 
 from __future__ import annotations
@@ -11,7 +14,9 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from ha.machine import Packet, Received, Wire
+from ha.heartbeat.core.transmitter import UNICAST
+from ha.heartbeat.msg import PortClosed
+from ha.machine import Message, Packet, Received, Wire
 
 if TYPE_CHECKING:
     from random import Random
@@ -24,8 +29,21 @@ MAX_PACKET_BYTES = 65_507
 
 PORT = 694
 
+UCAST_MEDIA = ("ucast eth0", "ucast eth1")
+
 PING_ADDRESS = "192.0.2.254"
 """The router, where a configuration has a ping node."""
+
+
+def address_of(number: int) -> str:
+    """Of the node with that number, on every medium."""
+    return f"10.0.0.{number}"
+
+
+def ucast_lines(nodes: tuple[str, ...], own: str, media: int) -> list[str]:
+    """For the ha.cf of one of the nodes, less the lines that name itself, which its daemon would pass over."""
+    others = [address_of(number) for number, name in enumerate(nodes, start=1) if name != own]
+    return [f"{medium} {address}" for medium in UCAST_MEDIA[:media] for address in others]
 
 
 class Weather(Struct):
@@ -51,6 +69,8 @@ class Network:
         self.weather = Weather()
         self.cuts: set[tuple[str, str, str]] = set()
         """(from node, to node, medium or "" for all media): nothing passes."""
+        self.rejecting: set[tuple[str, str, str]] = set()
+        """Those of the cuts that a firewall makes which says that the port is closed."""
         self.exiles: set[str] = set()
         """Nodes that reach only each other, whatever is healed."""
         self.silent_pings: set[str] = set()
@@ -64,11 +84,17 @@ class Network:
     def cut(self, sender: str, receiver: str, medium: str = "") -> None:
         self.cuts.add((sender, receiver, medium))
 
+    def reject(self, sender: str, receiver: str, medium: str = "") -> None:
+        self.cut(sender, receiver, medium)
+        self.rejecting.add((sender, receiver, medium))
+
     def heal(self, sender: str, receiver: str) -> None:
         self.cuts = {cut for cut in self.cuts if cut[:2] != (sender, receiver)}
+        self.rejecting &= self.cuts
 
     def heal_all(self) -> None:
         self.cuts.clear()
+        self.rejecting.clear()
 
     def is_cut(self, sender: str, receiver: str, medium: str) -> bool:
         if (sender in self.exiles) != (receiver in self.exiles):
@@ -83,6 +109,9 @@ class Network:
             return
         receivers = self._receivers(sender, wire)
         self.sent += len(receivers)
+        for node in receivers if self.rejecting else ():
+            if not self.rejecting.isdisjoint((sender.name, node.name, medium) for medium in ("", wire.medium)):
+                self.say_closed(sender, node, wire.medium)
         if self.cuts or self.exiles:
             reached = [node for node in receivers if not self.is_cut(sender.name, node.name, wire.medium)]
             self.lost += len(receivers) - len(reached)
@@ -98,6 +127,20 @@ class Network:
             self._carry(receiver, source, packet)
             if self.weather.duplication and self.chance.random() < self.weather.duplication:
                 self._carry(receiver, source, packet)
+
+    def say_closed(self, hearer: Node, about: Node, medium: str) -> None:
+        """Somebody tells `hearer` that nobody listens at the port of `about`, be it true or not."""
+        if medium.startswith(UNICAST):
+            self._carry(hearer, Wire(medium, about.endpoint), PortClosed())
+
+    def _refuse(self, receiver: Node, source: Wire) -> None:
+        """The kernel's answer to a packet that no process takes."""
+        if not source.medium.startswith(UNICAST) or not receiver.powered or receiver.paused:
+            return
+        for sender in self._receivers(receiver, source):
+            is_lost = self.chance.random() < self.weather.loss or self._lost_on_cables(receiver.name, sender.name)
+            if not is_lost and not self.is_cut(receiver.name, sender.name, source.medium):
+                self.say_closed(sender, receiver, source.medium)
 
     def _lost_on_cables(self, sender: str, receiver: str) -> bool:
         lossy = self.lossy_nodes
@@ -120,7 +163,7 @@ class Network:
             self._owners[wire.peer] = [node for node in nodes if node.address == wire.peer.rsplit(":", 1)[0]]
         return self._owners[wire.peer]
 
-    def _carry(self, receiver: Node, source: Wire, packet: Packet) -> None:
+    def _carry(self, receiver: Node, source: Wire, packet: Message) -> None:
         delay_us = self.weather.delay_us
         if self.weather.jitter_us:
             delay_us += self.chance.randrange(self.weather.jitter_us)
@@ -128,8 +171,10 @@ class Network:
             delay_us += self.chance.randrange(self.weather.reordering_us)
         self.world.agenda.after(delay_us, lambda: self._arrive([receiver], source, packet))
 
-    def _arrive(self, receivers: list[Node], source: Wire, packet: Packet) -> None:
+    def _arrive(self, receivers: list[Node], source: Wire, packet: Message) -> None:
         for receiver in receivers:
             heartbeat = receiver.processes.get("heartbeat")
             if heartbeat is not None:
                 heartbeat.post(Received(source, packet))
+            elif isinstance(packet, Packet):
+                self._refuse(receiver, source)

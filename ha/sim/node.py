@@ -11,7 +11,7 @@ from ha.sim.agents import Agents
 from ha.sim.clock import NodeClock
 from ha.sim.disk import Disk
 from ha.sim.links import Connection
-from ha.sim.network import PORT
+from ha.sim.network import PORT, address_of
 from ha.sim.process import Process
 from ha.sim.supervision import RmdTwin, Supervisor
 
@@ -29,7 +29,7 @@ class Node:
         self.world = world
         self.name = name
         self.number = number
-        self.address = f"10.0.0.{number}"
+        self.address = address_of(number)
         self.endpoint = f"{self.address}:{PORT}"
         self.clock = NodeClock()
         self.disk = Disk(world.chance(f"disk/{name}"), is_lazy=world.options.get("disks") == "lazy")

@@ -8,7 +8,7 @@ from random import Random
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.sim import turmoil
+from ha.sim import closed_ports, turmoil
 from ha.sim.administrators import ADMINISTRATORS, MECHANICS, WITH_FENCING, strike_at_migration
 from ha.sim.faults import (
     EVERYTHING,
@@ -80,6 +80,11 @@ EXILE_SEEDS = 9_000_000
 HASTY_SEEDS = 10_000_000
 """From here on there is no exile: agents are slow, and operators keep changing their minds."""
 
+UCAST_SEEDS = 11_000_000
+"""Clusters of seeds from here on are as the first ones, but speak by ucast and so hear of closed ports, truly or not:
+see `ha.sim.closed_ports`."""
+UCAST_ADAPTIVE_SHARE = 0.8
+
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 
@@ -141,6 +146,8 @@ class Plan(Struct, frozen=True):
     chained: bool = True
     """Three resources stop one after the other. The grace is made for that, and has time to spare on most nodes."""
 
+    ucast: bool = False
+
     variations: tuple[str, ...] = ()
     """Lines that are merged into the configuration."""
 
@@ -148,7 +155,12 @@ class Plan(Struct, frozen=True):
 
     @property
     def troublemakers(self) -> tuple[Troublemaker, ...]:
-        return self._of_its_kind() + MECHANICS * 3 * self.mechanics
+        return self._of_its_kind() + MECHANICS * 3 * self.mechanics + self._with_closed_ports() * self.ucast
+
+    def _with_closed_ports(self) -> tuple[Troublemaker, ...]:
+        if self.profile == "workers":
+            return closed_ports.UNNOTICED
+        return (closed_ports.HARMLESS + closed_ports.WITH_FENCING * self.fencing) * 3
 
     def _of_its_kind(self) -> tuple[Troublemaker, ...]:
         base = EVERYTHING + WITH_FENCING if self.fencing else SELF_FENCING if self.watchdog_ms else HARMLESS
@@ -175,6 +187,7 @@ class Plan(Struct, frozen=True):
             "media": str(self.media), "profile": self.times, "older": f"n{self.older}",
             "tie_breaker": self.tie_breaker, "detector": self.detector, "ground": self.ground,
             **({"watchdog": str(self.watchdog_ms)} if self.watchdog_ms else {}),
+            **({"medium": "ucast"} if self.ucast else {}),
             **({"disks": "lazy"} if self.exile else {}),
             **({"listed": str(self.nodes), "autojoin": self.autojoin} if self.newcomers else {}),
         }  # fmt: skip
@@ -190,6 +203,9 @@ def plan(seed: int, ground: str = "heartbeat") -> Plan:
 
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= UCAST_SEEDS:
+        detector = "adaptive" if chance.random() < UCAST_ADAPTIVE_SHARE else "fixed"
+        return replace(plan(seed % BUSY_SEEDS), ucast=True, detector=detector, newcomers=0, autojoin="none")
     if seed >= HASTY_SEEDS:
         return _hasty(chance)
     if seed >= EXILE_SEEDS:

@@ -26,7 +26,7 @@ from ha.sim import rings
 from ha.sim.adapters import cib, lrm, pe, register, stonith
 from ha.sim.administrators import LIVE
 from ha.sim.configuration import ConfigurationError
-from ha.sim.network import PING_ADDRESS
+from ha.sim.network import PING_ADDRESS, ucast_lines
 from ha.sim.plan import REPLICA, Plan
 from ha.sim.promises import all_promises
 from ha.sim.world import Service, Setup, Stack, WorkerKind, World, Wrap
@@ -63,17 +63,21 @@ def keys() -> AuthKeys:
 def settings(setup: Setup) -> HaCf:
     """Options: `profile` default or fast, `media` 1 or 2, `tie_breaker` register or ping; `detector`, `deadtime`,
     `warntime` and `autojoin` as in ha.cf. `listed`: so many nodes are in ha.cf; the others have the same one with
-    `autojoin any`. `weights`: as `n1:3,n2:0`."""
+    `autojoin any`. `weights`: as `n1:3,n2:0`. `medium`: ucast, else they are bcast."""
     listed = setup.nodes[: int(setup.options.get("listed", len(setup.nodes)))]
     options = setup.options if setup.node in listed else {**setup.options, "autojoin": "any"}
+    if options.get("medium") == "ucast":
+        lines = ucast_lines(listed, setup.node, int(options.get("media", "1")))
+        return _ha_cf_of(listed, {**options, "media": "0"}, *lines)
     return _ha_cf_of(listed, options)
 
 
-def _ha_cf_of(nodes: tuple[str, ...], options: dict[str, str]) -> HaCf:
+def _ha_cf_of(nodes: tuple[str, ...], options: dict[str, str], *more: str) -> HaCf:
     return ha_cf(
         nodes, options.get("profile", "default"), int(options.get("media", "1")), options.get("tie_breaker", ""),
         *(f"{name} {options[name]}" for name in ("deadtime", "warntime", "detector", "autojoin") if name in options),
         *(f"node_weight {weight.replace(':', ' ')}" for weight in options.get("weights", "").split(",") if weight),
+        *more,
     )  # fmt: skip
 
 

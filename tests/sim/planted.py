@@ -20,7 +20,7 @@ from ha.ccm.msg import Accept, Casts, MembershipEvent
 from ha.cib.model.stop_chain import StopOrder
 from ha.cib.model.store import PublishCib
 from ha.cib.msg import Answer, Lead, Write, Written
-from ha.heartbeat.msg import Deliver, NothingRuns
+from ha.heartbeat.msg import Deliver, NodeState, NodeStatus, NothingRuns, PortClosed
 from ha.lrm.model.execution import RunAgent
 from ha.lrm.model.records import RESOURCE_PREFIX, ResourceRecord, decode
 from ha.lrm.msg import ARRIVES_FROM, History, OperationResult, Resource
@@ -38,9 +38,11 @@ from ha.machine import (
     Send,
     Started,
     Stopping,
+    Wire,
 )
 from ha.pe.model.history import UNDER_WAY
 from ha.runner.model import Adopted
+from ha.sim.network import PORT, address_of
 from ha.stonith.model.execution import FenceAgentResult
 from ha.stonith.msg import Fenced, FenceNode, FencesItself
 
@@ -289,6 +291,33 @@ class PoliteHeartbeat(Planted):
         return super().step(event, now)
 
 
+class RashHeartbeat(Planted):
+    """Takes a closed port for the node's death, at once."""
+
+    worker = "heartbeat"
+    verdict: NodeState = "dead"
+
+    def __init__(self, inner: Machine, node: str) -> None:
+        super().__init__(inner, node)
+        self.told: dict[str, NodeStatus] = {}
+
+    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+        for effect in effects:
+            if isinstance(effect, Send) and isinstance(effect.message, NodeStatus):
+                self.told[f"{address_of(int(effect.message.node[1:]))}:{PORT}"] = effect.message
+        match event:
+            case Received(Wire(peer=peer), PortClosed()) if peer in self.told and self.told[peer].state == "active":
+                self.told[peer] = replace(self.told[peer], state=self.verdict)
+                return [*effects, Send(Local("ccm"), self.told[peer])]
+        return effects
+
+
+class GullibleHeartbeat(RashHeartbeat):
+    """Takes a closed port for proof that nothing runs there any more: no fence, no grace."""
+
+    verdict = "left"
+
+
 class TrustingCrmd(Planted):
     """Takes every loss for a goodbye: no grace, no fencing."""
 
@@ -424,6 +453,8 @@ PLANTS: tuple[Plant, ...] = (
     Plant("a start before the fence is confirmed", HastyStonith, "P1", likely=5),
     Plant("a fence device that failed taken for one that confirmed", CredulousStonith, "P1", likely=15),
     Plant("a goodbye while resources run", PoliteHeartbeat, "P4", likely=8),
+    Plant("a closed port taken for death", RashHeartbeat, "P4", likely=11000008),
+    Plant("a closed port taken for a goodbye", GullibleHeartbeat, "P1", likely=11000009),
     Plant("a loss taken for a goodbye", TrustingCrmd, "P1", likely=36),
     Plant("a start before the watchdog has acted", ImpatientCrmd, "P1", likely=1006),
     Plant("a fence before the watchdog has acted", ImpatientStonith, "P1", likely=73),

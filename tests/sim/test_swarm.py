@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.sim.plan import EXILE_SEEDS, GIVING_UP_SEEDS, HASTY_SEEDS
+from ha.sim.plan import EXILE_SEEDS, GIVING_UP_SEEDS, HASTY_SEEDS, UCAST_SEEDS
 
 ROOT = Path(__file__).parents[2]
 SEEDS = int(os.environ.get("HA_SIM_SEEDS", "300"))
@@ -59,7 +59,7 @@ def sim(*arguments: str) -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.parametrize(
     ("first", "count"),
-    [(1, SEEDS // 2), (GIVING_UP_SEEDS, SEEDS // 6), (EXILE_SEEDS, SEEDS // 6), (HASTY_SEEDS, SEEDS // 6)],
+    [(1, SEEDS // 2), *((first, SEEDS // 6) for first in (GIVING_UP_SEEDS, EXILE_SEEDS, HASTY_SEEDS, UCAST_SEEDS))],
 )
 def test_the_swarm_is_green(first: int, count: int) -> None:
     done = sim("swarm", "--seeds", f"{first}..{first + count - 1}", "--jobs", "2")
