@@ -40,13 +40,13 @@ def running(nodes: list[HeartbeatNode], start: bool = True) -> Iterator[list[Hea
             node.kill()
 
 
-def ucast(folder: Path, count: int = 2) -> list[HeartbeatNode]:
+def ucast(folder: Path, count: int = 2, config: str = CONFIG) -> list[HeartbeatNode]:
     """The same ucast lines for all: each ignores the one that names itself."""
     ports = free_ports(count)
     names = [f"n{number}" for number in range(1, count + 1)]
     lines = [f"ucast lo 127.0.0.1:{port}" for port in ports]
     return [
-        HeartbeatNode(folder, name, names, [f"bindaddr 127.0.0.1:{port}", *lines], CONFIG)
+        HeartbeatNode(folder, name, names, [f"bindaddr 127.0.0.1:{port}", *lines], config)
         for name, port in zip(names, ports, strict=True)
     ]
 
@@ -108,6 +108,17 @@ def test_a_restarted_heartbeat_keeps_its_place(pair: list[HeartbeatNode]) -> Non
     wait_for(lambda: "stays active: its heartbeat restarted" in pair[0].said(), "n1 hears of the restart")
     all_active(pair)
     assert "active => dead" not in pair[0].said()
+
+
+def test_the_kernel_tells_of_a_killed_heartbeat(short_path: Path) -> None:
+    """Nodes that have just met would wait for deadtime, which is longer than this test waits."""
+    nodes = ucast(short_path, config="keepalive 100ms\ndeadtime 300\ninitdead 600\ndetector adaptive 1")
+    with running(nodes):
+        all_active(nodes)
+        nodes[1].kill()
+        wait_for(lambda: nodes[0].state_of("n2") == "dead", "n2 is dead for n1")
+        told = CliRunner().invoke(main, ["membership", "why", "n2", "--root", nodes[0].root.prefix])
+        assert "its port is closed, first said" in told.output
 
 
 def test_a_frozen_node_accuses_nobody_when_it_wakes(pair: list[HeartbeatNode]) -> None:

@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A dead process on a live kernel, in the whole cluster: fencing begins early, and nothing else is cut short."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+
+from ha.heartbeat.msg import PortClosed
+from ha.machine import Effect, Event, Packet, Received, Wire
+from ha.sim.agenda import MS
+from ha.sim.closed_ports import end_stack
+from ha.sim.cluster import Cluster
+from ha.sim.process import Process
+from ha.sim.stack import make_world
+from ha.sim.world import Watcher
+from tests.sim.test_cluster import NODES, WORDS, configure
+
+LEAST_MS, DEADTIME_MS = 1_000, 3_000
+FIXED = {"medium": "ucast", "deadtime": "3"}
+ADAPTIVE = {**FIXED, "detector": "adaptive 1"}
+SOON_MS = LEAST_MS + 600
+"""A view is agreed on by then, though packets are lost."""
+OUTAGE_MS, LEARN_MS = 1_100, 30_000
+UNFENCED = ["property stonith-enabled=false", *WORDS[2:]]
+
+
+class Ears(Watcher):
+    """What n1 and n3 get from n2's address."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.endpoint = cluster.node("n2").endpoint
+        self.heard_us: dict[str, int] = {}
+        self.hints = 0
+        cluster.world.watch(self)
+
+    def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None:
+        match event:
+            case Received(Wire(peer=self.endpoint), Packet()):
+                self.heard_us[process.node.name] = process.world.agenda.now_us
+            case Received(Wire(peer=self.endpoint), PortClosed()):
+                self.hints += 1
+
+
+def serving(options: dict[str, str], words: list[str] = WORDS, seed: int = 1) -> Cluster:
+    """web runs on n2, and the detectors have learnt that the network loses packets, and at times all for a second."""
+    cluster = Cluster(make_world(NODES, options, seed))
+    cluster.start(NODES)
+    cluster.world.run_for(1_000)
+    configure(cluster, "n3", words)
+    cluster.run_until_idle()
+    weather = cluster.world.network.weather
+    weather.loss = 1.0
+    cluster.world.run_for(OUTAGE_MS)
+    weather.loss, weather.jitter_us = 0.05, 20_000
+    cluster.world.run_for(LEARN_MS)
+    assert cluster.places() == {"web": ["n2"]}
+    return cluster
+
+
+def stack_dies(cluster: Cluster) -> None:
+    end_stack(cluster.node("n2"))
+
+
+def power_fails(cluster: Cluster) -> None:
+    cluster.power_off("n2")
+
+
+def failover_ms(cluster: Cluster, fault: Callable[[Cluster], None], *acts: str) -> list[int]:
+    """When each act first happens, counted from the last packet of n2 to whom has missed it longest."""
+    world, ears = cluster.world, Ears(cluster)
+    world.run_for(DEADTIME_MS)
+    lines = len(world.trace)
+    fault(cluster)
+    assert world.run_while(lambda: cluster.places().get("web", ["n2"]) == ["n2"], 120_000)
+    heard_ms = min(ears.heard_us.values()) // MS
+    return [next(line.at_us for line in world.trace[lines:] if act in line.text) // MS - heard_ms for act in acts]
+
+
+FENCING = ("reboot n2", "reboot n2: confirmed", "web start")
+
+
+def test_a_dead_stack_is_fenced_sooner_than_a_dead_machine() -> None:
+    ordered_ms, confirmed_ms, started_ms = failover_ms(serving(ADAPTIVE), stack_dies, *FENCING)
+    without_hint_ms, *_ = failover_ms(serving(ADAPTIVE), power_fails, *FENCING)
+    assert LEAST_MS <= ordered_ms < SOON_MS < without_hint_ms
+    assert ordered_ms < confirmed_ms <= started_ms
+
+
+def test_a_fixed_deadtime_is_waited_for() -> None:
+    ordered_ms, *_ = failover_ms(serving(FIXED), stack_dies, *FENCING)
+    assert ordered_ms >= DEADTIME_MS
+
+
+def test_without_fencing_the_grace_is_kept_for_a_node_whose_firewall_lies() -> None:
+    """It is given up at the least deadtime, notices only at deadtime that it is alone, and has stopped in time."""
+
+    def rejects(cluster: Cluster) -> None:
+        for other in ("n1", "n3"):
+            cluster.world.network.reject(other, "n2")
+            cluster.world.network.cut("n2", other)
+
+    cluster = serving(ADAPTIVE, [*UNFENCED, "property takeover-grace=30s"])
+    dead_ms, stopped_ms, started_ms = failover_ms(cluster, rejects, "n2: active => dead", "web stop", "web start")
+    assert LEAST_MS <= dead_ms < SOON_MS < stopped_ms < LEAST_MS + 30_000 <= started_ms
+
+
+def test_a_heartbeat_that_is_replaced_costs_nothing() -> None:
+    cluster = serving(ADAPTIVE)
+    world, ears, lines = cluster.world, Ears(cluster), len(cluster.world.trace)
+    for _ in range(40):
+        cluster.kill("n2", "heartbeat")
+        world.run_for(2_013)  # out of step with the keepalives
+    assert ears.hints > 0
+    assert [line for line in world.trace[lines:] if line.kind == "fence" or "=> dead" in line.text] == []
+    assert cluster.places() == {"web": ["n2"]}
+
+
+@pytest.mark.parametrize(
+    ("medium", "more", "is_told"),
+    [
+        ("ucast", lambda cluster: None, True),
+        ("bcast", lambda cluster: None, False),
+        ("ucast", power_fails, False),
+        ("ucast", lambda cluster: cluster.node("n2").pause(), False),
+        ("ucast", lambda cluster: cluster.cut("n1", "n2", both_ways=False), False),
+        ("ucast", lambda cluster: cluster.cut("n2", "n1", both_ways=False), False),
+        ("ucast", lambda cluster: cluster.world.network.lossy_nodes.update(n2=1.0), False),
+    ],
+    ids=["told", "bcast", "off", "paused", "no way there", "no way back", "all is lost"],
+)
+def test_only_a_running_kernel_within_reach_tells(medium: str, more: Callable[[Cluster], None], is_told: bool) -> None:
+    cluster = Cluster(make_world(NODES[:2], {"medium": medium, "layers": "ground"}, 1))
+    cluster.start(NODES[:2])
+    cluster.world.run_for(2_100)
+    ears = Ears(cluster)
+    stack_dies(cluster)
+    more(cluster)
+    cluster.world.run_for(1_000)
+    assert bool(ears.hints) == is_told
