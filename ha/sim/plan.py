@@ -198,7 +198,7 @@ def plan(seed: int, ground: str = "heartbeat") -> Plan:
     drawn = _drawn(seed)
     if ground == drawn.ground:
         return drawn
-    return replace(drawn, ground=ground, tie_breaker="", newcomers=0, disaster=False, detector="fixed")
+    return replace(drawn, ground=ground, tie_breaker="", newcomers=0, disaster=False, detector="fixed", ucast=False)
 
 
 def _drawn(seed: int) -> Plan:
