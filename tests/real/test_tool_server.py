@@ -18,7 +18,6 @@ import pytest
 
 from ha.cli.exit_codes import Exit
 from ha.cli.server import desk
-from ha.cli.server.request import OPENING, number
 from ha.root import Root
 from tests.real.test_starts import BIN, CALLS, one_node
 from tests.real.waiting import wait_for
@@ -184,20 +183,6 @@ def test_those_who_say_nothing_keep_nobody_out(node: dict[str, str]) -> None:
         for _ in range(2 * desk.MAX_SILENT):
             stack.enter_context(socket.socket(socket.AF_UNIX)).connect(Root(node["HA_ROOT"]).socket_address("toolsd"))
         wait_for(lambda: is_served(node), "a call is served all the same")
-
-
-def test_a_request_of_another_version_or_of_nobody_is_no_call() -> None:
-    def is_call(body: bytes, *, waits: bool) -> bool:
-        ours, theirs = socket.socketpair()
-        with ours, theirs:
-            theirs.sendall(number(len(body)) + body)
-            if not waits:
-                theirs.close()
-            return desk.is_call(ours)
-
-    assert is_call(OPENING + b"crm_node\0000", waits=True)
-    assert not is_call(OPENING + b"crm_node\0000", waits=False)
-    assert not is_call(b"0.0\0crm_node\0000", waits=True)
 
 
 def test_it_has_everything_loaded(node: dict[str, str], tmp_path: Path) -> None:

@@ -62,7 +62,7 @@ class Desk:
 
     def _speaks(self, connection: socket.socket) -> None:
         with self._take_out(connection):
-            if len(self._processes) < MAX_CALLS and is_call(connection):
+            if len(self._processes) < MAX_CALLS and _is_call(connection):
                 self._fork(connection)
 
     def _fork(self, connection: socket.socket) -> None:
@@ -84,7 +84,7 @@ class Desk:
         self._processes.remove(process)
 
 
-def is_call(connection: socket.socket) -> bool:
+def _is_call(connection: socket.socket) -> bool:
     """Whether somebody is still there who has begun as a tool does. What it says stays unread."""
     gone = select.poll()
     gone.register(connection, select.POLLRDHUP)

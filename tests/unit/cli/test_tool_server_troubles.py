@@ -6,12 +6,14 @@ from __future__ import annotations
 import os
 import socket
 import subprocess
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from ha.cli.server import caller
 from ha.cli.server.desk import Desk
+from ha.cli.server.request import OPENING, number
 from ha.ipc.credentials import Peer
 from ha.root import Root
 
@@ -22,9 +24,9 @@ class Loop:
     def __init__(self, root: Root) -> None:
         self.root = root
         self.notes: list[str] = []
-        self.readers: dict[int, object] = {}
+        self.readers: dict[int, Callable[[], None]] = {}
 
-    def watch(self, fd: int, on_readable: object) -> None:
+    def watch(self, fd: int, on_readable: Callable[[], None]) -> None:
         self.readers[fd] = on_readable
 
     def unwatch(self, fd: int) -> None:
@@ -34,7 +36,14 @@ class Loop:
         self.notes.append(f"{level}: {text}")
 
 
-def test_no_process_to_be_had(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("body", "stays", "is_forked_for"),
+    [(OPENING + b"crm_node", True, True), (OPENING + b"crm_node", False, False), (b"0.0\0crm_node", True, False)],
+    ids=["a call", "it has given up", "of another version"],
+)
+def test_only_a_call_is_forked_for_and_there_may_be_no_process(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, body: bytes, stays: bool, is_forked_for: bool
+) -> None:
     """The caller sees the connection end, and works by itself."""
 
     def fork() -> int:
@@ -44,9 +53,14 @@ def test_no_process_to_be_had(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
     desk.open(loop)  # type: ignore[arg-type]
     monkeypatch.setattr(os, "fork", fork)
     theirs, ours = socket.socketpair()
-    desk._take_in(ours)
-    assert theirs.recv(1) == b"" and loop.notes[0].startswith("warning: no process for a call")
-    theirs.close()
+    with theirs:
+        desk._take_in(ours)
+        theirs.sendall(number(len(body)) + body)
+        if not stays:
+            theirs.close()
+        loop.readers[ours.fileno()]()
+        assert ours.fileno() == -1
+    assert [note.startswith("warning: no process for a call") for note in loop.notes] == [True] * is_forked_for
     desk.close()
     assert not loop.readers
 
