@@ -23,7 +23,7 @@ from ha import whole_file
 from ha.apphbd.daemon import read_settings as read_apphbd_settings
 from ha.directives import ConfigError
 from ha.rmd.core.handover import Handover
-from ha.rmd.io import handover, image, pidfile
+from ha.rmd.io import handover, image, pidfile, system_calls
 from ha.rmd.io.configuration import read_settings
 from ha.rmd.io.directories import KEPT_STANZAS, DirectoryError, keep_stanzas, prepare, stanzas
 from ha.rmd.io.loop import STOP_ASKED, RootSupervisor
@@ -54,6 +54,9 @@ def main_cli(arguments: Sequence[str] | None = None) -> int:
         options = parser().parse_args(arguments)
         root = Root.choose(options.root)
         os.environ["HA_ROOT"] = root.prefix
+        if not options.status and options.takeover is None and (lacking := system_calls.lacking()):
+            print(f"rmd: {lacking}", file=sys.stderr)
+            return EXIT_FAILED
         if options.stop:
             return _stop(root)
         if options.reload:
