@@ -42,6 +42,16 @@ def replace(target: Path, data: bytes, *, mode: int = 0o600, durable: bool = Tru
         sync_folder(target.parent)
 
 
+def exists(path: Path) -> bool:
+    """Raises OSError where that cannot be found out. From Python 3.14 on `Path.exists` says no then, and what lies on
+    a failing disk would count as never written."""
+    try:
+        path.stat()
+    except (FileNotFoundError, NotADirectoryError):
+        return False
+    return True
+
+
 def write_all(descriptor: int, data: bytes) -> None:
     view = memoryview(data)
     while view:

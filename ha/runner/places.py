@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import os
 import re
+import stat
 import sys
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -68,12 +69,18 @@ def _choose(
 
 
 def find(directories: tuple[Path, ...], name: str, provider: str = "") -> Path | None:
-    """The first file of that name; None when there is none or the name is no agent's name."""
+    """The first file of that name; None when there is none or the name is no agent's name. One that cannot be
+    looked at is there: executing it tells what is wrong, and its resource is not taken for one that cannot run here."""
     if not AGENT_NAME.fullmatch(name) or (provider and not AGENT_NAME.fullmatch(provider)):
         return None
     for directory in directories:
         path = directory / provider / name
-        if path.is_file():
+        try:
+            if stat.S_ISREG(path.stat().st_mode):
+                return path
+        except (FileNotFoundError, NotADirectoryError):
+            continue
+        except OSError:
             return path
     return None
 

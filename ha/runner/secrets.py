@@ -16,6 +16,7 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
+from ha import whole_file
 from ha.root import Root
 
 MAGIC = "lrm://"
@@ -92,7 +93,7 @@ def all_secrets(root: Root) -> list[tuple[str, str, str]]:
     found = []
     directory = secrets_dir(root)
     try:
-        if not directory.is_dir():
+        if not whole_file.exists(directory):
             return []
     except OSError as error:
         raise SecretError(f"the secrets in {directory} cannot be read: {error.strerror}") from error

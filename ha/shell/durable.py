@@ -32,14 +32,14 @@ def load(folder: Path) -> dict[str, bytes]:
     """Everything that was persisted, by name, in the order of the names. An absent folder is an empty state.
 
     Raises DurableError, OSError."""
-    if not folder.is_dir():
+    if not whole_file.exists(folder) or not folder.is_dir():
         return {}
     state: dict[str, bytes] = {}
     for path in sorted(folder.iterdir()):
         if path.name.endswith(whole_file.SUFFIX):
             path.unlink()  # a crash left it half written; nobody else writes here
             continue
-        if not path.is_file():
+        if not whole_file.exists(path) or not path.is_file():
             continue
         is_pair = path.name.endswith(pair_file.SUFFIX)
         limit = MAX_PAIR_BYTES if is_pair else MAX_PERSISTED_BYTES

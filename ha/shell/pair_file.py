@@ -51,7 +51,7 @@ class PairFile:
         self._serial = 0
         self._place_bytes = 0
         self._descriptor = -1
-        if path.exists():
+        if whole_file.exists(path):
             contents = path.read_bytes()
             self._serial, _ = read(contents)
             self._open(len(contents) // 2)

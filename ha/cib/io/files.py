@@ -23,7 +23,7 @@ from ha.cib.model.parse import MAX_DOCUMENT_BYTES
 from ha.cib.model.refusal import Refusal
 from ha.cib.model.store import CheckpointCib
 from ha.cib.msg import Version
-from ha.whole_file import drop_oldest, sync_folder, write_all
+from ha.whole_file import drop_oldest, exists, sync_folder, write_all
 
 MAX_BACKUPS = 100
 MAX_DROPPED = 50
@@ -71,7 +71,7 @@ class CibFiles:
     def _load_document(self, notes: list[str]) -> bytes:
         """cib.xml, or the newest backup that is whole. Damaged files are put aside, not deleted."""
         for path in [self.folder / "cib.xml", *self._backups()]:
-            if not path.exists():
+            if not exists(path):
                 continue
             data, fault = _read_document(path)
             if not fault:
@@ -103,7 +103,7 @@ class CibFiles:
     def _load_journal(self, notes: list[str]) -> tuple[bytes, ...]:
         path = self.folder / "journal"
         self.close()
-        size = path.stat().st_size if path.exists() else 0
+        size = path.stat().st_size if exists(path) else 0
         if size > MAX_JOURNAL_FILE_BYTES:
             raise OSError(f"{path} is {size} bytes long; the limit is {MAX_JOURNAL_FILE_BYTES}")
         data = path.read_bytes() if size else b""
@@ -150,7 +150,7 @@ class CibFiles:
         path, sig = self.folder / "cib.xml", self.folder / "cib.xml.sig"
         data = request.xml + b"\n"
         old = _digest_in_force(path, sig)
-        if request.backup and path.exists():
+        if request.backup and exists(path):
             self._back_up(path, sig)
         # Each name is certain before the next is replaced: a power cut may otherwise keep the later one alone, and a
         # new document without its digest, or a new journal without its document, has lost what the old ones held.
@@ -168,12 +168,12 @@ class CibFiles:
     def _back_up(self, path: Path, sig: Path) -> None:
         number = self._next_backup()
         newest = self.folder / f"cib-{(number - 1) % MAX_BACKUPS}.raw"
-        if newest.exists() and os.path.samefile(newest, path):
+        if exists(newest) and os.path.samefile(newest, path):
             return  # by a checkpoint that failed afterwards: repeated, it would push out all others
         for source, target in ((path, f"cib-{number}.raw"), (sig, f"cib-{number}.raw.sig")):
-            if source.exists():
+            if exists(source):
                 temporary = self.folder / (target + ".new")
-                if temporary.exists():
+                if exists(temporary):
                     os.unlink(temporary)
                 os.link(source, temporary)
                 os.replace(temporary, self.folder / target)
@@ -197,7 +197,7 @@ class CibFiles:
 
 def _digest_in_force(path: Path, sig: Path) -> list[str]:
     """That of the document, unless it is damaged. After a checkpoint that failed it is not the first in `sig`."""
-    known = sig.read_text(encoding="ascii", errors="replace").split() if sig.exists() else None
+    known = sig.read_text(encoding="ascii", errors="replace").split() if exists(sig) else None
     try:
         digest = _hash(path.read_bytes())
     except OSError:  # what cannot be read can still be replaced
@@ -211,7 +211,7 @@ def _read_document(path: Path) -> tuple[bytes, str]:
         return b"", f"larger than {MAX_DOCUMENT_BYTES} bytes"
     data = path.read_bytes()
     sig = path.with_name(path.name + ".sig")
-    if sig.exists() and _hash(data) not in sig.read_text(encoding="ascii", errors="replace").split():
+    if exists(sig) and _hash(data) not in sig.read_text(encoding="ascii", errors="replace").split():
         return data, f"it does not match its digest in {sig.name} (edit the CIB with cibadmin, or remove the .sig file)"
     try:
         Document.from_bytes(data)

@@ -193,3 +193,13 @@ def test_checkpoints_that_fail_leave_the_cib_its_digest(tmp_path: Path, by_hand:
         with pytest.raises(OSError, match="No space"):
             files.checkpoint(CheckpointCib(EMPTY, (), Version(0, 2, 1), backup=False))
     assert CibFiles(tmp_path).load() == (xml, (), ())
+
+
+@pytest.mark.parametrize("name", ["cib.xml", "cib.xml.sig", "journal"])
+def test_a_file_that_cannot_be_looked_at_is_not_taken_for_absent(tmp_path: Path, name: str) -> None:
+    """A loop of links stands for a disk that fails. The node would begin without what it has acknowledged."""
+    checkpoint(CibFiles(tmp_path), 1, b"acknowledged")
+    (tmp_path / name).unlink()
+    (tmp_path / name).symlink_to(name)
+    with pytest.raises(OSError, match="symbolic links"):
+        CibFiles(tmp_path).load()

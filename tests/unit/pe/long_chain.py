@@ -19,7 +19,8 @@ from ha.pe.core.engine import schedule
 from ha.pe.model.document import CibError
 from tests.unit.pe.small_cib import NOW, absent, cib, primitive, running
 
-STACK_BYTES = 64 * 1024
+STACK_BYTES = (64 if sys.version_info < (3, 14) else 96) * 1024
+"""Python 3.14 keeps a margin for itself."""
 STANDBY = '<rsc_location id="off" rsc-pattern=".*" node="n1" score="-INFINITY"/>'
 
 

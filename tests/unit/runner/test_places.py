@@ -66,3 +66,9 @@ def test_agents_find_our_commands_also_by_a_whole_path() -> None:
     assert {"attrd_updater", "crm_attribute", "crm_master", "crm_node", "crm_resource"} <= {
         path.name for path in commands.iterdir()
     }
+
+
+def test_an_agent_that_cannot_be_looked_at_is_not_called_absent(tmp_path: Path) -> None:
+    """A loop of links stands for a disk that fails. "Not installed" would say that its resource cannot be running."""
+    (tmp_path / "db").symlink_to("db")
+    assert find((tmp_path,), "db") == tmp_path / "db"

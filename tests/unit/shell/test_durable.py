@@ -93,3 +93,12 @@ def test_a_removed_file_comes_back(tmp_path: Path) -> None:
     (tmp_path / "state").rmdir()
     store.save(Persist("view", b"two"))
     assert durable.load(tmp_path / "state") == {"view": b"two"}
+
+
+@pytest.mark.parametrize("name", ["ccm", "ccm/state"])
+def test_what_cannot_be_looked_at_is_no_empty_state(tmp_path: Path, name: str) -> None:
+    """A loop of links stands for a disk that fails. Numbers that were promised would be used again."""
+    (tmp_path / name).parent.mkdir(exist_ok=True)
+    (tmp_path / name).symlink_to(tmp_path / name)
+    with pytest.raises(OSError, match="symbolic links"):
+        durable.load(tmp_path / "ccm")
