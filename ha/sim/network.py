@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from ha.heartbeat.core.transmitter import UNICAST
+from ha.heartbeat.model.medium import UNICAST
 from ha.heartbeat.msg import PortClosed
 from ha.machine import Message, Packet, Received, Wire
 

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.model import AuthKeys, HaCf
 from ha.heartbeat.model.ha_cf import MAX_NODES
-from ha.heartbeat.model.medium import is_socket_name
+from ha.heartbeat.model.medium import UNICAST, is_socket_name
 from ha.heartbeat.model.wire import Compression, Fields, Nonces, Value, WireError, compress, pack
 from ha.heartbeat.model.wire.sealed import SALT_BYTES
 from ha.machine import Instant, Packet, Send, Wire
@@ -19,7 +19,6 @@ MAX_BROADCAST_BYTES = 65_000  # UDP carries 65,507; a repetition may be signed b
 
 UNNUMBERED = "NS_"  # types that begin so carry no seq
 
-UNICAST = "ucast"  # ucast and ucast6: media with an address for each peer
 BROADCAST = "bcast"  # who listens there hears what is sent to its own address too
 LOOPBACK = "127."
 GUESS_MS = 100  # so long hellos go only to where the node is heard from; a wrong guess costs that much once

@@ -9,6 +9,8 @@ from typing import Literal, TypeAlias
 from msgspec import Struct
 
 MediumKind: TypeAlias = Literal["ucast", "ucast6", "mcast", "mcast6", "bcast", "serial", "ping"]
+UNICAST = "ucast"
+"""How the names of ucast and ucast6 begin: media with an address for each peer."""
 
 
 class Medium(Struct, frozen=True):
