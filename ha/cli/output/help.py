@@ -19,11 +19,22 @@ argparse._ = str  # type: ignore[attr-defined]
 `locale` for it: a twentieth of a small tool's start."""
 
 
+class _NoColours:
+    def __getattr__(self, part: str) -> str:
+        return ""
+
+
 class Help(argparse.HelpFormatter):
-    """As wide as the terminal, or as COLUMNS says."""
+    """As wide as the terminal, or as COLUMNS says, and without colours."""
+
+    _theme = _NoColours()
+    _decolor = str
 
     def __init__(self, prog: str) -> None:
         super().__init__(prog, width=_columns() - 2)
+
+    def _set_color(self, *_: object, **__: object) -> None:
+        """Python 3.14 loads its colours here, which takes longer than all else that a small tool does."""
 
 
 class Parser(argparse.ArgumentParser):
