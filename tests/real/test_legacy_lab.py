@@ -254,8 +254,11 @@ def test_api_test_of_debian_runs_against_us(pair: MixedPair) -> None:
         host.spawn(["/usr/libexec/heartbeat/api_test"], log="/var/log/api_test")
     told = {}
     for host in (pair.old, pair.ours):
-        wait_for(lambda: all(host.read("/var/log/api_test").count(a) == 10 for a in answers), "pings are answered", 30)  # noqa: B023
-        told[host.name] = host.read("/var/log/api_test").splitlines()
+        try:
+            wait_for(lambda: all(host.read("/var/log/api_test").count(a) == 10 for a in answers), "pings return", 30)  # noqa: B023
+        finally:
+            told[host.name] = host.read("/var/log/api_test").splitlines()
+            print(*told[host.name], sep="\n")  # shown when the test fails
     for lines in told.values():
         errors = [line.split("ERROR: ")[1] for line in lines if "ERROR" in line]
         assert [error for error in errors if "resource" not in error.lower()] == [

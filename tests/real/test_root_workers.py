@@ -195,7 +195,7 @@ def test_status_100_means_do_not_start_me_again() -> None:
 def test_a_program_is_executed_and_dies_with_rmd() -> None:
     with Node({"prog": {"command": "/bin/sleep 1000"}}).start() as node:
         pid = node.pid("prog")
-        assert title_of(pid).replace("\0", " ") == "/bin/sleep 1000"
+        wait_for(lambda: title_of(pid) == "/bin/sleep\x001000", "the program is executed")
         status = Path(f"/proc/{pid}/status").read_text().splitlines()
         blocked = next(line for line in status if line.startswith("SigBlk"))
         assert int(blocked.split()[1], 16) == 0
