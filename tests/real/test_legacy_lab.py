@@ -252,20 +252,22 @@ def test_api_test_of_debian_runs_against_us(pair: MixedPair) -> None:
     answers = f"type [pingreply] from [{OLD}]", f"type [pingreply] from [{OURS}]"
     for host in (pair.old, pair.ours):
         host.spawn(["/usr/libexec/heartbeat/api_test"], log="/var/log/api_test")
-    told = {}
-    for host in (pair.old, pair.ours):
-        try:
-            wait_for(lambda: all(host.read("/var/log/api_test").count(a) == 10 for a in answers), "pings return", 30)  # noqa: B023
-        finally:
-            told[host.name] = host.read("/var/log/api_test").splitlines()
-            print(*told[host.name], sep="\n")  # shown when the test fails
-    for lines in told.values():
+
+    def logs() -> list[str]:
+        return [host.read("/var/log/api_test") for host in (pair.old, pair.ours)]
+
+    try:
+        wait_for(lambda: all(log.count(answer) == 10 for log in logs() for answer in answers), "pings are answered", 30)
+    finally:
+        print(*logs(), sep="\n")  # shown when the test fails
+    told = [log.splitlines() for log in logs()]
+    for lines in told:
         errors = [line.split("ERROR: ")[1] for line in lines if "ERROR" in line]
         assert [error for error in errors if "resource" not in error.lower()] == [
             "Mandantory Parameter normalpoll is not available!"  # as with 3.0.6 itself
         ]
     for says in (f"Cluster node: {OLD}: status: active", f"node {OURS}: intf: eth0 ifstatus: up"):
-        assert all(any(says in line for line in lines) for lines in told.values()), says
+        assert all(any(says in line for line in lines) for lines in told), says
 
 
 def test_hb_api_of_debian_runs_against_us(python_2: str, pair: MixedPair) -> None:
