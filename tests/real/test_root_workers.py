@@ -6,11 +6,15 @@ from __future__ import annotations
 import os
 import re
 import signal
+import sys
 from pathlib import Path
 
 import pytest
 
 from ha.apphbd.io.realtime import HURRIED
+from ha.apphbd.msg import Clients, GetClients
+from ha.ipc.client import Connection
+from tests.real.guest import patient_rmd
 from tests.real.rmd_node import Node, alive, children_of, stat_of, title_of, titles_below
 from tests.real.waiting import wait_for
 
@@ -249,3 +253,20 @@ def test_a_worker_that_dies_too_often_has_the_node_reset_where_its_stanza_says_s
         assert "reset of this node: one was restarted more than 2 times in 60 s" in node.log()
         assert trigger.read_text() == "b"
         assert "two stops" not in node.log("two")
+
+
+def test_the_rmd_of_slow_guests_is_patient() -> None:
+    """The tests that need it take minutes, and are seldom run."""
+
+    class PatientNode(Node):
+        def command(self, *arguments: str) -> list[str]:
+            return [sys.executable, patient_rmd.__file__, "--root", self.root.prefix, *arguments]
+
+    with (
+        PatientNode({"logd": {"command": "ha.logd.daemon:main"}}).start() as node,
+        Connection.open(node.root, "apphbd", program="test") as apphbd,
+    ):
+        wait_for(lambda: node.infos()["logd"]["statename"] == "RUNNING", "logd has beaten")
+        answer = apphbd.ask(GetClients(), 20_000)
+    assert isinstance(answer, Clients)
+    assert [line.deadline_ms for line in answer.clients if line.module == "logd"] == [patient_rmd.PATIENT.deadline_ms]

@@ -6,14 +6,21 @@ Workers are forked from rmd's image, and so find what is changed here.
 
 from __future__ import annotations
 
+import socket
 import sys
 
 from ha.rmd.daemon import main_cli
-from ha.shell import PROFILE_BEATS, BeatTimes
+from ha.shell import loop
+from ha.shell.beats import Beater, BeatTimes
 
-PATIENT_MS = (1_000, 7_000, 10_000)
+PATIENT = BeatTimes(interval_ms=1_000, warntime_ms=7_000, deadline_ms=10_000)
+
+
+class PatientBeater(Beater):
+    def __init__(self, worker: str, line: socket.socket | None, times: BeatTimes, page: int | None = None) -> None:
+        super().__init__(worker, line, PATIENT, page)
+
 
 if __name__ == "__main__":
-    BeatTimes.__init__.__defaults__ = PATIENT_MS  # type: ignore[attr-defined]
-    PROFILE_BEATS["default"] = BeatTimes()
+    vars(loop)[Beater.__name__] = PatientBeater
     sys.exit(main_cli())
