@@ -246,14 +246,10 @@ class Api:
         return [(OK, [("ifname", fields.text("ifname")), ("st", "up" if link else "dead")])]
 
     def _clientstatus(self, session: Session, fields: Fields) -> list[tuple[str, Pairs]]:
-        """Of another node the answer is a message of its own, because Heartbeat 3.0.6 asks that node first."""
-        name, client = self._node(fields), fields.text("cn")
-        node = self.peers.nodes.get(name)
-        if node is None:
-            there = self.context.modules.names()
-            online = client in there or PREFIX + client in there
-            return [(OK, [("subt", RESPONSE_OF_CLIENT), *_client_state(name, client, online)])]
-        if not self._client_of(session, name, client):
+        """The answer is a message of its own, as from a Heartbeat 3.0.6 about another node. Here also about this one:
+        libhbclient may take another node's late answer for it, and would then read a response that is left over as
+        that to its next request, and so on for ever."""
+        if not self._client_of(session, self._node(fields), fields.text("cn")):
             raise BadRequest("that is no name of a client")
         return []
 

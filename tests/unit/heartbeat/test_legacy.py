@@ -242,7 +242,7 @@ def test_clients_hear_of_each_other(peer: OldPeer) -> None:
     peer.say("respond-cstatus", dest="a", result="OK", cn="other", to_id="chat", cs="online")
     assert [(m.text("t"), m.text("cs")) for m in chat.read()] == [("respond-cstatus", "online")]
     chat.say(t="hbapi-req", reqtype="clientstatus", from_id="chat", node="a", cn="chat")
-    assert [(m.text("subt"), m.text("cs")) for m in chat.read()] == [("respond-cstatus", "online")]
+    assert [(m.text("t"), m.text("cs")) for m in chat.read()] == [("respond-cstatus", "online")]
     chat.say(t="query-cstatus", cn="chat", dest="a")
     assert [(m.text("t"), m.text("cs")) for m in chat.read()] == [("respond-cstatus", "online")]
 
