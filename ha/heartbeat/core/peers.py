@@ -504,9 +504,10 @@ class Peers:
     def greeted(self, node: Node, medium: str, via: str, reached: str, met: str, asks: bool) -> None:
         """A hello says by which address it was sent, which of our addresses reach the node, and whom it has met; and
         whether it asks for the same, because our answer was lost."""
-        if asks and node.association.established:
-            node.association.answer_hello(self.context.now)
         self.context.transmitter.reached(node, reached)
+        # While we ask too, our next question is the answer: else each would call forth the other for ever.
+        if asks and node.association.established and not self.context.transmitter.seeks(node):
+            node.association.answer_hello(self.context.now)
         if met:
             self.context.transmitter.told_met(medium, met)
         # The first address is kept: of two that lead here, hellos by turns would be answered for ever.

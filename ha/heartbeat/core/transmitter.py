@@ -168,10 +168,14 @@ class Transmitter:
         return [("met", VIA.join(met))] if met else []
 
     def reached(self, node: Node, text: str) -> None:
-        """The node tells by which of our addresses it was reached. What is none of ours is passed over."""
+        """The node tells by which of our addresses it was reached. What is none of ours is passed over.
+
+        It names each medium after its own interface, which may be called otherwise here.
+        """
         for entry in text.split(VIA):
-            medium, _, peer = entry.rpartition(" ")
-            if peer and peer in self.peers.get(medium, ()):
+            theirs, _, peer = entry.rpartition(" ")
+            media = [medium for medium, peers in self.peers.items() if peer and peer in peers]
+            for medium in [theirs] if theirs in media else media:
                 node.targets[medium] = peer
 
     def is_refused(self, node: Node) -> bool:

@@ -8,6 +8,7 @@ import pytest
 from ha.heartbeat.core import modules as modules_limits
 from ha.heartbeat.core.heartbeat import Heartbeat
 from ha.heartbeat.core.incoming import MAX_FRAME_BYTES
+from ha.heartbeat.core.transmitter import Transmitter
 from ha.heartbeat.model.wire import Value, unpack
 from ha.heartbeat.msg import ModuleStatus, Transmit
 from ha.ipc import limits
@@ -304,6 +305,28 @@ def test_a_message_to_one_node_goes_to_its_address_alone() -> None:
     transmit = Received(Local("cib"), Transmit(to_node="b", to_module="cib", body=b"x"))
     assert peers_of(world.step("a", transmit)) == {"10.0.0.2:694"}
     assert peers_of(world.step("c", transmit)) == {"10.0.0.2:694"}
+
+
+def test_so_it_does_where_interfaces_have_other_names() -> None:
+    world = World(list("abc"))
+    for host, interface in zip(world.hosts.values(), ("eth0", "ens3", "bond0"), strict=True):
+        host.media, host.medium = UCAST.replace("eth0", interface), f"ucast {interface}"
+    world.start()
+    world.run(1_000)
+    assert peers_of(world.say("a", "cib", Transmit(to_node="b", to_module="cib", body=b"x"))) == {"10.0.0.2:694"}
+
+
+def test_nodes_that_cannot_learn_addresses_ask_ever_more_seldom(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each answer was a question too, and they went to and fro as fast as the network carried them."""
+    monkeypatch.setattr(Transmitter, "reached", lambda *_: None)
+    world = World(list("abc"), media=UCAST)
+    world.weather = Weather(delay_ms=(4, 8))
+    world.start()
+    world.run(10_000)
+    before = world.packets
+    world.run(10_000)
+    statuses = 3 * 3 * 10_000 // 200
+    assert world.packets - before < 2 * statuses
 
 
 @pytest.mark.parametrize("seed", range(5))

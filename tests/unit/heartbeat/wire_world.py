@@ -64,6 +64,8 @@ class Host:
     nodes: str = ""
     """Those of its ha.cf, where it is another one than the others'."""
     pair_id: str = "pair"
+    medium: str = ""
+    """What it calls its one medium, where the hosts' interfaces have different names."""
     persisted: dict[str, bytes] = field(default_factory=dict)
     core: object = None
     life: int = 0
@@ -206,7 +208,7 @@ class World:
             for _ in range(2 if self.random.random() < self.weather.doubling else 1):
                 if self.random.random() >= self.weather.loss and len(packet.data) <= self.weather.max_bytes:
                     moment = self.now + self.random.randint(*self.weather.delay_ms)
-                    self.later(moment, host, Received(Wire(wire.medium, source), packet))
+                    self.later(moment, host, Received(Wire(host.medium or wire.medium, source), packet))
 
     def later(self, moment: Instant, host: Host, event: Event) -> None:
         heapq.heappush(self.queue, (moment, next(self.count), host.name, host.life, event))
