@@ -16,12 +16,15 @@ from tests.architecture.test_house import HOUSE
 
 ABOVE = ("cib", "attrd", "stonith", "lrm", "crm", "pe", "te")
 GROUND = {module.__name__: module for module in (ccm_msg, heartbeat_msg)}
+CARRIERS = {"Transmit", "Multicast", "Deliver"}
+"""What `ha.ipc.ground` makes of a module's Send: a ground serves them, the modules above never see them."""
 
 
 def documented() -> set[str]:
-    """The words in `code` of the section on the interface."""
+    """The words in `code` of the interface's table."""
     section = (HOUSE / "docs" / "ground.md").read_text(encoding="utf-8").split("## The interface")[1].split("\n## ")[0]
-    return {word for code in re.findall(r"`([^`]+)`", section) for word in re.findall(r"\w+", code)}
+    table = "\n".join(line for line in section.splitlines() if line.startswith("|"))
+    return {word for code in re.findall(r"`([^`]+)`", table) for word in re.findall(r"\w+", code)}
 
 
 def messages_used(source: str) -> Iterator[str]:
@@ -42,6 +45,8 @@ def test_the_page_names_every_message_that_is_used_above_the_ground_or_by_the_se
     paths = sorted((HOUSE / "ha" / module).rglob("*.py"))
     assert paths
     used = {name for path in paths for name in messages_used(path.read_text(encoding="utf-8"))}
+    if module not in ABOVE:
+        used -= CARRIERS
     assert used - documented() == set(), "add it to the table of docs/ground.md, or do without"
 
 

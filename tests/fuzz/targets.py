@@ -14,7 +14,6 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from ha import __version__
 from ha.apphbd.model import notices, read_apphbd_cf, registrations, watchdog_of_ha_cf
 from ha.apphbd.model.applications import ProtocolError, Requests
 from ha.cib.model import acl_xpath
@@ -99,7 +98,7 @@ def _frames(data: bytes) -> None:
 
 def _tool_request(data: bytes) -> None:
     """Of this version, whichever that is: any other is refused at once."""
-    request.unpack(__version__.encode() + b"\0" + data)
+    request.unpack(request.OPENING + data)
 
 
 def _cib(data: bytes) -> None:

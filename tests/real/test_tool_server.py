@@ -180,9 +180,12 @@ def test_garbage_does_not_hurt_it(node: dict[str, str]) -> None:
 
 def test_those_who_say_nothing_keep_nobody_out(node: dict[str, str]) -> None:
     with contextlib.ExitStack() as stack:
-        for _ in range(2 * desk.MAX_SILENT):
-            stack.enter_context(socket.socket(socket.AF_UNIX)).connect(Root(node["HA_ROOT"]).socket_address("toolsd"))
+        silent = [stack.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(2 * desk.MAX_SILENT)]
+        for link in silent:
+            link.connect(Root(node["HA_ROOT"]).socket_address("toolsd"))
         wait_for(lambda: is_served(node), "a call is served all the same")
+        silent[0].settimeout(20)
+        assert silent[0].recv(1) == b"", "the oldest has made room"
 
 
 def test_it_has_everything_loaded(node: dict[str, str], tmp_path: Path) -> None:
