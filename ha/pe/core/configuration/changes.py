@@ -40,7 +40,8 @@ def handle_changes(cluster: Cluster) -> None:
 
 def _check_history(resource: Resource, node: Node, history: ResourceHistory) -> None:
     if resource.removed:
-        if not resource.top.is_anonymous_clone:
+        # Ours, not Pacemaker's: what the probe finds has to be stopped first.
+        if not resource.top.is_anonymous_clone and ("monitor", node) not in resource.under_way:
             schedule_cleanup(resource, node, False)
         return
     active = node in resource.active
