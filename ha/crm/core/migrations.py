@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from ha.crm.model.history import RC_NOT_RUNNING, has_migrated, parse_transition_key
+from ha.crm.model.history import RC_NOT_RUNNING, migrated_to, parse_transition_key
 from ha.crm.model.status import Migration
 from ha.lrm.msg import ARRIVES_FROM, OF_ONE_OPERATION
 from ha.pe.model.history import ANNOUNCED
@@ -40,9 +40,17 @@ class Migrations:
             self._begun.add(request.resource["id"])
         elif request.task == "stop" and request.resource["id"] not in self._begun:
             there = self.crmd.status.copy.find(request.node, request.resource["id"])
-            if there is not None and has_migrated(there.operations.values()):
+            if there is not None and migrated_to(there.operations.values()):
                 # The policy engine finishes what it finds half done, wherever the resource is wanted by now.
                 self.crmd.scheduling.follow_up = "a migration is finished that an earlier transition began"
+        elif _is_once(request, "monitor") and self._was_sent_to(request.node, request.resource["id"]):
+            # That it is not there is the result that is expected, and yet news: it was lost on its way.
+            self.crmd.scheduling.follow_up = "the target of a migration was probed"
+
+    def _was_sent_to(self, target: str, resource_id: str) -> bool:
+        status = self.crmd.status.copy
+        sources = (status.find(node, resource_id) for node in status.nodes)
+        return any(each is not None and migrated_to(each.operations.values()) == target for each in sources)
 
     def transition_begins(self) -> None:
         self._begun = set()
@@ -63,7 +71,7 @@ class Migrations:
         """Meta attributes for its order. What a probe or stop finds does not last while the resource is on its way."""
         if request.task in ("migrate_to", "migrate_from"):
             return {ANNOUNCED: "true"}
-        if request.task not in ("monitor", "stop") or request.meta.get("interval", "0") != "0":
+        if not _is_once(request, "monitor", "stop"):
             return {}
         coming = self.on_their_way(request.resource["id"], target=request.node)
         return {ARRIVES_FROM: coming[0].source} if coming else {}
@@ -78,6 +86,11 @@ class Migrations:
         for each in self.on_their_way(source=node):
             self.crmd.status.copy.drop_operation(node, each.resource_id, each.entry_id)
             self.crmd.scheduling.news(f"the migration of {each.resource_id} to {each.target} was cut short")
+
+
+def _is_once(request: RequestAction, *tasks: str) -> bool:
+    """Whether it is one of these, and does not recur."""
+    return request.task in tasks and request.meta.get("interval", "0") == "0"
 
 
 def announcement(request: RequestAction) -> RequestAction:

@@ -113,9 +113,10 @@ def leaves_active(operations: Iterable[Mapping[str, str]]) -> bool:
     return bool(last) and (_outcome(last) not in FINDS_INACTIVE or last.get("crm-debug-origin") == ARRIVAL)
 
 
-def has_migrated(operations: Iterable[Mapping[str, str]]) -> bool:
-    """Whether the last of them has sent the resource to another node."""
-    return _outcome(_last(operations)) == ("migrate_to", RC_OK)
+def migrated_to(operations: Iterable[Mapping[str, str]]) -> str:
+    """The node to which the last of them has sent the resource; "" if it has not."""
+    last = _last(operations)
+    return last.get("migrate_target", "") if _outcome(last) == ("migrate_to", RC_OK) else ""
 
 
 def is_held(operations: Iterable[Mapping[str, str]]) -> bool:
