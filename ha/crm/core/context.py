@@ -13,6 +13,8 @@ from ha.machine import Arm, Disarm, Effect, Instant, Level, Local, Message, Note
 
 ABSENT_MS = 2_000
 """A crmd gone for so long is not waited for in an election: rmd has one back in 20 ms, a frozen one in 1 s."""
+REPEAT_SHARE, MAX_REPEAT_MS = 5, 2_000
+"""What stays unanswered is said again after a fifth of the time so far: a starved member must be able to catch up."""
 
 
 class Settings(Struct, frozen=True):
@@ -73,6 +75,10 @@ class Context:
     def arm(self, timer: str, delay_ms: int) -> None:
         assert delay_ms >= 0, f"timer {timer} in the past"
         self.out.append(Arm(timer, self.now + delay_ms))
+
+    def back_off(self, timer: str, least_ms: int, since: Instant) -> None:
+        """Arm it for the next repetition of what was first said at `since`."""
+        self.arm(timer, max(least_ms, min((self.now - since) // REPEAT_SHARE, MAX_REPEAT_MS)))
 
     def disarm(self, timer: str) -> None:
         self.out.append(Disarm(timer))

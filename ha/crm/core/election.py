@@ -28,6 +28,7 @@ from ha.ccm.msg import ViewId
 from ha.cib.model.values import compare_versions
 from ha.crm.core.context import ABSENT_MS, Context
 from ha.crm.msg import AskLeader, JoinOffer, JoinRefuse, JoinRelease, JoinRequest, LeaderIs
+from ha.machine import Instant
 
 if TYPE_CHECKING:
     from ha.crm.core.crmd import Crmd
@@ -57,6 +58,7 @@ class Election:
         self.early: dict[str, JoinOffer] = {}
         self.feature_sets: dict[str, str] = {}
         self.stands_back = False
+        self._offered_at: Instant = 0
 
     @property
     def is_dc(self) -> bool:
@@ -226,7 +228,7 @@ class Election:
         self.role, self.promised, self.established = "candidate", self.context.node, False
         self.promises = {self.context.node: self._request()}
         self.context.tell_others(self._offer())
-        self.context.arm("election/offer", OFFER_REPEAT_MS)
+        self._await_answers()
         self.count()
 
     def count(self) -> None:
@@ -244,7 +246,7 @@ class Election:
         self.role, self.established = "dc", True
         self.dc_incarnation = self.context.incarnation
         self.context.disarm("election/wait")
-        self.context.arm("election/offer", OFFER_REPEAT_MS)
+        self._await_answers()
         self.crmd.became_dc()
         for node in self.context.members():
             if node != self.context.node:
@@ -384,12 +386,16 @@ class Election:
             self.leader_gone(f"the crmd of {self.promised} has been gone for {ABSENT_MS} ms")
         self.count()
 
+    def _await_answers(self) -> None:
+        self._offered_at = self.context.now
+        self.context.arm("election/offer", OFFER_REPEAT_MS)
+
     def _repeat_offer(self) -> None:
         missing = [n for n in self.context.members() if n != self.context.node and not self._has_answered(n)]
         for node in missing:
             self._offer_to(node)
         if missing:
-            self.context.arm("election/offer", OFFER_REPEAT_MS)
+            self.context.back_off("election/offer", OFFER_REPEAT_MS, self._offered_at)
         self.count()
 
     def _has_answered(self, node: str) -> bool:
@@ -403,7 +409,7 @@ class Election:
         elif self.role != "none" and node in self.context.members():
             self.promises.pop(node, None)
             self._offer_to(node)
-            self.context.arm("election/offer", OFFER_REPEAT_MS)
+            self._await_answers()
 
     def peer_down(self, node: str) -> None:
         """Heartbeat has lost touch with it: it died, or its node did, or only a heartbeat worker. A promise stands

@@ -45,6 +45,7 @@ class Join:
         self.candidates: dict[str, Candidate] = {}
         self.early: dict[str, JoinConfirm] = {}
         self.deadline: Instant = 0
+        self._acked_at: Instant = 0
         self.owes_history = False
 
     # The DC's side ---------------------------------------------------------------------------------------------------
@@ -91,6 +92,7 @@ class Join:
         # It answers the candidate's offer and then the DC's: its history is needed once.
         if self.candidates[node].ack != self._ack_of_term():
             self._ack(node)
+            self._acked_at = self.context.now
             self.context.arm("join/ack", ACK_REPEAT_MS)
 
     def _ack_of_term(self) -> JoinAck:
@@ -139,7 +141,7 @@ class Join:
         for node in waiting:
             self._ack(node)
         if waiting:
-            self.context.arm("join/ack", ACK_REPEAT_MS)
+            self.context.back_off("join/ack", ACK_REPEAT_MS, self._acked_at)
 
     def _go_on_without(self) -> None:
         """Who has not joined by now is shown as arriving; one that was a member before keeps its place (P4)."""

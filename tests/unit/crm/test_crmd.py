@@ -9,13 +9,28 @@ from ha.attrd.msg import UpdateAttribute
 from ha.ccm.msg import Member, MembershipEvent, View, ViewId
 from ha.crm import msg
 from ha.crm.core import Crmd, build
-from ha.crm.core.context import Context, Settings
+from ha.crm.core.context import MAX_REPEAT_MS, Context, Settings
 from ha.crm.core.fsm import MAY_BECOME, Fsm
 from ha.crm.core.join import Candidate
 from ha.crm.model import FEATURE_SET
 from ha.heartbeat.msg import Deliver, ModuleStatus
 from ha.lrm.msg import AgentChanged, GetMetadata, History, Metadata, OperationResult, Resource, RunOperation
-from ha.machine import Client, Connected, Effect, Fired, Local, Lost, Note, Received, Remote, Reply, Send, Started, Wall
+from ha.machine import (
+    Arm,
+    Client,
+    Connected,
+    Effect,
+    Fired,
+    Local,
+    Lost,
+    Note,
+    Received,
+    Remote,
+    Reply,
+    Send,
+    Started,
+    Wall,
+)
 
 VIEW = ViewId(instance=1, coordinator="c")
 
@@ -88,6 +103,19 @@ def test_who_answers_both_offers_of_a_new_dc_is_asked_for_its_history_once() -> 
     request = msg.JoinRequest(view=VIEW, term=1, incarnation="n2-1", feature_set=FEATURE_SET, taken=5)
     assert [len(sent(machine.step(Received(n2, request), 4), msg.JoinAck)) for _ in range(2)] == [1, 0]
     assert len(sent(machine.step(Fired("join/ack"), 204), msg.JoinAck)) == 1, "it may have been lost"
+
+
+@pytest.mark.parametrize(("timer", "first_ms"), [("election/offer", 100), ("join/ack", 200)])
+def test_a_slow_member_is_asked_ever_more_seldom(timer: str, first_ms: int) -> None:
+    machine, n2 = crmd(), Remote("n2", "crmd")
+    view(machine, "n1", "n2")
+    machine.step(Received(n2, msg.LeaderIs(view=VIEW, term=0, dc="", established=False)), 3)
+    machine.step(Received(n2, msg.JoinRequest(view=VIEW, term=1, incarnation="n2-1", feature_set=FEATURE_SET)), 4)
+    times = [4 + first_ms]
+    while times[-1] < 60_000:
+        times += [each.deadline for each in machine.step(Fired(timer), times[-1]) if isinstance(each, Arm)]
+    assert (times[1] - times[0], times[-1] - times[-2]) == (first_ms, MAX_REPEAT_MS)
+    assert len(times) < 50
 
 
 def test_a_promise_binds_until_the_other_is_gone() -> None:
