@@ -228,10 +228,12 @@ class Cluster:
 
     def configure(self, node: str, xml: str) -> Written:
         """Merge a <configuration> into the CIB by way of a node."""
-        write = Write(
+        return self.write(node, self.merging(xml))
+
+    def merging(self, xml: str) -> Write:
+        return Write(
             request_id=self.request_id(), operation="modify", scope="configuration", xml=xml, allow_create=True
         )
-        return self.write(node, write)
 
     def query(self, node: str, xpath: str = "") -> Answer:
         return self.ask(node, "cib", Query(request_id=self.request_id(), xpath=xpath), Answer)

@@ -51,9 +51,9 @@ class Trouble(Struct):
         processes = [p for p in self.node().processes.values() if p.name != "rmd"]
         return self.chance.choice(processes) if processes else None
 
-    def tell(self, words: str) -> None:
-        """Change the configuration by way of some node, without waiting for what it says."""
-        process = self.node().processes.get("cib")
+    def tell(self, words: str, at: Node | None = None) -> None:
+        """Change the configuration by way of that node, or of some, without waiting for what it says."""
+        process = (at or self.node()).processes.get("cib")
         if process is None:
             return
 

@@ -85,6 +85,9 @@ UCAST_SEEDS = 11_000_000
 see `ha.sim.closed_ports`."""
 UCAST_ADAPTIVE_SHARE = 0.8
 
+UNCONFIRMED_SEEDS = 12_000_000
+"""From here on as from EXILE_SEEDS, but the DC is cut off while what it would stop is changed."""
+
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 
@@ -143,6 +146,9 @@ class Plan(Struct, frozen=True):
     exile: bool = False
     """A minority is cut off and lives on, until the others have taken over what they may."""
 
+    unconfirmed: bool = False
+    """That minority has the DC, and changes of the configuration that were never acknowledged."""
+
     chained: bool = True
     """Three resources stop one after the other. The grace is made for that, and has time to spare on most nodes."""
 
@@ -156,6 +162,10 @@ class Plan(Struct, frozen=True):
     @property
     def troublemakers(self) -> tuple[Troublemaker, ...]:
         return self._of_its_kind() + MECHANICS * 3 * self.mechanics + self._with_closed_ports() * self.ucast
+
+    @property
+    def banisher(self) -> Troublemaker:
+        return turmoil.banish_in_mid_change if self.unconfirmed else turmoil.banish
 
     def _with_closed_ports(self) -> tuple[Troublemaker, ...]:
         if self.profile == "workers":
@@ -203,6 +213,8 @@ def plan(seed: int, ground: str = "heartbeat") -> Plan:
 
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= UNCONFIRMED_SEEDS:
+        return replace(_exile(chance), unconfirmed=True)
     if seed >= UCAST_SEEDS:
         detector = "adaptive" if chance.random() < UCAST_ADAPTIVE_SHARE else "fixed"
         return replace(plan(seed % BUSY_SEEDS), ucast=True, detector=detector, newcomers=0, autojoin="none")

@@ -33,6 +33,7 @@ from ha.sim.agents import Misbehaviour
 from ha.sim.cluster import Cluster, NotIdle, OperatorError
 from ha.sim.configuration import ConfigurationError, to_xml
 from ha.sim.power import SwitchFault
+from ha.sim.programs import Program
 from ha.sim.world import Stack, Violation, World
 
 DIVIDER = "----"
@@ -226,7 +227,7 @@ def _start(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.cluster.start(_names(match["nodes"]))
 
 
-@verb(r"configure(?: (?P<file>\S+))?(?: on (?P<node>\w+))?")
+@verb(r"configure(?: (?P<file>\S+))?(?: on (?P<node>\w+))?(?P<hasty> without waiting)?")
 def _configure(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     door = _door(scenario, match["node"])
     if match["file"]:
@@ -236,7 +237,11 @@ def _configure(scenario: Scenario, match: re.Match[str], more: list[str]) -> Non
     else:
         ids = scenario.cluster.node_ids(door) if any(line.startswith("node ") for line in more) else {}
         xml = to_xml(more, ids)
-    scenario.cluster.configure(door, xml)
+    if match["hasty"]:
+        scenario.note(f"configure on {door}")
+        Program("operator", scenario.cluster.process(door, "cib"), lambda _: None).say(scenario.cluster.merging(xml))
+    else:
+        scenario.cluster.configure(door, xml)
 
 
 @verb(r"delete (?P<xpath>\S+)(?: on (?P<node>\w+))?")

@@ -146,7 +146,7 @@ class Swarm:
         if self.plan.profile == "hasty":
             turmoil.slow_agents(trouble)
             troublemakers += turmoil.HASTY
-        troublemakers += (turmoil.banish,) * self.plan.exile
+        troublemakers += (self.plan.banisher,) * self.plan.exile + (turmoil.waver,) * self.plan.unconfirmed
         ambush = turmoil.Ambush(trouble, troublemakers, self.plan.faults if self.plan.turmoil else 0)
         self.world.watch(ambush, turmoil.NoSpinning(), *constraints_of(self.plan, trouble))
         if self.plan.casualty:
@@ -164,7 +164,7 @@ class Swarm:
 
     def _outwait_exile(self) -> None:
         world = self.world
-        turmoil.banish(self.trouble)
+        self.plan.banisher(self.trouble)
         world.run_until_us(max(world.agenda.now_us, self.trouble.undone_us))
         world.run_for(TAKEOVER_MS)
         world.run_while(self._is_grace_running, SETTLE_LIMIT_MS, look_every_ms=TAKEOVER_MS)

@@ -7,6 +7,8 @@ An even mix of all faults seldom has the same three meet. Prior art: Groce et al
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Sequence
+from functools import partial
 from random import Random
 from typing import Literal
 
@@ -114,18 +116,60 @@ def black_out(trouble: Trouble) -> None:
             trouble.later(100, 8_000, node.power_on)
 
 
-def banish(trouble: Trouble) -> None:
+def banish(trouble: Trouble, exiles: Sequence[str] = ()) -> None:
     """Once: up to half of the nodes are cut off until the swarm lets them back. Their stops may take nearly all the
     time that they have."""
     world, chance = trouble.cluster.world, trouble.chance
     if world.network.exiles:
         return
-    exiles = sorted({trouble.node().name for _ in range(len(world.nodes) // 2)})
+    exiles = exiles or sorted({trouble.node().name for _ in range(len(world.nodes) // 2)})
     world.log("network", "operator", f"cut {' '.join(exiles)} off for long")
     world.network.exiles.update(exiles)
     if chance.random() < 0.5:
         for name in exiles:
             trouble.cluster.misbehave(Misbehaviour("slow", "", "stop", name, 19_000, count=len(trouble.resources)))
+
+
+def banish_in_mid_change(trouble: Trouble) -> None:
+    """The DC is among the exiles, and is reconfigured before it notices. For a while the others may still hear it; and
+    one of its workers may die when it should stop."""
+    world, chance = trouble.cluster.world, trouble.chance
+    dcs = [node for node in trouble.cluster.powered() if "tengine" in node.processes]
+    if world.network.exiles or not dcs:
+        return
+    dc = chance.choice(dcs)
+    exiles = sorted({dc.name, *(trouble.node().name for _ in range(len(world.nodes) // 2 - 1))})
+    for name in [name for name in world.nodes if name not in exiles]:
+        trouble.cluster.cut(name, dc.name, both_ways=False)
+    trouble.later(0, chance.choice((1, 900)), partial(banish, trouble, exiles))
+    for _ in range(chance.randint(1, 3)):
+        trouble.later(0, 900, partial(trouble.tell, _about_stops(trouble, dc.name), dc))
+    if chance.random() < 0.5:
+        trouble.later(800, 2_000, partial(_kill, trouble, dc, chance.choice(("crmd", "crmd", "cib", "pengine"))))
+
+
+def waver(trouble: Trouble) -> None:
+    trouble.tell(_about_stops(trouble, trouble.node().name))
+
+
+def _about_stops(trouble: Trouble, node: str) -> str:
+    """A change of what that node would stop without quorum, one way or the other."""
+    chance = trouble.chance
+    truth, resource_id = chance.choice(("true", "false")), chance.choice(("web", "db", LIVE))
+    trouble.unmanaged.add(resource_id)
+    return chance.choice(
+        (
+            f"property maintenance-mode={truth}",
+            f"node {node} maintenance={truth}",
+            f"primitive {resource_id} ocf:heartbeat:Dummy meta is-managed={truth}",
+            f"property no-quorum-policy={chance.choice(('stop', 'freeze'))}",
+        )
+    )
+
+
+def _kill(trouble: Trouble, node: Node, worker: str) -> None:
+    if worker in node.processes:
+        trouble.cluster.kill(node.name, worker)
 
 
 def regroup(trouble: Trouble) -> None:

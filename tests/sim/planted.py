@@ -20,6 +20,7 @@ from ha.ccm.msg import Accept, Casts, MembershipEvent
 from ha.cib.model.stop_chain import StopOrder
 from ha.cib.model.store import PublishCib
 from ha.cib.msg import Answer, Lead, Write, Written
+from ha.crm.core import unconfirmed
 from ha.heartbeat.msg import Deliver, NodeState, NodeStatus, NothingRuns, PortClosed
 from ha.lrm.model.execution import RunAgent
 from ha.lrm.model.records import RESOURCE_PREFIX, ResourceRecord, decode
@@ -345,6 +346,18 @@ class ImpatientCrmd(Planted):
         return replace(event, message=replace(event.message, xml=xml))
 
 
+class HeedlessCrmd(Planted):
+    """Without quorum it goes by the newest configuration, whoever else has that."""
+
+    worker = "crmd"
+
+    def hears(self, event: Event) -> Event | None:
+        match event:
+            case Received(message=Answer(request_id=unconfirmed.QUESTION)):
+                return None
+        return event
+
+
 class ImpatientStonith(Planted):
     """Takes a node for reset by its watchdog a second after its loss."""
 
@@ -461,6 +474,7 @@ PLANTS: tuple[Plant, ...] = (
     Plant("the target of a migration that expects nobody", ExpectsNobody, "P1", likely=8000620),
     Plant("a start on top of what is still under way", HidesWhatRunsOn, "order", likely=10000011),
     Plant("stops that outlast the grace", PloddingLrmd, "P1", likely=9000237),
+    Plant("stops left out for a change that nobody else knows", HeedlessCrmd, "P1", likely=12000006),
     Plant("an LRM that begins anew", TidyLrmd, "P4", likely=8),
     Plant("a failure that nobody hears of", DeafLrmd, "liveness", likely=9),
 )

@@ -10,10 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from ha.sim.plan import EXILE_SEEDS, GIVING_UP_SEEDS, HASTY_SEEDS, UCAST_SEEDS
+from ha.sim.plan import EXILE_SEEDS, GIVING_UP_SEEDS, HASTY_SEEDS, UCAST_SEEDS, UNCONFIRMED_SEEDS
 
 ROOT = Path(__file__).parents[2]
 SEEDS = int(os.environ.get("HA_SIM_SEEDS", "300"))
+LATER_KINDS = (GIVING_UP_SEEDS, EXILE_SEEDS, HASTY_SEEDS, UCAST_SEEDS, UNCONFIRMED_SEEDS)
 
 FOUND = (
     319,  # a rejoin while a slow stop runs made the DC believe that the resource was gone: two copies (P1)
@@ -41,12 +42,16 @@ FOUND = (
     7008364,  # a failure expired before it was acted on, and the dead service counted as running
     7009597,  # stonithd spoke during an election, and the former DC wrote to the CIB
     7009949,  # by its node's late clock every failure had expired already, and nothing was recovered
+    7021569,  # a probe found that a guest had not arrived, as it was expected to: nothing was decided anew
     8000676,  # a node without a ccm was cut off, and made itself DC of the view that it had (P2)
     8001529,  # a node joined anew before it had done a refresh: the status kept a monitor that had ended
     8003334,  # a new DC went on without a member whose crmd was gone, and started what that had just begun (P1)
     8003640,  # a start that was killed left no trace in the status (P1)
     8004123,  # a node without a heartbeat made itself DC of the view that it had (P2)
     8004124,  # a node that had to leave stopped a guest that had not come yet (P1)
+    8021852,  # a resource was deleted while it was probed: it was forgotten, and ran on
+    9021569,  # a cut-off DC left running what it alone had been told not to manage (P1)
+    9021667,  # the same with its node's maintenance (P1)
     10001221,  # a monitor that was called off before its first result stayed in the status as pending
 )
 
@@ -59,7 +64,7 @@ def sim(*arguments: str) -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.parametrize(
     ("first", "count"),
-    [(1, SEEDS // 2), *((first, SEEDS // 6) for first in (GIVING_UP_SEEDS, EXILE_SEEDS, HASTY_SEEDS, UCAST_SEEDS))],
+    [(1, SEEDS // 2), *((first, SEEDS // 6) for first in LATER_KINDS)],
 )
 def test_the_swarm_is_green(first: int, count: int) -> None:
     done = sim("swarm", "--seeds", f"{first}..{first + count - 1}", "--jobs", "2")

@@ -66,6 +66,19 @@ class Configuration(Struct, frozen=True):
         words = (self.options.get(name) for name in ("no-quorum-policy", "maintenance-mode"))
         return (*words, self.in_maintenance, self.left_running, self.blocked_by, self.stop_chain_ms)
 
+    def stops_more(self, other: Configuration) -> bool:
+        """Whether peers that go by this one count on a stop that the other would leave out, or do too late."""
+        if self.stonith_enabled or self.manages_nothing or not self.stops_without_quorum:
+            return False
+        return (
+            other.manages_nothing
+            or not other.stops_without_quorum
+            or not other.in_maintenance <= self.in_maintenance
+            or not other.left_running <= self.left_running
+            or any(not names <= self.blocked_by.get(key, frozenset()) for key, names in other.blocked_by.items())
+            or other.stop_chain_ms > self.stop_chain_ms
+        )
+
     @property
     def stops_without_quorum(self) -> bool:
         return self.options.get("no-quorum-policy", "stop").lower() not in ("ignore", "freeze")
@@ -109,13 +122,12 @@ def _structure_of(configuration: etree._Element) -> _Structure:
     """Most changes are of other sections, and these are dear to read."""
     sections = [section for section in configuration if section.tag not in OTHER_SECTIONS]
     cut_off = max(1, len(configuration.findall("nodes/node")) // 2)
-    return _structure(b"".join(etree.tostring(section, with_tail=False) for section in sections), cut_off)
+    return _structure("".join(etree.tostring(each, encoding="unicode", with_tail=False) for each in sections), cut_off)
 
 
 @lru_cache(maxsize=1)
-def _structure(sections: bytes, cut_off: int) -> _Structure:
-    parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True)
-    configuration = etree.fromstring(b"<configuration>%s</configuration>" % sections, parser)
+def _structure(sections: str, cut_off: int) -> _Structure:
+    configuration = parse_own(f"<configuration>{sections}</configuration>")
     spell_out(configuration)
     return _Structure(
         longest_stop_chain_ms(configuration, cut_off),
@@ -125,6 +137,12 @@ def _structure(sections: bytes, cut_off: int) -> _Structure:
         blocked_by(configuration),
         priorities(configuration),
     )
+
+
+def parse_own(xml: str) -> etree._Element:
+    """What the cib has told. Raises XMLSyntaxError."""
+    parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True, remove_comments=True)
+    return etree.fromstring(xml.encode(), parser)
 
 
 def read_configuration(configuration: etree._Element) -> Configuration:
