@@ -53,6 +53,7 @@ FOUND = (
     9021569,  # a cut-off DC left running what it alone had been told not to manage (P1)
     9021667,  # the same with its node's maintenance (P1)
     10001221,  # a monitor that was called off before its first result stayed in the status as pending
+    12100164,  # a frozen DC gave a start whose record it had committed alone (P1)
 )
 
 

@@ -77,6 +77,9 @@ class Membership:
             return
         if self.is_cut_off:
             self.crmd.relinquish("without quorum and fencing nothing that is under way is waited for")
+        elif self._is_frozen_unfenced and self.crmd.transition.busy:
+            # A start waits for its record, which would now be committed without anybody else knowing of it (P1).
+            self.crmd.relinquish("without quorum and fencing nothing is begun that was decided before")
         elif lost and self.crmd.transition.running is not None:
             self._recover_at_once()
         self.crmd.election.new_view()
@@ -95,6 +98,11 @@ class Membership:
         view, configuration = self.context.view, self.crmd.ground.configuration
         has_to_stop = configuration.stops_without_quorum and not configuration.stonith_enabled
         return view is not None and not view.quorate and has_to_stop
+
+    @property
+    def _is_frozen_unfenced(self) -> bool:
+        view, configuration = self.context.view, self.crmd.ground.configuration
+        return view is not None and not view.quorate and configuration.freezes and not configuration.stonith_enabled
 
     def _quorum_changed(self, view: View) -> None:
         """In the same view: a half of two has confirmed its fence, or a tie-breaker has spoken."""
