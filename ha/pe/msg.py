@@ -12,7 +12,6 @@ class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"
 
 class Schedule(Message, frozen=True, kw_only=True):
     """Decide on the CIB published as `generation` (read from shared memory). `now_s` is Unix time for date rules.
-    `configuration`, where there is one, is XML that takes the place of the CIB's own.
 
     Answered by Scheduled. A newer request makes an older one, still unanswered, void.
     """
@@ -20,7 +19,6 @@ class Schedule(Message, frozen=True, kw_only=True):
     request_id: int
     generation: int
     now_s: int
-    configuration: str = ""
 
 
 class Scheduled(Message, frozen=True, kw_only=True):

@@ -20,7 +20,6 @@ from ha.ccm.msg import Accept, Casts, MembershipEvent
 from ha.cib.model.stop_chain import StopOrder
 from ha.cib.model.store import PublishCib
 from ha.cib.msg import Answer, Lead, Write, Written
-from ha.crm.core import unconfirmed
 from ha.heartbeat.msg import Deliver, NodeState, NodeStatus, NothingRuns, PortClosed
 from ha.lrm.model.execution import RunAgent
 from ha.lrm.model.records import RESOURCE_PREFIX, ResourceRecord, decode
@@ -41,6 +40,7 @@ from ha.machine import (
     Stopping,
     Wire,
 )
+from ha.pe.model import pledges
 from ha.pe.model.history import UNDER_WAY
 from ha.runner.model import Adopted
 from ha.sim.network import PORT, address_of
@@ -87,6 +87,16 @@ class Plant:
     def wrap(self, node: str, worker: str, machine: Machine) -> Machine:
         wanted = worker == self.bug.worker and (self.bug.nodes is None or node in self.bug.nodes)
         return self.bug(machine, node) if wanted else machine
+
+
+def _miswritten(effects: list[Effect], right: str, wrong: str) -> list[Effect]:
+    """In what is written to the CIB."""
+    return [
+        Send(each.to, replace(each.message, xml=each.message.xml.replace(right, wrong)))
+        if isinstance(each, Send) and isinstance(each.message, Write)
+        else each
+        for each in effects
+    ]
 
 
 class ForgetfulCcm(Planted):
@@ -347,15 +357,12 @@ class ImpatientCrmd(Planted):
 
 
 class HeedlessCrmd(Planted):
-    """Without quorum it goes by the newest configuration, whoever else has that."""
+    """Writes no pledges down: without quorum the newest configuration counts, whoever else has that."""
 
     worker = "crmd"
 
-    def hears(self, event: Event) -> Event | None:
-        match event:
-            case Received(message=Answer(request_id=unconfirmed.QUESTION)):
-                return None
-        return event
+    def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
+        return _miswritten(effects, f'{pledges.POLICY}="', f'{pledges.POLICY}="no-')
 
 
 class ImpatientStonith(Planted):
@@ -432,12 +439,7 @@ class HidesWhatRunsOn(Planted):
     worker = "crmd"
 
     def wants(self, event: Event, effects: list[Effect], now: Instant) -> list[Effect]:
-        return [
-            Send(each.to, replace(each.message, xml=each.message.xml.replace(UNDER_WAY, "crmd")))
-            if isinstance(each, Send) and isinstance(each.message, Write)
-            else each
-            for each in effects
-        ]
+        return _miswritten(effects, UNDER_WAY, "crmd")
 
 
 class PloddingLrmd(Planted):

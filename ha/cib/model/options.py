@@ -14,12 +14,27 @@ INFINITY = 1_000_000
 
 def cluster_options(configuration: etree._Element) -> dict[str, str]:
     """Name to value. The set `cib-bootstrap-options` wins over all, then the higher score, then the later set."""
-    sets = reversed(configuration.findall("crm_config/cluster_property_set"))
     found: dict[str, str] = {}
-    for properties in sorted(sets, key=lambda each: (each.get("id") != BOOTSTRAP_SET, -score_of(each))):
+    for properties in _ranked(configuration):
         for pair in properties.iterfind("nvpair"):
             found.setdefault(pair.get("name", ""), pair.get("value", ""))
     return found
+
+
+def possible_values(configuration: etree._Element, name: str) -> list[str]:
+    """All that the option may be, whichever rules hold."""
+    found: list[str] = []
+    for properties in _ranked(configuration):
+        values = [pair.get("value", "") for pair in properties.iterfind("nvpair") if pair.get("name") == name]
+        found += values[:1]
+        if values and properties.find("rule") is None:
+            break
+    return found
+
+
+def _ranked(configuration: etree._Element) -> list[etree._Element]:
+    sets = reversed(configuration.findall("crm_config/cluster_property_set"))
+    return sorted(sets, key=lambda each: (each.get("id") != BOOTSTRAP_SET, -score_of(each)))
 
 
 def score_of(element: etree._Element) -> int:

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from lxml import etree
 
 CONTAINERS = ("group", "clone", "master", "bundle")
-REFERRING = ("nvpair", "meta_attributes", "instance_attributes", "operations", "resource_set")
+REFERRING = ("nvpair", "meta_attributes", "instance_attributes", "cluster_property_set", "operations", "resource_set")
 
 
 def outermost(configuration: etree._Element) -> Iterator[etree._Element]:
@@ -49,12 +49,17 @@ def meta_values(
     primitive: etree._Element, name: str, known: dict[str, etree._Element], defaults: etree._Element | None
 ) -> Iterator[list[str]]:
     """What is said of a meta attribute, the nearest word first: the primitive's own, its template's, that of what it is
-    part of, the default. `known` are the templates."""
+    part of, the default. What depends on a rule comes together with the next word. `known` are the templates."""
+    values: list[str] = []
     template = known.get(primitive.get("template", ""))
     for source in (primitive, template, *primitive.iterancestors(*CONTAINERS), defaults):
-        pairs = source.iterfind(f"meta_attributes/nvpair[@name='{name}']") if source is not None else ()
-        if values := [pair.get("value", "") for pair in pairs]:
+        pairs = source.findall(f"meta_attributes/nvpair[@name='{name}']") if source is not None else []
+        values += [pair.get("value", "") for pair in pairs]
+        if any(not pair.xpath("../rule") for pair in pairs):
             yield values
+            values = []
+    if values:
+        yield values
 
 
 def templates(configuration: etree._Element) -> dict[str, etree._Element]:

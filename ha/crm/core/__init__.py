@@ -10,7 +10,7 @@ status          who is in and what ran where, into the CIB
 failures        fail counts, through attrd
 cold_start      how long the first nodes wait for the others
 takeover_grace  when a node that fell out counts as lost (P1)
-unconfirmed     which configuration a partition without quorum stops by (P1)
+pledges         what it stops until then (P1)
 departures      what follows when it has left, is lost, or is fenced
 scheduling      when the policy engine is asked
 transition      orders of a running transition, and their results

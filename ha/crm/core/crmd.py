@@ -17,7 +17,6 @@ from ha.attrd.msg import Updated
 from ha.ccm.msg import MembershipEvent, NodesChanged
 from ha.cib.msg import Answer, Changed, Leading, Written
 from ha.crm import msg
-from ha.crm.core import shutdown, unconfirmed
 from ha.crm.core.alerts import Alerts
 from ha.crm.core.clean_ups import CleanUps
 from ha.crm.core.cold_start import ColdStart
@@ -34,14 +33,14 @@ from ha.crm.core.join import Join
 from ha.crm.core.membership import Membership
 from ha.crm.core.migrations import Migrations
 from ha.crm.core.orders import Orders
+from ha.crm.core.pledges import Pledges
 from ha.crm.core.requests import Requests
 from ha.crm.core.scheduling import Scheduling
-from ha.crm.core.shutdown import Shutdown
+from ha.crm.core.shutdown import QUESTION, Shutdown
 from ha.crm.core.status import StatusKeeper
 from ha.crm.core.takeover_grace import TakeoverGrace
 from ha.crm.core.timeline import Timeline
 from ha.crm.core.transition import Transition
-from ha.crm.core.unconfirmed import Unconfirmed
 from ha.crm.core.watchdog_lease import WatchdogLease
 from ha.crm.model.history import is_failure
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeStatus
@@ -96,7 +95,7 @@ class Crmd:
         self.status = StatusKeeper(self)
         self.failures = Failures(self)
         self.takeover_grace = TakeoverGrace(self)
-        self.unconfirmed = Unconfirmed(self)
+        self.pledges = Pledges(self)
         self.departures = Departures(self)
         self.cold_start = ColdStart(self)
         self.scheduling = Scheduling(self)
@@ -211,14 +210,12 @@ class Crmd:
         self.context.started_at = self.context.now
         self.te_uuid = _uuid(event.incarnation)
         self.cold_start.began(event.persisted)
-        self.unconfirmed.began(event.persisted)
 
     def _linked(self, module: str) -> None:
         self.context.linked.add(module)
         if self.fsm.ended:
             self.shutdown.tell_left(module)
         elif module == "cib":
-            self.unconfirmed.ask()
             self.ground.linked()
             self.shutdown.ask_configuration()
         elif module == "lrmd":
@@ -322,6 +319,7 @@ class Crmd:
         for node in self.context.members():
             if self.join.is_confirmed(node):
                 self.status.set_member(node)
+        self.pledges.review()
         self.status.write_cluster()
         self.fencing.review()
         self.takeover_grace.review()
@@ -339,6 +337,7 @@ class Crmd:
 
     def configuration_read(self) -> None:
         if self.election.is_dc and self.ground.loaded:
+            self.pledges.review()
             self.status.write_cluster()
             self.takeover_grace.review()
 
@@ -346,6 +345,7 @@ class Crmd:
         self.context.note("info", f"{node} has joined: {len(message.results)} results, {len(message.running)} running")
         new_failures = self.status.rebuild(node, message.results, message.running)
         self.status.set_member(node)
+        self.pledges.review()
         if not message.leaving:
             self.departures.call_off_shutdown(
                 node
@@ -404,10 +404,8 @@ class Crmd:
     # Small switches --------------------------------------------------------------------------------------------------
 
     def answered(self, message: Answer) -> None:
-        if message.request_id == shutdown.QUESTION:
+        if message.request_id == QUESTION:
             self.shutdown.configuration_told(message)
-        elif message.request_id == unconfirmed.QUESTION:
-            self.unconfirmed.told(message)
         else:
             self.ground.answered(message)
 

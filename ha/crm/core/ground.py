@@ -10,6 +10,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from lxml import etree
+
 from ha.cib.msg import (
     Answer,
     Changed,
@@ -25,7 +27,7 @@ from ha.cib.msg import (
 )
 from ha.crm.core.context import Context
 from ha.crm.model.change import AttributeChange, meaning_of
-from ha.crm.model.configuration import Configuration, parse_own, read_configuration
+from ha.crm.model.configuration import Configuration, read_configuration
 from ha.pe.model.heeded import is_heeded
 
 if TYPE_CHECKING:
@@ -146,11 +148,9 @@ class Ground:
             self.questions[answer.request_id] = scope
             self.context.arm("ground/ask", WRITE_REPEAT_MS)
             return
-        root = parse_own(answer.xml)
+        root = parse_answer(answer)
         configuration = root if root.tag == "configuration" else root.find("configuration")
         if configuration is not None:
-            assert answer.version is not None, "what the cib tells has a version"
-            configuration = self.crmd.unconfirmed.in_force(configuration, answer.version)
             before, self.configuration = self.configuration, read_configuration(configuration)
             if self.is_current and before.habits != self.configuration.habits:
                 self.crmd.takeover_grace.replaced(before)
@@ -262,3 +262,8 @@ class Ground:
         elif timer == "ground/ask":
             for scope in sorted(set(self.questions.values())):
                 self.reload(scope)
+
+
+def parse_answer(answer: Answer) -> etree._Element:
+    parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True, remove_comments=True)
+    return etree.fromstring(answer.xml.encode(), parser)

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ha.ccm.msg import MembershipEvent, View
+from ha.ccm.msg import MembershipEvent
 from ha.crm.core.context import Context
 from ha.heartbeat.msg import ModuleStatus
 
@@ -37,7 +37,7 @@ class Membership:
         if self.context.view is not None and event.view.id == self.context.view.id:
             if event.view.quorate != self.context.view.quorate:
                 self.context.view = event.view
-                self._quorum_changed(event.view)
+                self._quorum_changed()
             if was_in_doubt:
                 self.crmd.transition.new_view()
             return
@@ -59,7 +59,6 @@ class Membership:
         self.crmd.transition.only_these_stayed(stayed)
         self.crmd.join.only_these_stayed(stayed)
         self.crmd.takeover_grace.saw(view)
-        self.crmd.unconfirmed.saw(view)
         self.crmd.cold_start.saw(view)
         self.crmd.orders.new_view()
         self.crmd.shutdown.new_view()
@@ -104,10 +103,10 @@ class Membership:
         view, configuration = self.context.view, self.crmd.ground.configuration
         return view is not None and not view.quorate and configuration.freezes and not configuration.stonith_enabled
 
-    def _quorum_changed(self, view: View) -> None:
+    def _quorum_changed(self) -> None:
         """In the same view: a half of two has confirmed its fence, or a tie-breaker has spoken."""
-        self.crmd.unconfirmed.saw(view)
         if self.crmd.election.is_dc and self.crmd.ground.loaded:
+            self.crmd.pledges.review()
             self.crmd.status.write_cluster()
             self.crmd.fencing.review()
 

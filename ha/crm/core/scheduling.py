@@ -148,12 +148,7 @@ class Scheduling:
         self.context.disarm("schedule/recheck")
         self.context.send(
             "pengine",
-            Schedule(
-                request_id=self.request_id,
-                generation=self.crmd.ground.generation,
-                now_s=self.context.unix_s(),
-                configuration=self.crmd.unconfirmed.instead,
-            ),
+            Schedule(request_id=self.request_id, generation=self.crmd.ground.generation, now_s=self.context.unix_s()),
         )
         self.context.arm("schedule/answer", ANSWER_WAIT_MS)
 
@@ -223,7 +218,6 @@ class Scheduling:
         self.crmd.fsm.become("S_IDLE", why)
         if not self.crmd.fencing.quorum_is_open and not self.crmd.takeover_grace.waiting:
             self.crmd.timeline.mark("done", why)  # else the starts are still to come
-        self.crmd.unconfirmed.at_rest()
 
     def _arm_recheck(self, recheck_at_s: int) -> None:
         """When the policy engine said that time alone changes its decision, at the latest after the interval."""

@@ -16,7 +16,8 @@ from typing import TYPE_CHECKING
 from ha.attrd.msg import KeepAttributes, UpdateAttribute, Updated
 from ha.cib.msg import Answer, Query
 from ha.crm.core.context import Context
-from ha.crm.model.configuration import Configuration, parse_own, read_configuration
+from ha.crm.core.ground import parse_answer
+from ha.crm.model.configuration import Configuration, read_configuration
 from ha.crm.model.status import SHUTDOWN
 from ha.crm.msg import Leave, OrderDone, OrderSeen
 from ha.heartbeat.msg import NothingRuns
@@ -153,7 +154,7 @@ class Shutdown:
 
     def configuration_told(self, answer: Answer) -> None:
         if answer.rc == 0:
-            self._arm_escalation(read_configuration(parse_own(answer.xml)))
+            self._arm_escalation(read_configuration(parse_answer(answer)))
 
     def transition_done(self) -> None:
         if self.may_leave:

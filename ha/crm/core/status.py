@@ -5,7 +5,8 @@ The copy held here is the truth for joined members: when the CIB has been read a
 it lacks of that copy is written again. All changes of one step leave in one write.
 
 Most of the status is not synced to disk: every node tells it anew when it joins. What is needed of a node that does not
-come back after a power cut is (P1): that it had joined, and an order that is recorded before it is given.
+come back after a power cut is (P1): that it had joined, what it may leave running, and an order that is recorded
+before it is given.
 """
 
 from __future__ import annotations
@@ -36,10 +37,11 @@ from ha.crm.model.history import (
     parse_transition_key,
     pending_entry,
 )
-from ha.crm.model.status import Status
+from ha.crm.model.status import GRACE, Status
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import OperationResult, RunOperation
 from ha.pe.model.history import JOIN
+from ha.pe.model.pledges import ATTRIBUTES, Pledge
 
 if TYPE_CHECKING:
     from ha.crm.core.crmd import Crmd
@@ -71,7 +73,7 @@ class StatusKeeper:
         self.copy = Status()
         self.cluster: dict[str, str] = {}
         self._nodes_changed = False
-        self._has_one_joined = False
+        self._must_last = False
         self._ended: set[tuple[str, str, str]] = set()
 
     # The copy --------------------------------------------------------------------------------------------------------
@@ -130,7 +132,7 @@ class StatusKeeper:
     def set_member(self, node: str) -> bool:
         self.copy.node(node, self.node_id(node))
         changed = self._set_state(node, MEMBER)
-        self._has_one_joined |= changed
+        self._must_last |= changed
         return changed
 
     def set_arriving(self, node: str) -> bool:
@@ -150,7 +152,18 @@ class StatusKeeper:
         state = {**MEMBER, "expected": expected, "awaited": why}
         names = " ".join(sorted(left_running))
         more = {"left_running": names, "awaited_ms": str(grace_ms) if grace_ms else ""}
+        is_judged = expected == "down" or (self.context.view is not None and self.context.view.quorate)
+        if why != GRACE and is_judged:
+            self.set_pledge(node, None)  # nobody counts on another stop there; it would be out of date soon
         return self._set_state(node, {**state, **{name: value for name, value in more.items() if value}})
+
+    def set_pledge(self, node: str, pledge: Pledge | None) -> None:
+        record = self.copy.nodes[node]
+        if pledge != record.pledge:
+            wanted = dict.fromkeys(ATTRIBUTES, "") if pledge is None else pledge.attributes()
+            self.copy.set_state(node, {n: value for n, value in wanted.items() if value or n in record.attributes})
+            self._nodes_changed = True
+            self._must_last |= record.in_cluster
 
     def keep_only(self, node: str, names: Iterable[str]) -> None:
         """The rest has been stopped there. What waits for the node's return goes on waiting."""
@@ -167,6 +180,8 @@ class StatusKeeper:
         was_in = record.in_cluster
         changed = self.copy.set_state(node, attributes)
         self._nodes_changed |= changed
+        if not record.in_cluster:
+            self.set_pledge(node, None)  # it would be out of date when the node is back
         if record.in_cluster != was_in:
             self.crmd.alerts.node_changed(node, record.id, "member" if record.in_cluster else "lost")
         return changed
@@ -207,9 +222,9 @@ class StatusKeeper:
         mine = self.copy.find(node, resource_id)
         return mine is not None and leaves_active(mine.operations.values())
 
-    def unmanaged_on(self, node: str, *by: Configuration) -> tuple[str, ...]:
+    def unmanaged_on(self, node: str, *by: Configuration, pledged: Iterable[str] = ()) -> tuple[str, ...]:
         """Of what runs there, what the node would not stop by itself."""
-        unmanaged = frozenset[str]().union(*(each.left_running for each in by))
+        unmanaged = frozenset[str]().union(pledged, *(each.left_running for each in by))
         for name, task in self.copy.nodes[node].failures():
             keys = [(name.partition(":")[0], which) for which in (task, "")]
             unmanaged = unmanaged.union(*(each.blocked_by.get(key, ()) for each in by for key in keys))
@@ -515,8 +530,8 @@ class StatusKeeper:
             return
         if in_turn and not self._nodes_changed and len(self.crmd.ground.writes) >= ON_THEIR_WAY:
             return
-        durable = self._has_one_joined or bool(self.crmd.transition.held)
-        self._nodes_changed = self._has_one_joined = False
+        durable = self._must_last or bool(self.crmd.transition.held)
+        self._nodes_changed = self._must_last = False
         for write in self.copy.take_writes():
             if write.operation == "delete-all":
                 self.crmd.ground.write("delete-all", xpath=write.xpath)

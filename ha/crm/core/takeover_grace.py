@@ -13,7 +13,8 @@
   there waits until it is back, or confirmed down. The status says so, also to the next DC. So do single resources that
   were not managed when it was lost, and what hangs together with them; the others move after the grace.
 
-What is configured while a node is out of reach does not reach it: what counts is how it was from its last packet on.
+What is configured while a node is out of reach does not reach it: what counts is how it was from its last packet on,
+and what it has pledged (`pledges`).
 
 Every crmd notes when it saw a node go, so that a new DC does not begin the grace anew. But where two partitions meet,
 the node may have been with the other one since, and have been lost from it only now: then it is lost now, for all.
@@ -33,6 +34,7 @@ from ha.crm.model.self_fencing import wait_of
 from ha.crm.model.status import GRACE
 from ha.crm.model.takeover import HUNG_WORKER_MS, SKEW_DEADTIMES
 from ha.machine import Instant
+from ha.pe.model.pledges import Pledge
 
 if TYPE_CHECKING:
     from ha.crm.core.crmd import Crmd
@@ -162,9 +164,11 @@ class TakeoverGrace:
         record = self.crmd.status.copy.nodes[node]
         if record.is_awaited:
             return record.left_alone
+        pledge = record.pledge or Pledge()
         if record.maintenance:
             return "maintenance"
-        return next(filter(None, (each.why_it_stops_nothing(node) for each in self._in_force(loss))), "")
+        pledged = "no-quorum-policy=freeze" if pledge.policy == "freeze" else "maintenance" * pledge.maintenance
+        return next(filter(None, (each.why_it_stops_nothing(node) for each in self._in_force(loss))), pledged)
 
     def _say_what_waits(self, node: str, why: str, moves: str) -> None:
         self.context.note(
@@ -203,7 +207,7 @@ class TakeoverGrace:
         record = self.crmd.status.copy.nodes[node]
         if record.is_awaited:
             return tuple(record.attributes.get("left_running", "").split())
-        return self.crmd.status.unmanaged_on(node, *self._in_force(loss))
+        return self.crmd.status.unmanaged_on(node, *self._in_force(loss), pledged=(record.pledge or Pledge()).unmanaged)
 
     def _over(self, node: str, why: str, left_running: tuple[str, ...]) -> None:
         if not left_running or self.grace_ms() == 0:

@@ -3,14 +3,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import copy
+from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from typing import NamedTuple
 
 from lxml import etree
 from msgspec import Struct
+from msgspec.structs import replace
 
-from ha.cib.model.options import cluster_options
+from ha.cib.model.options import cluster_options, possible_values
 from ha.cib.model.resource_tree import spell_out
 from ha.cib.model.stop_chain import longest_probe_ms, longest_stop_chain_ms
 from ha.cib.model.values import boolean, integer, milliseconds
@@ -18,6 +20,7 @@ from ha.crm.model.priorities import priorities
 from ha.crm.model.unmanaged import blocked_by, left_running
 from ha.pe.model.heeded import attributes_named
 from ha.pe.model.options import option_value
+from ha.pe.model.pledges import POLICIES, Pledge, policy_within
 
 OTHER_SECTIONS = ("crm_config", "nodes", "alerts", "acls")
 """They have no say in what order resources stop, and which ones do."""
@@ -59,6 +62,9 @@ class Configuration(Struct, frozen=True):
     """Primitives that no node stops by itself, because they, or what they hang together with, are not managed."""
     blocked_by: Mapping[tuple[str, str], frozenset[str]] = {}
     """Likewise after a failure with on-fail=block: by primitive and operation, "" for any."""
+    may_manage_nothing: bool = False
+    mildest_policy: str = POLICIES[0]
+    """maintenance-mode and no-quorum-policy as rules may have them: only the scheduler knows whether they do."""
 
     @property
     def habits(self) -> tuple[object, ...]:
@@ -66,26 +72,22 @@ class Configuration(Struct, frozen=True):
         words = (self.options.get(name) for name in ("no-quorum-policy", "maintenance-mode"))
         return (*words, self.in_maintenance, self.left_running, self.blocked_by, self.stop_chain_ms)
 
-    def stops_more(self, other: Configuration) -> bool:
-        """Whether peers that go by this one count on a stop that the other would leave out, or do too late."""
-        if self.stonith_enabled or self.manages_nothing or not self.stops_without_quorum:
-            return False
-        return (
-            other.manages_nothing
-            or not other.stops_without_quorum
-            or not other.in_maintenance <= self.in_maintenance
-            or not other.left_running <= self.left_running
-            or any(not names <= self.blocked_by.get(key, frozenset()) for key, names in other.blocked_by.items())
-            or other.stop_chain_ms > self.stop_chain_ms
-        )
+    @property
+    def no_quorum_policy(self) -> str:
+        return self.options.get("no-quorum-policy", "stop").lower()
+
+    def within(self, pledges: Iterable[Pledge]) -> Configuration:
+        """For a partition without quorum whose members have pledged that: others do not fence them, they wait."""
+        options = {**self.options, "no-quorum-policy": policy_within(self.no_quorum_policy, pledges)}
+        return replace(self, stonith_enabled=False, options=options)
 
     @property
     def stops_without_quorum(self) -> bool:
-        return self.options.get("no-quorum-policy", "stop").lower() not in ("ignore", "freeze")
+        return self.no_quorum_policy not in ("ignore", "freeze")
 
     @property
     def freezes(self) -> bool:
-        return self.options.get("no-quorum-policy", "").lower() == "freeze"
+        return self.no_quorum_policy == "freeze"
 
     def why_it_stops_nothing(self, node: str) -> str:
         """Why a node that is cut off would not stop what it runs; "" if it does."""
@@ -122,12 +124,13 @@ def _structure_of(configuration: etree._Element) -> _Structure:
     """Most changes are of other sections, and these are dear to read."""
     sections = [section for section in configuration if section.tag not in OTHER_SECTIONS]
     cut_off = max(1, len(configuration.findall("nodes/node")) // 2)
-    return _structure("".join(etree.tostring(each, encoding="unicode", with_tail=False) for each in sections), cut_off)
+    return _structure(b"".join(etree.tostring(section, with_tail=False) for section in sections), cut_off)
 
 
 @lru_cache(maxsize=1)
-def _structure(sections: str, cut_off: int) -> _Structure:
-    configuration = parse_own(f"<configuration>{sections}</configuration>")
+def _structure(sections: bytes, cut_off: int) -> _Structure:
+    parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True)
+    configuration = etree.fromstring(b"<configuration>%s</configuration>" % sections, parser)
     spell_out(configuration)
     return _Structure(
         longest_stop_chain_ms(configuration, cut_off),
@@ -139,15 +142,13 @@ def _structure(sections: str, cut_off: int) -> _Structure:
     )
 
 
-def parse_own(xml: str) -> etree._Element:
-    """What the cib has told. Raises XMLSyntaxError."""
-    parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True, remove_comments=True)
-    return etree.fromstring(xml.encode(), parser)
-
-
 def read_configuration(configuration: etree._Element) -> Configuration:
     """From a <configuration> element that the cib has validated. A value it lets pass but that is none is ignored."""
+    if configuration.xpath("crm_config//@id-ref | nodes//@id-ref"):
+        configuration = copy.deepcopy(configuration)
+        spell_out(configuration)
     options = cluster_options(configuration)
+    policies = {word.lower() for word in possible_values(configuration, "no-quorum-policy")}
     flag, structure = _Flags(options), _structure_of(configuration)
     return Configuration(
         stonith_enabled=bool(boolean(option_value(options, "fencing-enabled"))),
@@ -180,6 +181,8 @@ def read_configuration(configuration: etree._Element) -> Configuration:
         blocked_by=structure.blocked_by,
         priority_fencing_delay_ms=flag.time_ms("priority-fencing-delay", 0),
         priorities=structure.priorities,
+        may_manage_nothing=any(map(boolean, possible_values(configuration, "maintenance-mode"))),
+        mildest_policy=next((each for each in reversed(POLICIES) if each in policies), POLICIES[0]),
     )
 
 

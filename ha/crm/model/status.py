@@ -16,6 +16,7 @@ from msgspec import Struct
 from ha.cib.model.values import boolean
 from ha.crm.model.history import call_id
 from ha.lrm.msg import Resource
+from ha.pe.model.pledges import Pledge, read_pledge
 
 JoinState = Literal["member", "pending", "down"]
 
@@ -119,6 +120,10 @@ class NodeRecord(Struct):
         """Why what it ran is touched by nobody until it is back or confirmed down; "" if that is not so."""
         why = self.attributes.get("awaited", "")
         return "" if why == GRACE else why
+
+    @property
+    def pledge(self) -> Pledge | None:
+        return read_pledge(self.attributes.get)
 
     @property
     def is_lost(self) -> bool:

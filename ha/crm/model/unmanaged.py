@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from lxml import etree
 
 from ha.cib.model.resource_tree import homes, meta_values, outermost, templates
-from ha.cib.model.values import boolean
+from ha.cib.model.values import is_true
 
 LINKS = ("rsc_order", "rsc_colocation")
 ENDS = ("first", "then", "rsc", "with-rsc")
@@ -66,14 +66,15 @@ def _blocks(holder: etree._Element) -> bool:
 
 
 def _is_unmanaged(primitive: etree._Element, known: dict[str, etree._Element], defaults: etree._Element | None) -> bool:
+    """For the scheduler whatever is not true is false."""
     managed = _nearest(meta_values(primitive, "is-managed", known, defaults))
     in_maintenance = _nearest(meta_values(primitive, "maintenance", known, defaults))
-    return not all(managed) or any(in_maintenance)
+    return not all(is_true(word) or word.lower() == "default" for word in managed) or any(map(is_true, in_maintenance))
 
 
-def _nearest(told: Iterator[list[str]]) -> list[bool]:
-    """The truth values of the first who tells any."""
-    known = ([value for value in map(boolean, values) if value is not None] for values in told)
+def _nearest(told: Iterator[list[str]]) -> list[str]:
+    """The words of the first who tells any."""
+    known = ([word for word in words if word.lower() != "#default"] for words in told)
     return next(filter(None, known), [])
 
 

@@ -85,12 +85,11 @@ class PolicyEngine:
         outcome = event.outcome
         if self.waiting is not None:
             newer, self.waiting, self.current = self.waiting, None, None
-            if not isinstance(outcome, Decided) or _input(newer) != _input(request):
+            if not isinstance(outcome, Decided) or newer.generation != request.generation:
                 return self._begin(newer)
             request = newer  # repeated because it took so long: begun anew, it would take as long again
         if isinstance(outcome, CibCopy):
-            decide = Decide(outcome.xml, request.now_s, outcome.generation, request.configuration)
-            return [self._execute("decide", decide)]
+            return [self._execute("decide", Decide(outcome.xml, request.now_s, outcome.generation))]
         self.current = None
         self.decided_s = request.now_s
         ahead = isinstance(outcome, Decided) and outcome.can_look_ahead
@@ -131,10 +130,6 @@ class PolicyEngine:
         if result.fault:
             notes.append(Note("error", f"decided without the kept model, which has a fault: {result.fault}"))
         return [*notes, Send(CRMD, scheduled)]
-
-
-def _input(request: Schedule) -> tuple[int, str]:
-    return request.generation, request.configuration
 
 
 def build() -> Machine:

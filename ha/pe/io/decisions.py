@@ -53,7 +53,7 @@ class DecisionAdapter:
 def decide(request: Decide, inputs: SavedInputs, kept: KeptCib) -> Decided:
     """Decides, and keeps the input whether or not that succeeds. A full disk costs the copy, not the decision."""
     with paused_collector():
-        outcome = _decide(request.as_one_text(), inputs, kept)
+        outcome = _decide(request, inputs, kept)
         # All that a decision was made of refers to each other. The collector, left to itself, looks after eleven of
         # them: that is as many times the memory, and the loop does not beat as long as it looks through all at once.
         gc.collect(1)

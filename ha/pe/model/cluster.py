@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from ha.pe.model.constraint import Colocation, Location
     from ha.pe.model.history import ResourceHistory
     from ha.pe.model.node import Node
+    from ha.pe.model.pledges import Pledge
     from ha.pe.model.reporter import Reporter
     from ha.pe.model.resource import Resource
     from ha.pe.model.ticket import Ticket
@@ -64,7 +65,8 @@ class Cluster:
         "fence_remote_without_quorum", "fencing_enabled", "have_fencing", "have_remote_nodes", "health_colours",
         "histories", "in_maintenance", "kind_of", "locations", "lrm_index", "next_action_id", "no_quorum_policy",
         "node_pending_ms", "nodes", "now", "on_fail_block", "op_defaults", "options", "orderings", "parameter_checks",
-        "placement_strategy", "priority_fencing_ms", "probe_resources", "quorate", "recheck_by", "refreshed",
+        "placement_strategy", "pledges",
+        "priority_fencing_ms", "probe_resources", "quorate", "recheck_by", "refreshed",
         "reporter", "resources", "restart_marks", "roles_in_doubt", "rsc_defaults", "sanitized", "shutdown_lock",
         "shutdown_lock_ms", "singletons", "start_failure_fatal", "startup_fencing", "stop_all", "stop_needed",
         "stop_removed_resources", "symmetric", "tags", "templates", "tickets", "turns", "unfencing", "unsettled",
@@ -121,6 +123,8 @@ class Cluster:
         self.sanitized = False
         self.restart_marks: set[tuple[str, str, str]] = set()
         self.quorate = False
+        self.pledges: dict[str, Pledge] = {}
+        """Without quorum: those of the nodes that are in reach, by id."""
         self.no_quorum_policy = "stop"
         self.health_colours: dict[str, int] = {}
         self.cancel_removed_actions = self.stop_removed_resources = self.symmetric = True

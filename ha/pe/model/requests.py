@@ -4,33 +4,18 @@
 from __future__ import annotations
 
 import msgspec
-from lxml import etree
-
-from ha.cib.model.parse import parse
 
 
 class Decide(msgspec.Struct, frozen=True):
     """A request to `Execute`: decide on a CIB, and keep the input for replay. Outcome: Decided.
 
     `now_s` is the wall clock in seconds since the epoch. `generation` is the one published in shared memory as this
-    text, so that the adapter may come to it by diffs; 0 for a text from elsewhere. `configuration` is as in
-    Schedule.
+    text, so that the adapter may come to it by diffs; 0 for a text from elsewhere.
     """
 
     cib_xml: bytes
     now_s: int
     generation: int = 0
-    configuration: str = ""
-
-    def as_one_text(self) -> Decide:
-        """With the configuration in its place. That takes as long as parsing: not for a loop that beats."""
-        if not self.configuration:
-            return self
-        root = parse(self.cib_xml, is_own=True)
-        own = root.find("configuration")
-        assert own is not None, "the cib publishes nothing without one"
-        root.replace(own, parse(self.configuration, is_own=True))
-        return Decide(etree.tostring(root), self.now_s)
 
 
 class Decided(msgspec.Struct, frozen=True):

@@ -55,8 +55,6 @@ class Kept:
 
 
 def _schedule(process: Process, request: Decide) -> Decision:
-    if not request.generation:
-        return schedule(request.cib_xml, request.now_s)
     kept = process.node.memory.get(MEMORY)
     if not (isinstance(kept, Kept) and kept.process is process and kept.follow(request.generation)):
         kept = process.node.memory[MEMORY] = Kept(process, request)
@@ -69,7 +67,7 @@ def _schedule(process: Process, request: Decide) -> Decision:
 
 def serve(process: Process, operation: str, request: object) -> None:
     assert isinstance(request, Decide)
-    decided = _decide(process, request.as_one_text())
+    decided = _decide(process, request)
     process.world.agenda.after(DECIDE_US, lambda: process.finish(operation, decided))
 
 

@@ -240,6 +240,45 @@ def test_what_is_unmanaged_by_a_reference_or_tied_to_it_by_a_tag_is_left_running
     assert found.left_running == {"A", "B", "C"}
 
 
+RULE = '<rule id="r"><date_expression id="d" operation="lt" end="2001-01-01"/></rule>'
+
+
+@pytest.mark.parametrize(
+    ("own", "default", "left"),
+    [("true", "false", ""), (f"true{RULE}", "false", "A"), ("#default", "false", "A"), ("default", "false", ""),
+     ("disabled", "true", "A")],
+)  # fmt: skip
+def test_is_managed_is_read_as_the_scheduler_may_read_it(own: str, default: str, left: str) -> None:
+    def meta(words: str) -> str:
+        value, bracket, rule = words.partition("<")
+        return f'<meta_attributes>{bracket}{rule}<nvpair name="is-managed" value="{value}"/></meta_attributes>'
+
+    found = configuration(
+        f'<primitive id="A">{meta(own)}</primitive>', rest=f"<rsc_defaults>{meta(default)}</rsc_defaults>"
+    )
+    assert read_configuration(found).left_running == set(left)
+
+
+@pytest.mark.parametrize(("rule", "may_be"), [(RULE, (True, "freeze")), ("", (False, "stop"))])
+def test_a_set_with_a_rule_hides_no_other_from_a_pledge(rule: str, may_be: tuple[bool, str]) -> None:
+    pairs = '<nvpair name="maintenance-mode" value="{}"/><nvpair name="no-quorum-policy" value="{}"/>'.format
+    sets = (
+        f'<cluster_property_set score="2">{rule}{pairs("false", "stop")}</cluster_property_set>'
+        f'<cluster_property_set score="1">{pairs("true", "Freeze")}</cluster_property_set>'
+    )
+    found = read_configuration(etree.fromstring(f"<configuration><crm_config>{sets}</crm_config></configuration>"))
+    assert (found.may_manage_nothing, found.mildest_policy) == may_be
+
+
+def test_a_node_is_in_maintenance_by_a_reference() -> None:
+    nodes = (
+        '<node uname="n1"><instance_attributes id="s"><nvpair name="maintenance" value="on"/></instance_attributes>'
+        '</node><node uname="n2"><instance_attributes id-ref="s"/></node><node uname="n3"/>'
+    )
+    found = read_configuration(etree.fromstring(f"<configuration><nodes>{nodes}</nodes></configuration>"))
+    assert found.in_maintenance == {"n1", "n2"}
+
+
 def test_op_defaults_count_for_stops_without_a_timeout() -> None:
     defaults = (
         '<op_defaults><meta_attributes id="d"><nvpair id="t" name="timeout" value="90s"/></meta_attributes>'

@@ -130,16 +130,6 @@ def test_a_decision_is_kept_with_its_date(tmp_path: Path) -> None:
     assert decide(Decide(text, NOW), kept, KeptCib(None)).graph == result.graph
 
 
-def test_another_configuration_is_decided_on_and_kept(tmp_path: Path) -> None:
-    other = cib(resources=primitive("B")).decode()
-    other = other[other.index("<configuration>") : other.index("<status")]
-    result = decide(Decide(cib(resources=primitive("A")), NOW, 7, other), inputs(tmp_path), KeptCib(None))
-    assert ("B_start_0" in result.graph, "A_start_0" in result.graph) == (True, False)
-    assert (
-        decide(Decide(Path(result.saved_as).read_bytes(), NOW), inputs(tmp_path), KeptCib(None)).graph == result.graph
-    )
-
-
 def test_what_cannot_be_decided_is_kept_too(tmp_path: Path) -> None:
     result = decide(Decide(b"<cib", NOW), inputs(tmp_path), KeptCib(None))
     assert "XML" in result.error

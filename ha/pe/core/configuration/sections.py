@@ -12,6 +12,7 @@ from ha.pe.model import scores
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.element import Element, add, children
 from ha.pe.model.node import Node, by_name
+from ha.pe.model.pledges import pledges_within, policy_within
 from ha.pe.model.resource import Resource
 
 
@@ -19,6 +20,8 @@ def read_configuration(cluster: Cluster) -> None:
     """Fills the cluster from everything but the status section."""
     root = cluster.document.root
     cluster.quorate = is_true(root.get("have-quorum"))
+    if not cluster.quorate:
+        cluster.pledges = pledges_within(cluster.document.section("status"))
     cluster.rsc_defaults = cluster.document.section("rsc_defaults")
     cluster.op_defaults = cluster.document.section("op_defaults")
     _read_options(cluster)
@@ -27,7 +30,22 @@ def read_configuration(cluster: Cluster) -> None:
     if resources is not None:
         implied = _read_remote_nodes(cluster, resources)
         _read_resources(cluster, [*resources, *implied])
+    if binding := [pledge.unmanaged for pledge in cluster.pledges.values() if pledge.binds]:
+        _manage_all_but(cluster.resources, frozenset.intersection(*binding))
     _read_tags(cluster, cluster.document.section("tags"))
+
+
+def _manage_all_but(resources: list[Resource], spared: frozenset[str]) -> None:
+    """Others take over the rest, whatever is configured here. `spared` are primitives; no pledge knows a bundle's."""
+    for resource in resources:
+        if not resource.is_bundle and spared.isdisjoint(part.get("id") for part in resource.xml.iter("primitive")):
+            _manage(resource)
+
+
+def _manage(resource: Resource) -> None:
+    resource.managed, resource.maintenance = True, False
+    for child in resource.children:
+        _manage(child)
 
 
 # Options -----------------------------------------------------------------------------------------------------------
@@ -39,7 +57,7 @@ def _read_options(cluster: Cluster) -> None:
     cluster.probe_resources = cluster.flag("enable-startup-probes")
     cluster.have_fencing = cluster.flag("have-watchdog")
     cluster.unfencing = _mentions_unfencing(cluster)
-    cluster.fencing_enabled = cluster.flag("fencing-enabled")
+    cluster.fencing_enabled = cluster.flag("fencing-enabled") and not cluster.pledges
     cluster.fence_action = cluster.option("fencing-action")
     cluster.concurrent_fencing = cluster.flag("concurrent-fencing")
     cluster.priority_fencing_ms = interval_ms(cluster.option("priority-fencing-delay"))
@@ -48,7 +66,8 @@ def _read_options(cluster: Cluster) -> None:
     cluster.no_quorum_policy = _quorum_policy(cluster)
     cluster.stop_removed_resources = cluster.flag("stop-removed-resources")
     cluster.cancel_removed_actions = cluster.flag("cancel-removed-actions")
-    cluster.in_maintenance = cluster.flag("maintenance-mode")
+    is_bound = any(pledge.binds for pledge in cluster.pledges.values())
+    cluster.in_maintenance = cluster.flag("maintenance-mode") and not is_bound
     cluster.start_failure_fatal = cluster.flag("start-failure-is-fatal")
     cluster.startup_fencing = cluster.fencing_enabled and cluster.flag("startup-fencing")
     read_health_colours(cluster)
@@ -61,6 +80,8 @@ def _read_options(cluster: Cluster) -> None:
 
 def _quorum_policy(cluster: Cluster) -> str:
     policy = cluster.option("no-quorum-policy").lower()
+    if cluster.pledges:
+        policy = policy_within(policy, cluster.pledges.values())
     if policy in ("ignore", "freeze", "demote"):
         return policy
     if policy in ("fence", "suicide") and cluster.fencing_enabled:

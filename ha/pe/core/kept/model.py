@@ -271,7 +271,7 @@ class KeptModel:
         self._by_family = {}
         self._touched = {}
         self._altered = set()
-        if decision.cluster.document.root is self.root:
+        if decision.cluster.document.root is self.root and not decision.cluster.pledges:
             self._families = families_of(decision.cluster)
         self._texts = {}
         self._foresight = None

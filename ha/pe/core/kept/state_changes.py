@@ -9,11 +9,13 @@ from typing import NamedTuple
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.pe.model import pledges
 from ha.pe.model.heeded import PER_RESOURCE
 
 STATES = ("crmd", "expected", "in_ccm", "join")
 """Attributes of a node_state that tell of the node, not of its resources; what they come to is compared elsewhere."""
-PASSING = "crm-debug-origin"
+PASSING = ("crm-debug-origin", *pledges.ATTRIBUTES)
+"""Where pledges count nothing is kept."""
 WISHES = frozenset(("maintenance", "shutdown", "standby", "terminate"))
 """Transient attributes by which a node is set aside."""
 
@@ -82,7 +84,7 @@ def _changed_attributes(one: Element, other: Element) -> set[str] | None:
 
 def _take_pairs(state: Element) -> dict[str, str | None] | None:
     """The transient attributes, which are taken out; None where they are not simply pairs in one set."""
-    for passing in (PASSING, *STATES):
+    for passing in (*PASSING, *STATES):
         state.attrib.pop(passing, "")
     pairs: dict[str, str | None] = {}
     for block in list(state.iterfind("transient_attributes/instance_attributes")):

@@ -75,6 +75,8 @@ def _read_node_state(cluster: Cluster, element: Element) -> None:
         return
     read_node_attributes(cluster, element.find("transient_attributes"), node, overwrite=True)
     _read_wishes(node)
+    if cluster.pledges:
+        _keep_pledge(cluster, node)
     node.unclean = False
     node.seen = True
     node.out_of_reach = bool(element.get("awaited"))
@@ -94,6 +96,13 @@ def _read_wishes(node: Node) -> None:
         node.standby = True
     if is_true(node.attributes.get("maintenance")):
         node.maintenance = True
+
+
+def _keep_pledge(cluster: Cluster, node: Node) -> None:
+    """The mode of the cluster may hold for some of its nodes only."""
+    pledge = cluster.pledges.get(node.id)
+    is_wanted = node.maintenance or (cluster.flag("maintenance-mode") and not cluster.in_maintenance)
+    node.maintenance = is_wanted and (pledge is None or not pledge.binds)
 
 
 def _member_since(cluster: Cluster, element: Element) -> int:

@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What is stopped without quorum, by the configuration and the pledges. Whole clusters: tests/scenarios/pledged-*."""
+
+from __future__ import annotations
+
+import pytest
+from lxml import etree
+
+from ha.pe.core.engine import schedule
+from ha.pe.model.pledges import POLICY, Pledge, read_pledge
+from tests.unit.pe.small_cib import NOW, cib, operation, primitive
+
+ALL, IN_MAINTENANCE = Pledge(), Pledge(maintenance=True)
+MODE = {"maintenance-mode": "true"}
+
+
+def stopped(
+    pledges: tuple[Pledge | None, Pledge | None],
+    options: dict[str, str],
+    meta: dict[str, str] | None = None,
+    *,
+    quorum: bool = False,
+) -> str:
+    """Of A, which runs on n1 and has that `meta`, and B on n2."""
+    history = [{node: {name: operation(name, "start", node)}} for name, node in (("A", "n1"), ("B", "n2"))]
+    resources = f'<group id="G">{primitive("A", meta=meta)}</group>{primitive("B")}'
+    root = etree.fromstring(cib(options=options, resources=resources, history=history, quorum=quorum))
+    for state, pledge in zip(root.iter("node_state"), pledges, strict=True):
+        state.attrib.update(pledge.attributes() if pledge is not None else {})
+    graph = schedule(etree.tostring(root), NOW).graph_xml.decode()
+    return "".join(name for name in "AB" if f'operation_key="{name}_stop_0"' in graph)
+
+
+@pytest.mark.parametrize(
+    ("options", "meta", "allowing", "left"),
+    [
+        (MODE, None, IN_MAINTENANCE, "AB"),
+        ({"no-quorum-policy": "freeze"}, None, Pledge("freeze"), "AB"),
+        ({"no-quorum-policy": "ignore"}, None, Pledge("ignore"), "AB"),
+        ({}, {"is-managed": "false"}, Pledge(unmanaged=frozenset("A")), "A"),
+        ({}, {"maintenance": "true"}, Pledge(unmanaged=frozenset("A")), "A"),
+    ],
+)
+def test_what_runs_on_is_allowed_by_both(
+    options: dict[str, str], meta: dict[str, str] | None, allowing: Pledge, left: str
+) -> None:
+    rest = "AB".replace(left, "")
+    assert stopped((allowing, allowing), options, meta) == rest
+    assert stopped((None, None), options, meta) == rest, "a status of Pacemaker's, or one that was lost"
+    assert stopped((ALL, ALL), options, meta) == "AB"
+    assert stopped((allowing, allowing), {}) == "AB"
+    assert stopped((ALL, ALL), options, meta, quorum=True) == ""
+
+
+@pytest.mark.parametrize("first", [IN_MAINTENANCE, None])
+def test_maintenance_mode_holds_node_by_node(first: Pledge | None) -> None:
+    assert stopped((first, ALL), MODE) == "B"
+
+
+def test_a_pledge_that_is_out_of_date_loosens_no_other() -> None:
+    assert stopped((ALL, Pledge("freeze")), {"no-quorum-policy": "freeze"}) == "AB"
+    assert stopped((ALL, Pledge(unmanaged=frozenset("A"))), {}, {"is-managed": "false"}) == "AB"
+
+
+@pytest.mark.parametrize("policy", ["freeze", "ignore"])
+def test_where_nobody_counts_on_stops_a_maintenance_holds(policy: str) -> None:
+    assert stopped((Pledge(policy), Pledge(policy)), {**MODE, "stop-all-resources": "true"}) == ""
+
+
+@pytest.mark.parametrize("policy", ["", "later", "STOP"])
+def test_what_is_no_policy_is_no_pledge(policy: str) -> None:
+    assert read_pledge({POLICY: policy}.get) is None
