@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Without fencing, a node is cut off while it still starts a service, and the start takes longer than the takeover
-grace: it is cut short and undone before another node starts the service. Judged by the agents' own log."""
+"""Without fencing, a node is cut off: whatever it is doing or told, its service is stopped before another node starts
+it. Judged by the agents' own log."""
 
 from __future__ import annotations
 
@@ -39,6 +39,20 @@ def test_a_start_on_a_node_that_is_cut_off_is_over_before_the_next_one_begins() 
     told = [(event.node == home, event.action) for event in events]
     assert told == [(True, "start"), (False, "start"), (False, "started")], "the first would have been over long ago"
     assert events[1].at_s - events[0].at_s > GRACE_S
+
+
+def test_a_maintenance_that_only_the_node_that_is_cut_off_hears_of_leaves_nothing_running() -> None:
+    with cluster.running(3) as c:
+        c.load(CONFIGURATION.format(grace=3 * GRACE_S, slow=c.recorder("slow")))
+        (first,) = wait_for(lambda: [event for event in c.events() if event.action == "started"], "the service runs")
+        home, *others = sorted(c.layout.nodes, key=lambda node: node != first.node)
+        for other in others:
+            c.order(f"cut {home} {other}")
+        c.run(home, "attrd_updater", "--name", "maintenance", "--update", "true")
+        wait_for(lambda: any(event.node != home for event in c.events()), "another node starts it", 5 * GRACE_S + 30)
+        told = [(event.node == home, event.action) for event in c.events()]
+        assert 'name="maintenance"' in c.run(home, "cibadmin", "--query").stdout
+    assert told[2:5] == [(True, "stop"), (True, "stopped"), (False, "start")]
 
 
 def displayed(c: cluster.TestCluster, node: str) -> str:
