@@ -299,11 +299,12 @@ class Swarm:
         shown, clock, now_us = segments(dcs[0]), dcs[0].clock, self.world.agenda.now_us
         cib = shown.kept[shown.newest].xml
         graph = schedule(cib, (clock.instant(now_us) + clock.wall_offset_ms(now_us)) // 1000).graph_xml
-        due = etree.fromstring(graph).findall("synapse/action_set/rsc_op")
+        root = etree.fromstring(cib)
+        due = [each for each in etree.fromstring(graph).iterfind("synapse/action_set/rsc_op") if _is_work(each, root)]
         tasks = {each.get("operation") for each in due}
         if b"fail-count-" in cib or (tasks & {"stop", "demote"} and tasks & {"start", "promote", "migrate_to"}):
             due = []  # the policy engine may have second thoughts on a place or a failure, as Pacemaker's has
-        pending = etree.fromstring(cib).iterfind(".//lrm_rsc_op[@op-status='-1']")
+        pending = root.iterfind(".//lrm_rsc_op[@op-status='-1']")
         return [
             f"{each.get('operation_key')} on {each.get('on_node')} is left undone"
             for each in (*due, *pending)
@@ -434,3 +435,9 @@ class Swarm:
             for name, value in self.acknowledged.items():
                 if f'name="{name}" value="{value}"' not in answer.xml:
                     raise Violation("P3", f"the acknowledged write of {name}={value} is gone on {node}")
+
+
+def _is_work(action: etree._Element, cib: etree._Element) -> bool:
+    """A monitor of which only its failure is left is cancelled by every decision, as by Pacemaker's."""
+    entry = f"status/node_state[@uname='{action.get('on_node')}']//lrm_rsc_op[@id='{action.get('operation_key')}']"
+    return action.get("operation") != "cancel" or cib.find(entry) is not None

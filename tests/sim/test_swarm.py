@@ -50,6 +50,7 @@ FOUND = (
     8004123,  # a node without a heartbeat made itself DC of the view that it had (P2)
     8004124,  # a node that had to leave stopped a guest that had not come yet (P1)
     8021852,  # a resource was deleted while it was probed: it was forgotten, and ran on
+    8600193,  # the simulator's own fault: the scheduler cancels a failed monitor for ever, as Pacemaker's does
     9021569,  # a cut-off DC left running what it alone had been told not to manage (P1)
     9021667,  # the same with its node's maintenance (P1)
     10001221,  # a monitor that was called off before its first result stayed in the status as pending
