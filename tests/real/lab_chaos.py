@@ -170,10 +170,17 @@ class Chaos:
     def host(self) -> Any:
         return self.chance.choice(self.rack.lab.on())
 
+    @contextlib.contextmanager
+    def processes(self, host: Any, worker: str) -> Iterator[list[Any]]:
+        """Nobody fences the host meanwhile; none if somebody just has."""
+        with self.rack.lock:
+            yield host.processes(f"ha-{worker} {host.name}") if host.is_on else []
+
     def signal_worker(self, number: signal.Signals) -> str:
         host, worker = self.host(), self.chance.choice(WORKERS)
-        for process in host.processes(f"ha-{worker} {host.name}"):
-            process.signal(number)
+        with self.processes(host, worker) as found:
+            for process in found:
+                process.signal(number)
         return f"{number.name} {worker} on {host}"
 
     def kill_worker(self) -> str:
@@ -226,8 +233,9 @@ class Chaos:
     def full_disk(self) -> str:
         """The cib can write no file longer than the smallest."""
         host = self.host()
-        for process in host.processes(f"ha-cib {host.name}"):
-            limit_files(process.pid, TINY_FILE_BYTES)
+        with self.processes(host, "cib") as found:
+            for process in found:
+                limit_files(process.pid, TINY_FILE_BYTES)
         return f"full disk on {host}"
 
     def read_only_disk(self) -> str:
