@@ -8,23 +8,36 @@ leaves running only what both its pledge and its CIB allow. The crmd's side, and
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from typing import NamedTuple
-
 from ha.cib.model.values import is_true
 from ha.pe.model.element import Element, children
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
 
 ATTRIBUTES = POLICY, MAINTENANCE, UNMANAGED = "pledged_policy", "pledged_maintenance", "pledged_unmanaged"
 POLICIES = ("stop", "freeze", "ignore")
 """Each leaves more running than the one before. The other values of no-quorum-policy count as the first."""
 
 
-class Pledge(NamedTuple):
+class Pledge:
     """To stop all but the `unmanaged` primitives, as far as the `policy` has it, unless in `maintenance`."""
 
-    policy: str = POLICIES[0]
-    maintenance: bool = False
-    unmanaged: frozenset[str] = frozenset()
+    __slots__ = ("maintenance", "policy", "unmanaged")  # no NamedTuple: commands that start often do without `typing`
+
+    def __init__(
+        self, policy: str = POLICIES[0], maintenance: bool = False, unmanaged: frozenset[str] = frozenset()
+    ) -> None:
+        self.policy, self.maintenance, self.unmanaged = policy, maintenance, unmanaged
+
+    def _values(self) -> tuple[str, bool, frozenset[str]]:
+        return self.policy, self.maintenance, self.unmanaged
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Pledge) and self._values() == other._values()
+
+    def __hash__(self) -> int:
+        return hash(self._values())
 
     @property
     def binds(self) -> bool:
