@@ -10,6 +10,8 @@ import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
+from socket import AF_UNIX
+from socket import socket as Socket
 
 import pytest
 from jeepney import DBusAddress, HeaderFields, Message, MessageType, new_error, new_method_return, new_signal
@@ -173,8 +175,14 @@ def bus(directory: Path) -> Iterator[tuple[str, subprocess.Popen[bytes]]]:
     configuration.write_text(CONFIGURATION.format(socket=socket))
     daemon = subprocess.Popen([program, f"--config-file={configuration}", "--nofork", "--nopidfile"])
     try:
-        wait_for(socket.exists, "the bus listens")
+        wait_for(lambda: _listens(socket), "the bus listens")
         yield f"unix:path={socket}", daemon
     finally:
         daemon.kill()
         daemon.wait()
+
+
+def _listens(path: Path) -> bool:
+    """The file is there a moment before."""
+    with Socket(AF_UNIX) as probe:
+        return probe.connect_ex(str(path)) == 0
