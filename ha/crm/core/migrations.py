@@ -48,9 +48,8 @@ class Migrations:
             self.crmd.scheduling.follow_up = "the target of a migration was probed"
 
     def _was_sent_to(self, target: str, resource_id: str) -> bool:
-        status = self.crmd.status.copy
-        sources = (status.find(node, resource_id) for node in status.nodes)
-        return any(each is not None and migrated_to(each.operations.values()) == target for each in sources)
+        sent = (each for _, each in self.crmd.status.copy.senders() if each.resource.id == resource_id)
+        return any(migrated_to(each.operations.values()) == target for each in sent)
 
     def transition_begins(self) -> None:
         self._begun = set()

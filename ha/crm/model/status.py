@@ -164,16 +164,24 @@ class Status:
                 status._migrating.update((uname, name) for name in record.resources)
         return status
 
-    def migrations(self) -> list[Migration]:
+    def senders(self) -> list[tuple[str, ResourceRecord]]:
+        """The histories that have a migrate_to, ended or not, with their nodes."""
         found = [
-            Migration(name, node, entry.get("migrate_target", ""), entry.get("transition-key", ""), number)
+            (node, mine)
             for node, name in sorted(self._migrating)
             if (mine := self.find(node, name)) is not None
+            and any(entry.get("operation") == "migrate_to" for entry in mine.operations.values())
+        ]
+        self._migrating = {(node, mine.resource.id) for node, mine in found}
+        return found
+
+    def migrations(self) -> list[Migration]:
+        return [
+            Migration(mine.resource.id, node, entry.get("migrate_target", ""), entry.get("transition-key", ""), number)
+            for node, mine in self.senders()
             for number, entry in mine.operations.items()
             if (entry.get("operation"), entry.get("op-status")) == ("migrate_to", "-1")
         ]
-        self._migrating = {(each.source, each.resource_id) for each in found}
-        return found
 
     def node(self, uname: str, node_id: str) -> NodeRecord:
         """The record of a node, made when there is none."""
