@@ -131,6 +131,12 @@ class LeaderIs(Message, frozen=True, kw_only=True):
     feature_set: str = ""
 
 
+class FeatureSetIs(Message, frozen=True, kw_only=True):
+    """To one who has asked or offered with another feature set than the sender's, in whatever view."""
+
+    feature_set: str
+
+
 class JoinOffer(Message, frozen=True, kw_only=True):
     """ "Let me lead `view`", and once `established`, "I do: join me". Answered by JoinRequest or JoinRefuse."""
 

@@ -68,6 +68,7 @@ asks = st.one_of(
 )
 from_peers = st.one_of(
     st.builds(msg.AskLeader, view=ids, incarnation=words),
+    st.builds(msg.FeatureSetIs, feature_set=words),
     st.builds(msg.LeaderIs, view=ids, term=numbers, dc=words, established=st.booleans()),
     st.builds(msg.JoinOffer, view=ids, term=numbers, incarnation=words, established=st.booleans()),
     st.builds(

@@ -472,6 +472,7 @@ _LOCAL: dict[tuple[str, type], Callable[[Crmd, Any], None]] = {
 _PEER: dict[type, Callable[[Crmd, str, Any], None]] = {
     msg.AskLeader: lambda crmd, node, m: crmd.election.asked(node, m),
     msg.LeaderIs: lambda crmd, node, m: crmd.election.answered(node, m),
+    msg.FeatureSetIs: lambda crmd, node, m: crmd.election.introduced(node, m),
     msg.JoinOffer: lambda crmd, node, m: crmd.election.offered(node, m),
     msg.JoinRequest: lambda crmd, node, m: crmd.election.requested(node, m),
     msg.JoinRelease: lambda crmd, node, m: crmd.election.released(node, m),

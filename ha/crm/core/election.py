@@ -12,7 +12,8 @@ Theory of operation
 * A crmd that has just started forgot what it promised. It first asks every other member, and takes part only then.
 * Rolling upgrades: among members the oldest feature set leads, for what it writes all understand; a DC that takes in
   a member with an older one hands over to it. Crmds tell their sets whenever they speak of leading; one that was not
-  heard yet is taken for an equal. A DC that finds the CIB of a later release stands back for a newer member.
+  heard yet is taken for an equal. Who hears another set than its own says its own, or each might wait for the other.
+  A DC that finds the CIB of a later release stands back for a newer member.
 * A crmd that has been gone for ABSENT_MS is not counted: its promises died with it. Not while ccm misses a member, or
   it or our heartbeat is gone: then the crmd may live on beyond a cut, and lead there.
 * Each DC of a view has a term greater than those before it, so that what a dead one said is told apart.
@@ -27,7 +28,7 @@ from typing import TYPE_CHECKING, Literal
 from ha.ccm.msg import ViewId
 from ha.cib.model.values import compare_versions
 from ha.crm.core.context import ABSENT_MS, Context
-from ha.crm.msg import AskLeader, JoinOffer, JoinRefuse, JoinRelease, JoinRequest, LeaderIs
+from ha.crm.msg import AskLeader, FeatureSetIs, JoinOffer, JoinRefuse, JoinRelease, JoinRequest, LeaderIs
 from ha.machine import Instant
 
 if TYPE_CHECKING:
@@ -110,7 +111,7 @@ class Election:
 
     def asked(self, sender: str, message: AskLeader) -> None:
         """A crmd that asks has just started: whatever it was before, it is not any more."""
-        self._learn(sender, message.feature_set)
+        self._meet(sender, message.feature_set)
         if message.view != self.context.view_id:
             return
         if self.promised == sender:
@@ -188,6 +189,17 @@ class Election:
         if feature_set:
             self.feature_sets[node] = feature_set
 
+    def _meet(self, node: str, feature_set: str) -> None:
+        self._learn(node, feature_set)
+        if feature_set not in ("", self._ours):
+            self.context.tell(node, FeatureSetIs(feature_set=self._ours))
+
+    def introduced(self, sender: str, message: FeatureSetIs) -> None:
+        is_news = self.feature_sets.get(sender) != message.feature_set
+        self._learn(sender, message.feature_set)
+        if is_news:
+            self._reconsider()
+
     def _is_older(self, node: str, other: str) -> bool:
         """By feature set."""
         sets = [self._ours if n == self.context.node else self.feature_sets.get(n, self._ours) for n in (node, other)]
@@ -257,7 +269,7 @@ class Election:
     # Messages --------------------------------------------------------------------------------------------------------
 
     def offered(self, sender: str, offer: JoinOffer) -> None:
-        self._learn(sender, offer.feature_set)
+        self._meet(sender, offer.feature_set)
         view = self.context.view
         if view is None or offer.view != view.id:
             if (view is None or offer.view > view.id) and (sender in self.early or len(self.early) < MAX_EARLY):
@@ -415,8 +427,12 @@ class Election:
         """Heartbeat has lost touch with it: it died, or its node did, or only a heartbeat worker. A promise stands
         until a new crmd there asks, ccm agrees on a new view, or it was absent for long."""
         self.context.arm("election/absent", ABSENT_MS)
+        self._reconsider()
+
+    def _reconsider(self) -> None:
+        """Whom we wait for may not be the champion any more."""
         if self.promised == "" and self.role == "none" and not self.fresh:
-            self.contend()  # it may have been the champion
+            self.contend()
 
     def leader_gone(self, why: str, spent: bool = True) -> None:
         """The promise is void. If it may have made a DC, that term is spent: the next must have a greater."""

@@ -7,6 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from ha.crm import msg as crm
+from ha.crm.core.election import CHAMPION_WAIT_MS
 from ha.lrm.msg import RunOperation
 from tests.scenarios.crm.policy import Plan, decide
 from tests.scenarios.crm.world import World, leave_cluster
@@ -282,6 +283,31 @@ def test_a_dc_hands_over_to_a_member_with_an_older_feature_set() -> None:
     world.start("n3")
     world.settle()
     assert world.dc() in world.names
+
+
+@pytest.mark.parametrize("old", [("n4",), ("n1", "n4")])
+@pytest.mark.parametrize("late_ms", [3, 30])
+@pytest.mark.parametrize("is_slow", [False, True])
+def test_the_oldest_feature_set_leads_though_others_were_told_its_view_late(
+    old: tuple[str, ...], late_ms: int, is_slow: bool
+) -> None:
+    """They cannot answer its question. Were they taken for its equals, each would wait for the other to offer."""
+    world = World("n1", "n2", "n3", "n4", decide=decide)
+    world.feature_sets = dict.fromkeys(old, "3.9.10")
+    world.configure(RESOURCES)
+    for name in ("n1", "n2", "n3"):
+        world.start(name)
+    world.agree("n1", "n2", "n3")
+    world.run(10_000)
+    world.view_late_ms = {"n2": late_ms}
+    world.sent_late_ms = {"n2": 20} if is_slow else {}
+    world.start("n4")
+    world.agree(*world.names)
+    world.run(CHAMPION_WAIT_MS // 2)
+    assert world.dc() == old[0]
+    world.lose("n1")
+    world.run(CHAMPION_WAIT_MS // 2)
+    assert world.dc() == "n4"
 
 
 def test_a_failed_monitor_is_counted_and_the_resource_recovered() -> None:

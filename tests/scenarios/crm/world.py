@@ -108,6 +108,8 @@ class World:
         self.fence_ok: Callable[[str], bool] = lambda target: True
         self.fence_ms = 50
         self.net_ms = 1
+        self.sent_late_ms: dict[str, int] = {}
+        self.view_late_ms: dict[str, int] = {}
         self.cut: set[tuple[str, str]] = set()
         self.drop: Callable[[str, str, Message], bool] = lambda source, target, message: False
         self.instance = 0
@@ -278,7 +280,7 @@ class World:
             if self.nodes[target].incarnations == incarnation:
                 self.step(target, "crmd", Received(Remote(source, "crmd"), message))
 
-        self.at(self.net_ms, deliver)
+        self.at(self.net_ms + self.sent_late_ms.get(source, 0), deliver)
 
     # Membership ------------------------------------------------------------------------------------------------------
 
@@ -304,7 +306,7 @@ class World:
                 evidence=dict.fromkeys(sorted(old - set(members)), "silence"),
             )
             self.views[name] = view
-            self.give(name, "ccm", self._event(view))
+            self.give(name, "ccm", self._event(view), self.view_late_ms.get(name, 0))
         return view
 
     @staticmethod
