@@ -88,6 +88,9 @@ UCAST_ADAPTIVE_SHARE = 0.8
 UNCONFIRMED_SEEDS = 12_000_000
 """From here on as from EXILE_SEEDS, but the DC is cut off while what it would stop is changed."""
 
+BLOCKING_SEEDS = 13_000_000
+"""From here on resources with on-fail=block fail around that cut, too."""
+
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
 
@@ -149,6 +152,9 @@ class Plan(Struct, frozen=True):
     unconfirmed: bool = False
     """That minority has the DC, and changes of the configuration that were never acknowledged."""
 
+    blocking: bool = False
+    """And failures that block, which the others may not have heard of."""
+
     chained: bool = True
     """Three resources stop one after the other. The grace is made for that, and has time to spare on most nodes."""
 
@@ -165,6 +171,8 @@ class Plan(Struct, frozen=True):
 
     @property
     def banisher(self) -> Troublemaker:
+        if self.blocking:
+            return turmoil.banish_as_it_blocks
         return turmoil.banish_in_mid_change if self.unconfirmed else turmoil.banish
 
     def _with_closed_ports(self) -> tuple[Troublemaker, ...]:
@@ -213,6 +221,9 @@ def plan(seed: int, ground: str = "heartbeat") -> Plan:
 
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
+    if seed >= BLOCKING_SEEDS:
+        drawn = _exile(chance)
+        return replace(drawn, unconfirmed=True, blocking=True, variations=drawn.variations + turmoil.BLOCKING)
     if seed >= UNCONFIRMED_SEEDS:
         return replace(_exile(chance), unconfirmed=True)
     if seed >= UCAST_SEEDS:

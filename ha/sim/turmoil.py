@@ -74,6 +74,14 @@ WITH_REPLICAS = (
 )
 
 
+def _on_fail(resource_id: str, reaction: str) -> str:
+    interval_s = 1 if resource_id == LIVE else 10
+    return f"primitive {resource_id} ocf:heartbeat:Dummy op monitor interval={interval_s}s on-fail={reaction}"
+
+
+BLOCKING = (_on_fail("web", "block"), _on_fail(LIVE, "block"))
+
+
 def variations(chance: Random, *, promotions: bool) -> tuple[str, ...]:
     return tuple(chance.sample(VARIATIONS + WITH_REPLICAS * 2 * promotions, chance.randrange(6)))
 
@@ -146,6 +154,27 @@ def banish_in_mid_change(trouble: Trouble) -> None:
         trouble.later(0, 900, partial(trouble.tell, _about_stops(trouble, dc.name), dc))
     if chance.random() < 0.5:
         trouble.later(800, 2_000, partial(_kill, trouble, dc, chance.choice(("crmd", "crmd", "cib", "pengine"))))
+
+
+def banish_as_it_blocks(trouble: Trouble) -> None:
+    """Failures, clean-ups and changes of on-fail fall just before the cut, or just after it."""
+    chance = trouble.chance
+    if trouble.cluster.world.network.exiles:
+        return
+    for _ in range(chance.randint(2, 5)):
+        trouble.later(0, 2_500, partial(chance.choice((_break_guest, break_resource, clean_up, _react_anew)), trouble))
+    trouble.later(500, 2_000, partial(chance.choice((banish, banish_in_mid_change)), trouble))
+    trouble.at(3_000, lambda: None)  # the cut has come when all that is due has been done
+
+
+def _break_guest(trouble: Trouble) -> None:
+    for node in trouble.cluster.powered():
+        if node.agents.state(LIVE) == "started":
+            node.agents.break_resource(LIVE)
+
+
+def _react_anew(trouble: Trouble) -> None:
+    trouble.tell(_on_fail(trouble.chance.choice(("web", LIVE)), trouble.chance.choice(("block", "restart"))))
 
 
 def waver(trouble: Trouble) -> None:

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from ha.sim.plan import EXILE_SEEDS, GIVING_UP_SEEDS, HASTY_SEEDS, UCAST_SEEDS, UNCONFIRMED_SEEDS
+from ha.sim.plan import BLOCKING_SEEDS, EXILE_SEEDS, GIVING_UP_SEEDS, HASTY_SEEDS, UCAST_SEEDS, UNCONFIRMED_SEEDS
 
 ROOT = Path(__file__).parents[2]
 SEEDS = int(os.environ.get("HA_SIM_SEEDS", "300"))
-LATER_KINDS = (GIVING_UP_SEEDS, EXILE_SEEDS, HASTY_SEEDS, UCAST_SEEDS, UNCONFIRMED_SEEDS)
+LATER_KINDS = (GIVING_UP_SEEDS, EXILE_SEEDS, HASTY_SEEDS, UCAST_SEEDS, UNCONFIRMED_SEEDS, BLOCKING_SEEDS)
 
 FOUND = (
     319,  # a rejoin while a slow stop runs made the DC believe that the resource was gone: two copies (P1)

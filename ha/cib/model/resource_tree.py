@@ -49,13 +49,17 @@ def meta_values(
     primitive: etree._Element, name: str, known: dict[str, etree._Element], defaults: etree._Element | None
 ) -> Iterator[list[str]]:
     """What is said of a meta attribute, the nearest word first: the primitive's own, its template's, that of what it is
-    part of, the default. What depends on a rule comes together with the next word. `known` are the templates."""
+    part of, the default. What depends on a rule, or may be outranked by a score, comes together with the next word.
+    `known` are the templates."""
     values: list[str] = []
     template = known.get(primitive.get("template", ""))
+    scored = f"meta_attributes[@score]/nvpair[@name='{name}']"
+    says = template is not None and template.find(f"meta_attributes/nvpair[@name='{name}']") is not None
+    is_ranked = says and any(each is not None and each.find(scored) is not None for each in (primitive, template))
     for source in (primitive, template, *primitive.iterancestors(*CONTAINERS), defaults):
         pairs = source.findall(f"meta_attributes/nvpair[@name='{name}']") if source is not None else []
         values += [pair.get("value", "") for pair in pairs]
-        if any(not pair.xpath("../rule") for pair in pairs):
+        if any(not pair.xpath("../rule") for pair in pairs) and not (source is primitive and is_ranked):
             yield values
             values = []
     if values:

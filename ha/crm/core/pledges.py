@@ -2,13 +2,14 @@
 """What the takeover grace counts on: both sides of a cut agree on what the side without quorum stops (P1).
 
 A change that is under way when the cut comes, a maintenance say, may be on one side only, and neither can tell: the CIB
-keeps it, for it may have been acknowledged (P3). So without fencing a DC with quorum writes down each member's
-*pledge*, from the CIB as it is committed, and so known to all of them.
+keeps it, for it may have been acknowledged (P3). So a DC with quorum writes down each member's *pledge*, from the
+CIB as it is committed, and so known to all of them.
 
 * Without quorum nodes leave running only what their pledges *and* their CIB allow (`ha.pe.model.pledges`).
 * With quorum a lost node is taken to leave running what its pledge *or* the CIB allows (`takeover_grace`).
 
 Whichever changes each side has, the first is a part of the second. Being in the status, a pledge is there for any DC.
+A failure with on-fail=block is such a change, too. So is the end of fencing: with it pledges are written, and rest.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from typing import TYPE_CHECKING
 
 from ha.ccm.msg import ViewId
 from ha.crm.core.context import Context
-from ha.pe.model.pledges import Pledge
+from ha.pe.model.pledges import Pledge, in_force
 
 if TYPE_CHECKING:
     from ha.crm.core.crmd import Crmd
@@ -36,20 +37,26 @@ class Pledges:
         assert view is not None, "a DC has a view"
         members = [node for node in view.names() if node in known and known[node].in_cluster]
         if not view.quorate:
-            self._keep({node: pledge for node in members if (pledge := known[node].pledge) is not None})
+            pledges = {node: pledge for node in members if (pledge := known[node].pledge) is not None}
+            self._keep(in_force(pledges, ground.configuration.stonith_enabled))
         elif self._are_in_force:
             self._are_in_force = False
             ground.reload("configuration")
         else:
-            for node in members:
-                self.crmd.status.set_pledge(node, self._pledge_of(node))
+            for node, pledge in self._due(members).items():
+                self.crmd.status.set_pledge(node, pledge)
+
+    def follow_history(self) -> None:
+        """Before each decision: what is blocked, or runs on though deleted, changes without the configuration."""
+        configuration, view = self.crmd.ground.configuration, self.context.view
+        if view is not None and view.quorate and (configuration.blocking or configuration.keeps_removed):
+            self.review()
 
     def _keep(self, pledges: dict[str, Pledge]) -> None:
         if not pledges:
             return
-        changed = ", ".join(
-            node for node, pledge in pledges.items() if pledge.binds and pledge != self._pledge_of(node)
-        )
+        due = self._due(list(pledges))
+        changed = ", ".join(node for node, pledge in pledges.items() if pledge.binds and not pledge.covers(due[node]))
         if changed and self._warned_in != self.context.view_id:
             self._warned_in = self.context.view_id
             self.context.note(
@@ -60,9 +67,26 @@ class Pledges:
         self.crmd.ground.configuration = self.crmd.ground.configuration.within(pledges.values())
         self._are_in_force = True
 
-    def _pledge_of(self, node: str) -> Pledge | None:
-        configuration = self.crmd.ground.configuration
-        if configuration.stonith_enabled:
-            return None
-        in_maintenance = configuration.may_manage_nothing or self.crmd.status.is_in_maintenance(node)
-        return Pledge(configuration.mildest_policy, in_maintenance, configuration.left_running)
+    def _due(self, members: list[str]) -> dict[str, Pledge]:
+        """By the CIB as it is now."""
+        configuration, status = self.crmd.ground.configuration, self.crmd.status
+        removed = {
+            primitive
+            for node in (members if configuration.keeps_removed else ())
+            for name in status.copy.nodes[node].resources
+            if (primitive := name.partition(":")[0]) not in configuration.tied and status.is_active(node, name)
+        }
+        return {node: self._pledge_of(node, configuration.left_running | removed) for node in members}
+
+    def _pledge_of(self, node: str, unmanaged: frozenset[str]) -> Pledge:
+        configuration, status = self.crmd.ground.configuration, self.crmd.status
+        if configuration.blocking:
+            unmanaged |= configuration.blocked_by(status.copy.nodes[node].failures())
+        return Pledge(
+            configuration.mildest_policy,
+            configuration.may_manage_nothing or status.is_in_maintenance(node),
+            unmanaged,
+            # Most changes of resources change the chain; with fencing that is not worth a write.
+            stops_ms=0 if configuration.stonith_enabled else configuration.stop_chain_ms,
+            with_fencing=configuration.stonith_enabled,
+        )

@@ -109,7 +109,10 @@ class Scheduling:
         if join_ms > 0:
             self.context.arm("schedule/join", join_ms)
             return
-        self._ask()
+        self.crmd.pledges.follow_history()
+        self.crmd.status.flush()
+        if self.crmd.ground.settled():
+            self._ask()
 
     @property
     def _is_streaming(self) -> bool:

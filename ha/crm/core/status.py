@@ -12,7 +12,7 @@ before it is given.
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from typing import TYPE_CHECKING
 from xml.sax.saxutils import quoteattr
 
@@ -21,7 +21,6 @@ from msgspec.structs import replace
 
 from ha.crm.core.context import Context
 from ha.crm.model.change import Meaning
-from ha.crm.model.configuration import Configuration
 from ha.crm.model.history import (
     RC_OK,
     TransitionKey,
@@ -222,13 +221,9 @@ class StatusKeeper:
         mine = self.copy.find(node, resource_id)
         return mine is not None and leaves_active(mine.operations.values())
 
-    def unmanaged_on(self, node: str, *by: Configuration, pledged: Iterable[str] = ()) -> tuple[str, ...]:
-        """Of what runs there, what the node would not stop by itself."""
-        unmanaged = frozenset[str]().union(pledged, *(each.left_running for each in by))
-        for name, task in self.copy.nodes[node].failures():
-            keys = [(name.partition(":")[0], which) for which in (task, "")]
-            unmanaged = unmanaged.union(*(each.blocked_by.get(key, ()) for each in by for key in keys))
-        return tuple(name for name in self.active_on(node) if name.partition(":")[0] in unmanaged)
+    def active_of(self, node: str, primitives: Container[str]) -> tuple[str, ...]:
+        """Those of them, or their instances, that run there."""
+        return tuple(name for name in self.active_on(node) if name.partition(":")[0] in primitives)
 
     def let_go(self, node: str) -> None:
         """The node is told to leave. What it need not stop may be managed again before it has gone (P1)."""
@@ -244,7 +239,9 @@ class StatusKeeper:
     def _not_to_be_stopped(self, node: str) -> tuple[str, ...]:
         if self.is_in_maintenance(node):
             return self.active_on(node)
-        return self.unmanaged_on(node, self.crmd.ground.configuration)
+        configuration = self.crmd.ground.configuration
+        blocked = configuration.blocked_by(self.copy.nodes[node].failures())
+        return self.active_of(node, configuration.left_running | blocked)
 
     def set_lost(self, node: str) -> bool:
         """Lost without a word: `expected` stays, so that the policy engine fences it if it can."""

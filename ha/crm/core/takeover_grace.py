@@ -11,7 +11,7 @@
   of.
 * A node that would not stop what it runs (maintenance, no-quorum-policy=freeze) is not covered by any grace: what ran
   there waits until it is back, or confirmed down. The status says so, also to the next DC. So do single resources that
-  were not managed when it was lost, and what hangs together with them; the others move after the grace.
+  were not managed or were blocked when it was lost, and what hangs together with them; the others move after the grace.
 
 What is configured while a node is out of reach does not reach it: what counts is how it was from its last packet on,
 and what it has pledged (`pledges`).
@@ -96,12 +96,12 @@ class TakeoverGrace:
         since = loss.since - self._skew_ms
         return [self.crmd.ground.configuration, *(each for until, each in self._replaced if until >= since)]
 
-    def grace_ms(self, loss: Loss | None = None) -> int:
+    def grace_ms(self, loss: Loss | None = None, pledged_ms: int = 0) -> int:
         configuration = self.crmd.ground.configuration
         if configuration.takeover_grace_ms is not None:
             return configuration.takeover_grace_ms
         chain_ms = max(each.stop_chain_ms for each in (self._in_force(loss) if loss else [configuration]))
-        stopped_ms = self._skew_ms + HUNG_WORKER_MS + chain_ms
+        stopped_ms = self._skew_ms + HUNG_WORKER_MS + max(chain_ms, pledged_ms)
         return max(stopped_ms, wait_of(configuration.watchdog_wait_ms, self.crmd.lease.watchdog_timeout_ms or 0))
 
     def review(self) -> None:
@@ -154,9 +154,10 @@ class TakeoverGrace:
         if self.crmd.ground.configuration.takeover_grace_ms is not None:
             return self.grace_ms()
         if not loss.grace_ms:
-            before = self.crmd.status.copy.nodes[node].attributes.get("awaited_ms", "")
+            record = self.crmd.status.copy.nodes[node]
+            before, pledged_ms = record.attributes.get("awaited_ms", ""), (record.pledge or Pledge()).stops_ms
             probe_ms = self.crmd.ground.configuration.probe_ms if self.crmd.status.awaits_probe(node) else 0
-            loss.grace_ms = max(self.grace_ms(loss) + probe_ms, int(before) if before.isdecimal() else 0)
+            loss.grace_ms = max(self.grace_ms(loss, pledged_ms) + probe_ms, int(before) if before.isdecimal() else 0)
         return loss.grace_ms
 
     def _why_never(self, node: str, loss: Loss) -> str:
@@ -204,10 +205,23 @@ class TakeoverGrace:
 
     def _left_running(self, node: str, loss: Loss) -> tuple[str, ...]:
         """What the node would not stop, as it was when it was lost."""
-        record = self.crmd.status.copy.nodes[node]
+        record, configurations = self.crmd.status.copy.nodes[node], self._in_force(loss)
         if record.is_awaited:
-            return tuple(record.attributes.get("left_running", "").split())
-        return self.crmd.status.unmanaged_on(node, *self._in_force(loss), pledged=(record.pledge or Pledge()).unmanaged)
+            known = set(record.attributes.get("left_running", "").split())
+            spared: set[str] = set()
+        else:
+            known = set()
+            spared = set().union(*(each.left_running for each in configurations))
+        return tuple(sorted(known.union(self.crmd.status.active_of(node, spared | self._held_back(configurations)))))
+
+    def _held_back(self, configurations: list[Configuration]) -> set[str]:
+        """Primitives that any of the nodes out of reach leaves alone. They may be together, and wait for each other."""
+        members, held = self.context.members(), set[str]()
+        for node, record in self.crmd.status.copy.nodes.items():
+            if record.in_cluster and node not in members:
+                held.update((record.pledge or Pledge()).unmanaged)
+                held.update(*(each.blocked_by(record.failures()) for each in configurations))
+        return held
 
     def _over(self, node: str, why: str, left_running: tuple[str, ...]) -> None:
         if not left_running or self.grace_ms() == 0:

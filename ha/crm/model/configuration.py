@@ -17,7 +17,7 @@ from ha.cib.model.resource_tree import spell_out
 from ha.cib.model.stop_chain import longest_probe_ms, longest_stop_chain_ms
 from ha.cib.model.values import boolean, integer, milliseconds
 from ha.crm.model.priorities import priorities
-from ha.crm.model.unmanaged import blocked_by, left_running
+from ha.crm.model.unmanaged import blocking_operations, left_running, ties
 from ha.pe.model.heeded import attributes_named
 from ha.pe.model.options import option_value
 from ha.pe.model.pledges import POLICIES, Pledge, policy_within
@@ -60,8 +60,10 @@ class Configuration(Struct, frozen=True):
     """Of the primitives that have one."""
     left_running: frozenset[str] = frozenset()
     """Primitives that no node stops by itself, because they, or what they hang together with, are not managed."""
-    blocked_by: Mapping[tuple[str, str], frozenset[str]] = {}
-    """Likewise after a failure with on-fail=block: by primitive and operation, "" for any."""
+    tied: Mapping[str, frozenset[str]] = {}
+    """For each primitive: itself, and all that hang together with it."""
+    blocking: frozenset[tuple[str, str]] = frozenset()
+    """Primitives and their operations that have on-fail=block; "" for any."""
     may_manage_nothing: bool = False
     mildest_policy: str = POLICIES[0]
     """maintenance-mode and no-quorum-policy as rules may have them: only the scheduler knows whether they do."""
@@ -70,7 +72,21 @@ class Configuration(Struct, frozen=True):
     def habits(self) -> tuple[object, ...]:
         """What a node that is cut off goes by."""
         words = (self.options.get(name) for name in ("no-quorum-policy", "maintenance-mode"))
-        return (*words, self.in_maintenance, self.left_running, self.blocked_by, self.stop_chain_ms)
+        return (*words, self.in_maintenance, self.left_running, self.tied, self.blocking, self.stop_chain_ms)
+
+    def blocked_by(self, failures: Iterable[tuple[str, str]]) -> frozenset[str]:
+        """Primitives that are left running after these failures, each a primitive and its operation."""
+        blocked = (
+            name
+            for name, task in failures
+            if not self.blocking.isdisjoint([(name, task), (name, "")]) or (task == "stop" and not self.stonith_enabled)
+        )
+        return frozenset[str]().union(*{self.tied.get(name, frozenset([name])) for name in blocked})
+
+    @property
+    def keeps_removed(self) -> bool:
+        """What is deleted from the configuration runs on."""
+        return not boolean(option_value(self.options, "stop-removed-resources"))
 
     @property
     def no_quorum_policy(self) -> str:
@@ -116,7 +132,8 @@ class _Structure(NamedTuple):
     probe_ms: int
     asks_for: frozenset[str]
     left_running: frozenset[str]
-    blocked_by: Mapping[tuple[str, str], frozenset[str]]
+    tied: Mapping[str, frozenset[str]]
+    blocking: frozenset[tuple[str, str]]
     priorities: Mapping[str, int]
 
 
@@ -132,12 +149,14 @@ def _structure(sections: bytes, cut_off: int) -> _Structure:
     parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True)
     configuration = etree.fromstring(b"<configuration>%s</configuration>" % sections, parser)
     spell_out(configuration)
+    tied = ties(configuration)
     return _Structure(
         longest_stop_chain_ms(configuration, cut_off),
         longest_probe_ms(configuration),
         frozenset(attributes_named(configuration)),
-        left_running(configuration),
-        blocked_by(configuration),
+        left_running(configuration, tied),
+        tied,
+        blocking_operations(configuration),
         priorities(configuration),
     )
 
@@ -178,7 +197,8 @@ def read_configuration(configuration: etree._Element) -> Configuration:
             *(attributes_named(section) for section in configuration if section.tag in ("crm_config", "nodes"))
         ),
         left_running=structure.left_running,
-        blocked_by=structure.blocked_by,
+        tied=structure.tied,
+        blocking=structure.blocking,
         priority_fencing_delay_ms=flag.time_ms("priority-fencing-delay", 0),
         priorities=structure.priorities,
         may_manage_nothing=any(map(boolean, possible_values(configuration, "maintenance-mode"))),

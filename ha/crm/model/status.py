@@ -91,11 +91,11 @@ class NodeRecord(Struct):
         return self.known
 
     def failures(self) -> Iterator[tuple[str, str]]:
-        """Resource and operation of those that are not cleaned up. That a probe found something running is none."""
+        """Primitive and operation of those that are not cleaned up. That a probe found something running is none."""
         for name, record in self.resources.items():
             entry = record.operations.get(f"{name}_last_failure_0")
             if entry and (entry.get("interval", "0") != "0" or entry.get("rc-code") not in ("0", "8")):
-                yield name, entry.get("operation", "")
+                yield name.partition(":")[0], entry.get("operation", "")
 
     @property
     def in_cluster(self) -> bool:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a node that is cut off would leave running, because somebody has said that it is not to be managed.
+"""What a node that is cut off would leave running, because it is not to be managed, or has failed and blocks.
 
 Promise P1: no takeover grace covers that. Beside the unmanaged resources it is all that hangs together with one by a
 group, an order or a colocation: the stop of one may wait for that of the other. Read generously, as the chain of stops.
@@ -7,7 +7,7 @@ group, an order or a colocation: the stop of one may wait for that of the other.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from lxml import etree
 
@@ -18,43 +18,43 @@ LINKS = ("rsc_order", "rsc_colocation")
 ENDS = ("first", "then", "rsc", "with-rsc")
 
 
-def left_running(configuration: etree._Element) -> frozenset[str]:
+def left_running(configuration: etree._Element, tied: Mapping[str, frozenset[str]]) -> frozenset[str]:
     """Ids of primitives."""
     known, defaults = templates(configuration), configuration.find("rsc_defaults")
     found = [part.get("id", "") for part in _primitives(configuration) if _is_unmanaged(part, known, defaults)]
-    tied = _tied(configuration) if found else {}
     return frozenset[str]().union(*{tied[name] for name in found})
 
 
-def blocked_by(configuration: etree._Element) -> dict[tuple[str, str], frozenset[str]]:
-    """Ids of primitives that are left running once an operation with on-fail=block has failed, by its primitive and its
-    name; "" for any operation."""
+def blocking_operations(configuration: etree._Element) -> frozenset[tuple[str, str]]:
+    """Those with on-fail=block, by their primitive and their name; "" for any."""
     known = templates(configuration)
     by_default = [""] if any(map(_blocks, configuration.iterfind("op_defaults"))) else []
-    found = [
+    return frozenset(
         (part.get("id", ""), task)
         for part in _primitives(configuration)
         for source in (part, known.get(part.get("template", "")))
         if source is not None
         for task in by_default or [op.get("name", "") for op in source.iter("op") if _blocks(op)]
-    ]
-    tied = _tied(configuration) if found else {}
-    return {(name, task): tied[name] for name, task in found}
+    )
 
 
 def _primitives(configuration: etree._Element) -> Iterator[etree._Element]:
     return (part for top in outermost(configuration) for part in top.iter("primitive"))
 
 
-def _tied(configuration: etree._Element) -> dict[str, frozenset[str]]:
+def ties(configuration: etree._Element) -> dict[str, frozenset[str]]:
     """For each primitive: itself, and all primitives that hang together with it."""
     tops, home = {top.get("id", ""): top for top in outermost(configuration)}, homes(configuration)
-    together = {name: frozenset([name]) for name in tops}
+    together = {name: [name] for name in tops}
     for ends in _links(configuration):
-        joined = frozenset[str]().union(*{together[name] for end in ends for name in home.get(end, ())})
-        together.update(dict.fromkeys(joined, joined))
+        named = [name for end in ends for name in home.get(end, ())]
+        largest = max((together[name] for name in named), key=len, default=[])
+        for name in named:
+            if (smaller := together[name]) is not largest:
+                largest += smaller
+                together.update(dict.fromkeys(smaller, largest))
     tied: dict[str, frozenset[str]] = {}
-    for names in dict.fromkeys(together.values()):
+    for names in (names for name, names in together.items() if name == names[0]):
         parts = frozenset(part.get("id", "") for name in names for part in tops[name].iter("primitive"))
         tied.update(dict.fromkeys(sorted(parts), parts))
     return tied

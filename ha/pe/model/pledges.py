@@ -8,46 +8,65 @@ leaves running only what both its pledge and its CIB allow. The crmd's side, and
 
 from __future__ import annotations
 
-from ha.cib.model.values import is_true
+from ha.cib.model.values import integer, is_true
 from ha.pe.model.element import Element, children
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-ATTRIBUTES = POLICY, MAINTENANCE, UNMANAGED = "pledged_policy", "pledged_maintenance", "pledged_unmanaged"
+ATTRIBUTES = ("pledged_policy", "pledged_maintenance", "pledged_unmanaged", "pledged_ms", "pledged_with_fencing")
+POLICY, MAINTENANCE, UNMANAGED, STOPS_MS, WITH_FENCING = ATTRIBUTES
 POLICIES = ("stop", "freeze", "ignore")
 """Each leaves more running than the one before. The other values of no-quorum-policy count as the first."""
 
 
 class Pledge:
-    """To stop all but the `unmanaged` primitives, as far as the `policy` has it, unless in `maintenance`."""
+    """To stop all but the `unmanaged` primitives, as far as the `policy` has it, unless in `maintenance`. That may
+    take `stops_ms`. `with_fencing`: it counts only once fencing is disabled."""
 
-    __slots__ = ("maintenance", "policy", "unmanaged")  # no NamedTuple: commands that start often do without `typing`
+    # No NamedTuple: commands that start often do without `typing`.
+    __slots__ = ("maintenance", "policy", "stops_ms", "unmanaged", "with_fencing")
 
     def __init__(
-        self, policy: str = POLICIES[0], maintenance: bool = False, unmanaged: frozenset[str] = frozenset()
+        self,
+        policy: str = POLICIES[0],
+        maintenance: bool = False,
+        unmanaged: frozenset[str] = frozenset(),
+        stops_ms: int = 0,
+        with_fencing: bool = False,
     ) -> None:
         self.policy, self.maintenance, self.unmanaged = policy, maintenance, unmanaged
-
-    def _values(self) -> tuple[str, bool, frozenset[str]]:
-        return self.policy, self.maintenance, self.unmanaged
+        self.stops_ms, self.with_fencing = stops_ms, with_fencing
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Pledge) and self._values() == other._values()
+        return isinstance(other, Pledge) and self.attributes() == other.attributes()
 
     def __hash__(self) -> int:
-        return hash(self._values())
+        return hash((self.policy, self.unmanaged))
 
     @property
     def binds(self) -> bool:
         """Whether others count on any stop."""
         return self.policy == POLICIES[0] and not self.maintenance
 
+    def stops(self, primitive_id: str) -> bool:
+        return self.binds and primitive_id not in self.unmanaged
+
+    def covers(self, other: Pledge) -> bool:
+        """Whether it lets all run on that the other one does."""
+        is_as_mild = POLICIES.index(self.policy) >= POLICIES.index(other.policy)
+        return is_as_mild and self.maintenance >= other.maintenance and self.unmanaged >= other.unmanaged
+
     def attributes(self) -> dict[str, str]:
         """Of a node_state; "" is as good as none."""
-        names = " ".join(sorted(self.unmanaged))
-        return {POLICY: self.policy, MAINTENANCE: "true" if self.maintenance else "", UNMANAGED: names}
+        return {
+            POLICY: self.policy,
+            MAINTENANCE: "true" if self.maintenance else "",
+            UNMANAGED: " ".join(sorted(self.unmanaged)),
+            STOPS_MS: str(self.stops_ms or ""),
+            WITH_FENCING: "true" if self.with_fencing else "",
+        }
 
 
 def read_pledge(attribute: Callable[[str], str | None]) -> Pledge | None:
@@ -55,7 +74,18 @@ def read_pledge(attribute: Callable[[str], str | None]) -> Pledge | None:
     policy = attribute(POLICY)
     if policy is None or policy not in POLICIES:
         return None
-    return Pledge(policy, is_true(attribute(MAINTENANCE)), frozenset((attribute(UNMANAGED) or "").split()))
+    return Pledge(
+        policy,
+        is_true(attribute(MAINTENANCE)),
+        frozenset((attribute(UNMANAGED) or "").split()),
+        max(0, integer(attribute(STOPS_MS)) or 0),
+        is_true(attribute(WITH_FENCING)),
+    )
+
+
+def in_force(pledges: dict[str, Pledge], fencing_enabled: bool) -> dict[str, Pledge]:
+    """Of a partition without quorum: all, or none if by them and by its CIB it is going to be fenced."""
+    return {} if fencing_enabled and all(pledge.with_fencing for pledge in pledges.values()) else pledges
 
 
 def pledges_within(status: Element | None) -> dict[str, Pledge]:

@@ -52,7 +52,6 @@ from ha.rmd.msg import LeaveCluster, LeftCluster, StartWorker, StopWorker
 from ha.stonith.msg import Fenced, FenceNode
 from ha.te.core import Engine
 from ha.te.core import build as build_te
-from ha.te.msg import RequestAction
 
 WALL_MS = 1_700_000_000_000
 NEIGHBOURS = ("rmd", "heartbeat", "ccm", "cib", "stonithd", "lrmd", "attrd")
@@ -696,7 +695,3 @@ def merge(old: etree._Element, new: etree._Element) -> None:
 
 def leave_cluster(world: World, name: str) -> None:
     world.give(name, "rmd", LeaveCluster())
-
-
-def is_request(message: Message) -> bool:
-    return isinstance(message, (RequestAction, crm.Order))

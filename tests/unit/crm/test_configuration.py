@@ -9,7 +9,6 @@ from lxml import etree
 from ha.cib.model.options import cluster_options
 from ha.cib.model.stop_chain import longest_stop_chain_ms, stop_order
 from ha.crm.model.configuration import read_configuration
-from ha.crm.model.unmanaged import left_running
 from ha.pe.model.heeded import is_heeded
 from ha.stonith.model.options import read_options
 
@@ -262,6 +261,12 @@ def test_a_constraint_may_ask_for_feature_sets(constraint: str, asked: bool) -> 
             {"a"},
         ),
         (
+            '<template id="t"><meta_attributes id="s" score="9"><nvpair id="p" name="is-managed" value="false"/>'
+            f'</meta_attributes></template><primitive id="a" template="t">{meta("is-managed", "true")}</primitive>',
+            "",
+            {"a"},
+        ),
+        (
             f'<primitive id="a"/><primitive id="b">{meta("is-managed", "true")}</primitive>',
             f"<rsc_defaults>{meta('is-managed', 'false')}</rsc_defaults>",
             {"a"},
@@ -274,11 +279,11 @@ def test_a_constraint_may_ask_for_feature_sets(constraint: str, asked: bool) -> 
             {"a", "b", "c"},
         ),
     ],
-    ids=["all managed", "one is not", "maintenance", "group", "template", "default", "what hangs together"],
+    ids=["all managed", "one is not", "maintenance", "group", "template", "score", "default", "what hangs together"],
 )
 def test_what_a_node_leaves_running(resources: str, rest: str, expected: set[str]) -> None:
     configuration = etree.fromstring(f"<configuration><resources>{resources}</resources>{rest}</configuration>")
-    assert left_running(configuration) == expected
+    assert read_configuration(configuration).left_running == expected
 
 
 @pytest.mark.parametrize(("count", "expected_ms"), [(3, 1_000), (5, 2_000)])

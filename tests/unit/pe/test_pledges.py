@@ -52,6 +52,13 @@ def test_what_runs_on_is_allowed_by_both(
     assert stopped((ALL, ALL), options, meta, quorum=True) == ""
 
 
+def test_a_pledge_given_with_fencing_counts_once_that_is_disabled() -> None:
+    resting = Pledge(with_fencing=True)
+    assert stopped((resting, resting), {**MODE, "stonith-enabled": "true"}) == ""
+    assert stopped((resting, resting), {**MODE, "stonith-enabled": "false"}) == "AB"
+    assert stopped((resting, ALL), {**MODE, "stonith-enabled": "true"}) == "AB"
+
+
 @pytest.mark.parametrize("first", [IN_MAINTENANCE, None])
 def test_maintenance_mode_holds_node_by_node(first: Pledge | None) -> None:
     assert stopped((first, ALL), MODE) == "B"

@@ -12,7 +12,7 @@ from ha.pe.model import scores
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.element import Element, add, children
 from ha.pe.model.node import Node, by_name
-from ha.pe.model.pledges import pledges_within, policy_within
+from ha.pe.model.pledges import in_force, pledges_within, policy_within
 from ha.pe.model.resource import Resource
 
 
@@ -20,8 +20,6 @@ def read_configuration(cluster: Cluster) -> None:
     """Fills the cluster from everything but the status section."""
     root = cluster.document.root
     cluster.quorate = is_true(root.get("have-quorum"))
-    if not cluster.quorate:
-        cluster.pledges = pledges_within(cluster.document.section("status"))
     cluster.rsc_defaults = cluster.document.section("rsc_defaults")
     cluster.op_defaults = cluster.document.section("op_defaults")
     _read_options(cluster)
@@ -57,6 +55,8 @@ def _read_options(cluster: Cluster) -> None:
     cluster.probe_resources = cluster.flag("enable-startup-probes")
     cluster.have_fencing = cluster.flag("have-watchdog")
     cluster.unfencing = _mentions_unfencing(cluster)
+    if not cluster.quorate:
+        cluster.pledges = in_force(pledges_within(cluster.document.section("status")), cluster.flag("fencing-enabled"))
     cluster.fencing_enabled = cluster.flag("fencing-enabled") and not cluster.pledges
     cluster.fence_action = cluster.option("fencing-action")
     cluster.concurrent_fencing = cluster.flag("concurrent-fencing")

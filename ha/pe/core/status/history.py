@@ -156,7 +156,7 @@ def _removed_resource(cluster: Cluster, entry: Element, id: str) -> Resource | N
     resource.removed_launched = entry.get("container") is not None
     resource.removed = True
     cluster.resources.append(resource)
-    if cluster.stop_removed_resources:
+    if cluster.stop_removed_resources or any(pledge.stops(base_name(id)) for pledge in cluster.pledges.values()):
         ban_everywhere(resource, "removed from the configuration")
     else:
         resource.managed = False

@@ -348,7 +348,15 @@ def _failure_handling(entry: Entry) -> tuple[OnFail, Role]:
     config = find_operation(resource, entry.task, entry.interval_ms)
     meta = operation_meta(resource, entry.node, entry.task, entry.interval_ms, config)
     on_fail = reaction(resource, entry.task, entry.interval_ms, meta.get("on-fail"))
+    if on_fail is OnFail.BLOCK and entry.task != "stop" and _is_pledged(entry):
+        on_fail = OnFail.RESTART
     return on_fail, role_after_failure(resource, entry.task, on_fail)
+
+
+def _is_pledged(entry: Entry) -> bool:
+    """The nodes with quorum know of no block: they will start it (P1). Ours, not Pacemaker's."""
+    pledge = entry.resource.cluster.pledges.get(entry.node.id)
+    return pledge is not None and pledge.stops(entry.resource.xml.get("id") or "")
 
 
 def _handle_failure(entry: Entry, parent: Resource, findings: Findings) -> None:
