@@ -89,7 +89,7 @@ UNCONFIRMED_SEEDS = 12_000_000
 """From here on as from EXILE_SEEDS, but the DC is cut off while what it would stop is changed."""
 
 BLOCKING_SEEDS = 13_000_000
-"""From here on resources with on-fail=block fail around that cut, too."""
+"""From here on as from EXILE_SEEDS, but a resource with on-fail=block fails as its node is cut off."""
 
 MIN_FAULTS, MAX_FAULTS = 5, 18
 
@@ -153,7 +153,7 @@ class Plan(Struct, frozen=True):
     """That minority has the DC, and changes of the configuration that were never acknowledged."""
 
     blocking: bool = False
-    """And failures that block, which the others may not have heard of."""
+    """That minority has a failure that blocks, of which the others may not have heard."""
 
     chained: bool = True
     """Three resources stop one after the other. The grace is made for that, and has time to spare on most nodes."""
@@ -222,8 +222,7 @@ def plan(seed: int, ground: str = "heartbeat") -> Plan:
 def _drawn(seed: int) -> Plan:
     chance = Random(f"{seed}/plan")
     if seed >= BLOCKING_SEEDS:
-        drawn = _exile(chance)
-        return replace(drawn, unconfirmed=True, blocking=True, variations=drawn.variations + turmoil.BLOCKING)
+        return _blocking(chance)
     if seed >= UNCONFIRMED_SEEDS:
         return replace(_exile(chance), unconfirmed=True)
     if seed >= UCAST_SEEDS:
@@ -282,6 +281,15 @@ def _exile(chance: Random) -> Plan:
         if drawn.profile == "all" and (chance.random() < 0.3 or (drawn.nodes > 2 and not drawn.fencing)):
             chained = chance.random() < 0.2
             return replace(drawn, exile=True, gives_up=True, casualty=False, chained=chained, faults=drawn.faults // 2)
+
+
+def _blocking(chance: Random) -> Plan:
+    """Fencing, watchdogs and workers that are given up would all stop what is blocked."""
+    while True:
+        drawn = _exile(chance)
+        if drawn.nodes > 2 and not drawn.fencing and not drawn.watchdog_ms:
+            variations = (*drawn.variations, turmoil.GUEST_BLOCKS)
+            return replace(drawn, blocking=True, gives_up=False, variations=variations)
 
 
 def _turmoil(chance: Random) -> Plan:

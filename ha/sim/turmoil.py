@@ -46,6 +46,10 @@ SPIN_TRANSITIONS, SPIN_US = 40, 4 * SECOND
 """More than any troublemakers give reason for."""
 
 WAITS_FOR_NODES = "property shutdown-lock=true"
+GUEST_BLOCKS, GUEST_RESTARTS = (
+    f"primitive {LIVE} ocf:heartbeat:Dummy op monitor interval=1s on-fail={what} op monitor interval=10s on-fail={what}"
+    for what in ("block", "restart")
+)
 VARIATIONS = (
     "property no-quorum-policy=freeze",
     "property no-quorum-policy=demote",
@@ -72,14 +76,6 @@ WITH_REPLICAS = (
     "clone replicas meta ordered=true",
     "clone replicas meta notify=false interleave=true",
 )
-
-
-def _on_fail(resource_id: str, reaction: str) -> str:
-    interval_s = 1 if resource_id == LIVE else 10
-    return f"primitive {resource_id} ocf:heartbeat:Dummy op monitor interval={interval_s}s on-fail={reaction}"
-
-
-BLOCKING = (_on_fail("web", "block"), _on_fail(LIVE, "block"))
 
 
 def variations(chance: Random, *, promotions: bool) -> tuple[str, ...]:
@@ -157,24 +153,22 @@ def banish_in_mid_change(trouble: Trouble) -> None:
 
 
 def banish_as_it_blocks(trouble: Trouble) -> None:
-    """Failures, clean-ups and changes of on-fail fall just before the cut, or just after it."""
-    chance = trouble.chance
-    if trouble.cluster.world.network.exiles:
+    """The guest's host is among the exiles. Its monitor fails just before the cut or after it, while the guest lives
+    on; clean-ups and changes of on-fail fall around that."""
+    world, chance = trouble.cluster.world, trouble.chance
+    if world.network.exiles:
         return
-    for _ in range(chance.randint(2, 5)):
-        trouble.later(0, 2_500, partial(chance.choice((_break_guest, break_resource, clean_up, _react_anew)), trouble))
-    trouble.later(500, 2_000, partial(chance.choice((banish, banish_in_mid_change)), trouble))
-    trouble.at(3_000, lambda: None)  # the cut has come when all that is due has been done
-
-
-def _break_guest(trouble: Trouble) -> None:
-    for node in trouble.cluster.powered():
-        if node.agents.state(LIVE) == "started":
-            node.agents.break_resource(LIVE)
+    host, *_ = trouble.cluster.places().get(LIVE) or [trouble.node().name]
+    exiles = sorted({host, *(trouble.node().name for _ in range(len(world.nodes) // 2 - 1))})
+    failure = Misbehaviour("fails", LIVE, "monitor", host, count=chance.choice((1, 100, 100)))
+    trouble.later(0, 1_200, partial(trouble.cluster.misbehave, failure))
+    trouble.later(1_000, 1_500, partial(banish, trouble, exiles))
+    for _ in range(chance.choice((0, 0, 1, 2))):
+        trouble.later(0, 2_500, partial(chance.choice((clean_up, _react_anew)), trouble))
 
 
 def _react_anew(trouble: Trouble) -> None:
-    trouble.tell(_on_fail(trouble.chance.choice(("web", LIVE)), trouble.chance.choice(("block", "restart"))))
+    trouble.tell(trouble.chance.choice((GUEST_BLOCKS, GUEST_RESTARTS)))
 
 
 def waver(trouble: Trouble) -> None:

@@ -137,6 +137,7 @@ class Crmd:
         if not self.fsm.ended and self.election.is_dc:
             self.status.flush()
             self.transition.give_held()
+            self.pledges.follow_history()
             self.scheduling.advance()
 
     def _take(self, event: Event) -> None:

@@ -28,13 +28,16 @@ class Pledges:
     def __init__(self, crmd: Crmd) -> None:
         self.crmd = crmd
         self.context: Context = crmd.context
+        self.may_be_behind = False
+        """The status or the configuration has changed since the history was last followed."""
         self._are_in_force = False
         self._warned_in: ViewId | None = None
 
-    def review(self) -> None:
+    def review(self, *, is_history_committed: bool = False) -> None:
         """The DC, whenever it has read the CIB, a member has joined, or the quorum has changed."""
         view, ground, known = self.context.view, self.crmd.ground, self.crmd.status.copy.nodes
         assert view is not None, "a DC has a view"
+        self.may_be_behind = not is_history_committed
         members = [node for node in view.names() if node in known and known[node].in_cluster]
         if not view.quorate:
             pledges = {node: pledge for node in members if (pledge := known[node].pledge) is not None}
@@ -43,19 +46,22 @@ class Pledges:
             self._are_in_force = False
             ground.reload("configuration")
         else:
-            for node, pledge in self._due(members).items():
+            for node, pledge in self._due(members, is_history_committed).items():
                 self.crmd.status.set_pledge(node, pledge)
 
     def follow_history(self) -> None:
-        """Before each decision: what is blocked, or runs on though deleted, changes without the configuration."""
-        configuration, view = self.crmd.ground.configuration, self.context.view
-        if view is not None and view.quorate and (configuration.blocking or configuration.keeps_removed):
-            self.review()
+        """After each step of the DC: what is blocked, or runs on though deleted, changes without the configuration."""
+        configuration, view, status = self.crmd.ground.configuration, self.context.view, self.crmd.status
+        if not (self.may_be_behind and (configuration.blocking or configuration.keeps_removed)):
+            return
+        if view is not None and view.quorate and self.crmd.ground.settled():
+            self.review(is_history_committed=True)
+            status.flush()
 
     def _keep(self, pledges: dict[str, Pledge]) -> None:
         if not pledges:
             return
-        due = self._due(list(pledges))
+        due = self._due(list(pledges), with_new_blocks=True)
         changed = ", ".join(node for node, pledge in pledges.items() if pledge.binds and not pledge.covers(due[node]))
         if changed and self._warned_in != self.context.view_id:
             self._warned_in = self.context.view_id
@@ -67,21 +73,28 @@ class Pledges:
         self.crmd.ground.configuration = self.crmd.ground.configuration.within(pledges.values())
         self._are_in_force = True
 
-    def _due(self, members: list[str]) -> dict[str, Pledge]:
+    def _due(self, members: list[str], with_new_blocks: bool) -> dict[str, Pledge]:
         """By the CIB as it is now."""
         configuration, status = self.crmd.ground.configuration, self.crmd.status
         removed = {
             primitive
             for node in (members if configuration.keeps_removed else ())
             for name in status.copy.nodes[node].resources
-            if (primitive := name.partition(":")[0]) not in configuration.tied and status.is_active(node, name)
+            if not configuration.has(primitive := name.partition(":")[0]) and status.is_active(node, name)
         }
-        return {node: self._pledge_of(node, configuration.left_running | removed) for node in members}
+        unmanaged = configuration.left_running | removed
+        return {node: self._pledge_of(node, unmanaged | self._blocked_on(node, with_new_blocks)) for node in members}
+
+    def _blocked_on(self, node: str, with_new_blocks: bool) -> frozenset[str]:
+        """A failure that is not committed might be on one side of a cut only, together with the pledge."""
+        configuration, record = self.crmd.ground.configuration, self.crmd.status.copy.nodes[node]
+        if not configuration.blocking:
+            return frozenset()
+        blocked = configuration.blocked_by(record.failures())
+        return blocked if with_new_blocks else blocked & (record.pledge or Pledge()).unmanaged
 
     def _pledge_of(self, node: str, unmanaged: frozenset[str]) -> Pledge:
         configuration, status = self.crmd.ground.configuration, self.crmd.status
-        if configuration.blocking:
-            unmanaged |= configuration.blocked_by(status.copy.nodes[node].failures())
         return Pledge(
             configuration.mildest_policy,
             configuration.may_manage_nothing or status.is_in_maintenance(node),

@@ -109,10 +109,7 @@ class Scheduling:
         if join_ms > 0:
             self.context.arm("schedule/join", join_ms)
             return
-        self.crmd.pledges.follow_history()
-        self.crmd.status.flush()
-        if self.crmd.ground.settled():
-            self._ask()
+        self._ask()
 
     @property
     def _is_streaming(self) -> bool:

@@ -530,6 +530,7 @@ class StatusKeeper:
         durable = self._must_last or bool(self.crmd.transition.held)
         self._nodes_changed = self._must_last = False
         for write in self.copy.take_writes():
+            self.crmd.pledges.may_be_behind = True
             if write.operation == "delete-all":
                 self.crmd.ground.write("delete-all", xpath=write.xpath)
             else:

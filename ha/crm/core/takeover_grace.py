@@ -204,24 +204,18 @@ class TakeoverGrace:
         return changed
 
     def _left_running(self, node: str, loss: Loss) -> tuple[str, ...]:
-        """What the node would not stop, as it was when it was lost."""
-        record, configurations = self.crmd.status.copy.nodes[node], self._in_force(loss)
+        """What the node would not stop, by the configuration as it was when it was lost."""
+        status, configurations = self.crmd.status, self._in_force(loss)
+        record, members = status.copy.nodes[node], self.context.members()
+        # Nodes out of reach may be together, and wait for each other's stops; one may have been lost since.
+        away = [each for name, each in status.copy.nodes.items() if each.in_cluster and name not in members]
+        spared = set[str]().union(*((each.pledge or Pledge()).unmanaged for each in away))
+        failures = [failure for each in away for failure in each.failures()]
         if record.is_awaited:
-            known = set(record.attributes.get("left_running", "").split())
-            spared: set[str] = set()
-        else:
-            known = set()
-            spared = set().union(*(each.left_running for each in configurations))
-        return tuple(sorted(known.union(self.crmd.status.active_of(node, spared | self._held_back(configurations)))))
-
-    def _held_back(self, configurations: list[Configuration]) -> set[str]:
-        """Primitives that any of the nodes out of reach leaves alone. They may be together, and wait for each other."""
-        members, held = self.context.members(), set[str]()
-        for node, record in self.crmd.status.copy.nodes.items():
-            if record.in_cluster and node not in members:
-                held.update((record.pledge or Pledge()).unmanaged)
-                held.update(*(each.blocked_by(record.failures()) for each in configurations))
-        return held
+            spared |= configurations[0].blocked_by((name, task) for name, task in failures if task == "stop")
+            return tuple(sorted({*record.attributes.get("left_running", "").split(), *status.active_of(node, spared)}))
+        spared.update(*(each.left_running | each.blocked_by(failures) for each in configurations))
+        return status.active_of(node, spared)
 
     def _over(self, node: str, why: str, left_running: tuple[str, ...]) -> None:
         if not left_running or self.grace_ms() == 0:

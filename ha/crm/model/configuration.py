@@ -17,7 +17,7 @@ from ha.cib.model.resource_tree import spell_out
 from ha.cib.model.stop_chain import longest_probe_ms, longest_stop_chain_ms
 from ha.cib.model.values import boolean, integer, milliseconds
 from ha.crm.model.priorities import priorities
-from ha.crm.model.unmanaged import blocking_operations, left_running, ties
+from ha.crm.model.unmanaged import blocking_operations, left_running, stops_that_may_fail, ties
 from ha.pe.model.heeded import attributes_named
 from ha.pe.model.options import option_value
 from ha.pe.model.pledges import POLICIES, Pledge, policy_within
@@ -64,6 +64,8 @@ class Configuration(Struct, frozen=True):
     """For each primitive: itself, and all that hang together with it."""
     blocking: frozenset[tuple[str, str]] = frozenset()
     """Primitives and their operations that have on-fail=block; "" for any."""
+    stops_that_may_fail: frozenset[str] = frozenset()
+    bundles: tuple[str, ...] = ()
     may_manage_nothing: bool = False
     mildest_policy: str = POLICIES[0]
     """maintenance-mode and no-quorum-policy as rules may have them: only the scheduler knows whether they do."""
@@ -79,9 +81,14 @@ class Configuration(Struct, frozen=True):
         blocked = (
             name
             for name, task in failures
-            if not self.blocking.isdisjoint([(name, task), (name, "")]) or (task == "stop" and not self.stonith_enabled)
+            if not self.blocking.isdisjoint([(name, task), (name, "")])
+            or (task == "stop" and not self.stonith_enabled and name not in self.stops_that_may_fail)
         )
         return frozenset[str]().union(*{self.tied.get(name, frozenset([name])) for name in blocked})
+
+    def has(self, primitive_id: str) -> bool:
+        """Those that a bundle implies are named after it."""
+        return primitive_id in self.tied or any(primitive_id.startswith(f"{bundle}-") for bundle in self.bundles)
 
     @property
     def keeps_removed(self) -> bool:
@@ -134,6 +141,7 @@ class _Structure(NamedTuple):
     left_running: frozenset[str]
     tied: Mapping[str, frozenset[str]]
     blocking: frozenset[tuple[str, str]]
+    stops_that_may_fail: frozenset[str]
     priorities: Mapping[str, int]
 
 
@@ -157,6 +165,7 @@ def _structure(sections: bytes, cut_off: int) -> _Structure:
         left_running(configuration, tied),
         tied,
         blocking_operations(configuration),
+        stops_that_may_fail(configuration),
         priorities(configuration),
     )
 
@@ -199,6 +208,8 @@ def read_configuration(configuration: etree._Element) -> Configuration:
         left_running=structure.left_running,
         tied=structure.tied,
         blocking=structure.blocking,
+        stops_that_may_fail=structure.stops_that_may_fail,
+        bundles=tuple(bundle.get("id", "") for bundle in configuration.iterfind("resources/bundle")),
         priority_fencing_delay_ms=flag.time_ms("priority-fencing-delay", 0),
         priorities=structure.priorities,
         may_manage_nothing=any(map(boolean, possible_values(configuration, "maintenance-mode"))),

@@ -91,10 +91,15 @@ class NodeRecord(Struct):
         return self.known
 
     def failures(self) -> Iterator[tuple[str, str]]:
-        """Primitive and operation of those that are not cleaned up. That a probe found something running is none."""
+        """Primitive and operation of those that are neither cleaned up nor recovered from. That a probe found something
+        running is none."""
         for name, record in self.resources.items():
             entry = record.operations.get(f"{name}_last_failure_0")
-            if entry and (entry.get("interval", "0") != "0" or entry.get("rc-code") not in ("0", "8")):
+            if not entry or (entry.get("interval", "0") == "0" and entry.get("rc-code") in ("0", "8")):
+                continue
+            last = record.operations.get(f"{name}_last_0", {})
+            has_succeeded = (last.get("op-status"), last.get("rc-code")) == ("0", "0")
+            if not (has_succeeded and last.get("operation") in ("start", "stop") and call_id(last) > call_id(entry)):
                 yield name.partition(":")[0], entry.get("operation", "")
 
     @property

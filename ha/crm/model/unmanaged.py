@@ -38,6 +38,17 @@ def blocking_operations(configuration: etree._Element) -> frozenset[tuple[str, s
     )
 
 
+def stops_that_may_fail(configuration: etree._Element) -> frozenset[str]:
+    """Ids of primitives whose stop has on-fail=ignore. Without fencing any other one that fails blocks."""
+    known = templates(configuration)
+    return frozenset(
+        part.get("id", "")
+        for part in _primitives(configuration)
+        for source in (part, known.get(part.get("template", "")))
+        if source is not None and source.find("operations/op[@name='stop'][@on-fail='ignore']") is not None
+    )
+
+
 def _primitives(configuration: etree._Element) -> Iterator[etree._Element]:
     return (part for top in outermost(configuration) for part in top.iter("primitive"))
 

@@ -355,8 +355,11 @@ def _failure_handling(entry: Entry) -> tuple[OnFail, Role]:
 
 def _is_pledged(entry: Entry) -> bool:
     """The nodes with quorum know of no block: they will start it (P1). Ours, not Pacemaker's."""
-    pledge = entry.resource.cluster.pledges.get(entry.node.id)
-    return pledge is not None and pledge.stops(entry.resource.xml.get("id") or "")
+    pledges, primitive_id = entry.resource.cluster.pledges, entry.resource.xml.get("id") or ""
+    own = pledges.get(entry.node.id)
+    if own is not None and primitive_id in own.unmanaged:
+        return False
+    return any(pledge.stops(primitive_id) for pledge in pledges.values())
 
 
 def _handle_failure(entry: Entry, parent: Resource, findings: Findings) -> None:
