@@ -51,12 +51,12 @@ class Pledges:
 
     def follow_history(self) -> None:
         """After each step of the DC: what is blocked, or runs on though deleted, changes without the configuration."""
-        configuration, view, status = self.crmd.ground.configuration, self.context.view, self.crmd.status
-        if not (self.may_be_behind and (configuration.blocking or configuration.keeps_removed)):
+        configuration, view = self.crmd.ground.configuration, self.context.view
+        if configuration.stonith_enabled and not (configuration.blocking or configuration.keeps_removed):
             return
-        if view is not None and view.quorate and self.crmd.ground.settled():
+        if self.may_be_behind and view is not None and view.quorate and self.crmd.ground.settled():
             self.review(is_history_committed=True)
-            status.flush()
+            self.crmd.status.flush()
 
     def _keep(self, pledges: dict[str, Pledge]) -> None:
         if not pledges:
@@ -78,7 +78,8 @@ class Pledges:
         configuration, status = self.crmd.ground.configuration, self.crmd.status
         removed = {
             primitive
-            for node in (members if configuration.keeps_removed else ())
+            for node in members
+            if configuration.keeps_removed and not status.copy.nodes[node].unread
             for name in status.copy.nodes[node].resources
             if not configuration.has(primitive := name.partition(":")[0]) and status.is_active(node, name)
         }
@@ -88,10 +89,11 @@ class Pledges:
     def _blocked_on(self, node: str, with_new_blocks: bool) -> frozenset[str]:
         """A failure that is not committed might be on one side of a cut only, together with the pledge."""
         configuration, record = self.crmd.ground.configuration, self.crmd.status.copy.nodes[node]
-        if not configuration.blocking:
-            return frozenset()
+        pledged = (record.pledge or Pledge()).unmanaged
+        if record.unread:
+            return pledged  # until it has joined: the histories of all nodes at once would take too long
         blocked = configuration.blocked_by(record.failures())
-        return blocked if with_new_blocks else blocked & (record.pledge or Pledge()).unmanaged
+        return blocked if with_new_blocks else blocked & pledged
 
     def _pledge_of(self, node: str, unmanaged: frozenset[str]) -> Pledge:
         configuration, status = self.crmd.ground.configuration, self.crmd.status

@@ -74,7 +74,8 @@ class Configuration(Struct, frozen=True):
     def habits(self) -> tuple[object, ...]:
         """What a node that is cut off goes by."""
         words = (self.options.get(name) for name in ("no-quorum-policy", "maintenance-mode"))
-        return (*words, self.in_maintenance, self.left_running, self.tied, self.blocking, self.stop_chain_ms)
+        blocks = (self.tied, self.blocking, self.stops_that_may_fail)
+        return (*words, *blocks, self.in_maintenance, self.left_running, self.stop_chain_ms)
 
     def blocked_by(self, failures: Iterable[tuple[str, str]]) -> frozenset[str]:
         """Primitives that are left running after these failures, each a primitive and its operation."""

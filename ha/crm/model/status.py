@@ -14,7 +14,7 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.cib.model.values import boolean
-from ha.crm.model.history import call_id
+from ha.crm.model.history import call_id, changed_s
 from ha.lrm.msg import Resource
 from ha.pe.model.pledges import Pledge, read_pledge
 
@@ -75,6 +75,8 @@ class NodeRecord(Struct):
     unread: bytes = b""
     newest: int = 0
     """No call id in its history is greater."""
+    failed: set[str] = set()
+    """Resources among which all with a last failure are."""
     transient: bool = False
     shutting_down: bool = False
     """The attribute `shutdown` may be set: the policy engine takes such a node for one that leaves in good order."""
@@ -88,18 +90,20 @@ class NodeRecord(Struct):
             for element in history.iterfind("lrm_resources/lrm_resource"):
                 found = self.known[element.get("id", "")] = _read_resource(element)
                 self.newest = max(self.newest, *map(call_id, found.operations.values()), 0)
+                if f"{found.resource.id}_last_failure_0" in found.operations:
+                    self.failed.add(found.resource.id)
         return self.known
 
     def failures(self) -> Iterator[tuple[str, str]]:
         """Primitive and operation of those that are neither cleaned up nor recovered from. That a probe found something
         running is none."""
-        for name, record in self.resources.items():
-            entry = record.operations.get(f"{name}_last_failure_0")
+        resources = self.resources
+        for name in sorted(self.failed & resources.keys()):
+            operations = resources[name].operations
+            entry = operations.get(f"{name}_last_failure_0")
             if not entry or (entry.get("interval", "0") == "0" and entry.get("rc-code") in ("0", "8")):
                 continue
-            last = record.operations.get(f"{name}_last_0", {})
-            has_succeeded = (last.get("op-status"), last.get("rc-code")) == ("0", "0")
-            if not (has_succeeded and last.get("operation") in ("start", "stop") and call_id(last) > call_id(entry)):
+            if not any(_recovers(other, entry) for other in operations.values()):
                 yield name.partition(":")[0], entry.get("operation", "")
 
     @property
@@ -134,6 +138,17 @@ class NodeRecord(Struct):
     def is_lost(self) -> bool:
         """Out, and not known to have left or to be down."""
         return not self.in_cluster and self.attributes.get("expected") == "member"
+
+
+def _recovers(entry: Mapping[str, str], failure: Mapping[str, str]) -> bool:
+    """A later start or stop that has succeeded, or the recurring operation itself."""
+    is_the_same = failure.get("interval", "0") != "0" and entry["id"] == failure.get("operation_key")
+    return (
+        (is_the_same or entry.get("operation") in ("start", "stop"))
+        and entry.get("op-status") == "0"
+        and entry.get("rc-code") in ("0", "8")
+        and (call_id(entry), changed_s(entry)) > (call_id(failure), changed_s(failure))
+    )
 
 
 class Status:
@@ -215,6 +230,8 @@ class Status:
                 mine.operations[number] = attributes
                 if attributes.get("operation") == "migrate_to":
                     self._migrating.add((uname, resource.id))
+                if number.endswith("_last_failure_0"):
+                    record.failed.add(resource.id)
                 record.newest = max(record.newest, call_id(attributes))
                 self._changed.setdefault(uname, {}).setdefault(resource.id, set()).add(number)
                 changed = True

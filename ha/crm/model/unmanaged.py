@@ -15,6 +15,7 @@ from ha.cib.model.resource_tree import homes, meta_values, outermost, templates
 from ha.cib.model.values import is_true
 
 LINKS = ("rsc_order", "rsc_colocation")
+STOP = "operations/op[@name='stop']"
 ENDS = ("first", "then", "rsc", "with-rsc")
 
 
@@ -34,19 +35,28 @@ def blocking_operations(configuration: etree._Element) -> frozenset[tuple[str, s
         for part in _primitives(configuration)
         for source in (part, known.get(part.get("template", "")))
         if source is not None
-        for task in by_default or [op.get("name", "") for op in source.iter("op") if _blocks(op)]
+        for task in by_default or [task for op in source.iter("op") if _blocks(op) for task in _tasks(op)]
     )
 
 
 def stops_that_may_fail(configuration: etree._Element) -> frozenset[str]:
     """Ids of primitives whose stop has on-fail=ignore. Without fencing any other one that fails blocks."""
-    known = templates(configuration)
-    return frozenset(
-        part.get("id", "")
-        for part in _primitives(configuration)
-        for source in (part, known.get(part.get("template", "")))
-        if source is not None and source.find("operations/op[@name='stop'][@on-fail='ignore']") is not None
-    )
+    known, found = templates(configuration), set()
+    for part in _primitives(configuration):
+        stop = part.find(STOP)
+        if stop is None and (template := known.get(part.get("template", ""))) is not None:
+            stop = template.find(STOP)
+        if stop is not None and stop.get("on-fail") == "ignore" and is_true(stop.get("enabled", "true")):
+            found.add(part.get("id", ""))
+    return frozenset(found)
+
+
+def _tasks(operation: etree._Element) -> list[str]:
+    """Whose reaction it sets: a demotion takes that of the promoted role's monitor, and "migrate" is both ends."""
+    name = operation.get("name", "")
+    if name == "monitor" and operation.get("role", "").lower() in ("promoted", "master"):
+        return [name, "demote"]
+    return ["migrate_to", "migrate_from"] if name == "migrate" else [name]
 
 
 def _primitives(configuration: etree._Element) -> Iterator[etree._Element]:

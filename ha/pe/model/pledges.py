@@ -40,7 +40,7 @@ class Pledge:
         self.stops_ms, self.with_fencing = stops_ms, with_fencing
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Pledge) and self.attributes() == other.attributes()
+        return isinstance(other, Pledge) and all(getattr(self, n) == getattr(other, n) for n in self.__slots__)
 
     def __hash__(self) -> int:
         return hash((self.policy, self.unmanaged))

@@ -19,7 +19,6 @@ from ha.attrd import msg as attrd
 from ha.attrd.model import failure
 from ha.ccm.msg import ChangeNodes, ConfirmedDown, Member, MembershipEvent, NodesChanged, View, ViewId
 from ha.cib import msg as cib
-from ha.crm import msg as crm
 from ha.crm.core import Crmd, build
 from ha.crm.model import FEATURE_SET
 from ha.heartbeat.msg import ModuleStatus, NothingRuns

@@ -286,6 +286,30 @@ def test_what_a_node_leaves_running(resources: str, rest: str, expected: set[str
     assert read_configuration(configuration).left_running == expected
 
 
+IGNORED = '<operations><op id="i" name="stop" interval="0" on-fail="ignore"/></operations>'
+
+
+@pytest.mark.parametrize(
+    ("own", "template", "task", "blocks"),
+    [
+        ("", "", "stop", True),
+        ("", "", "monitor", False),
+        (IGNORED, "", "stop", False),
+        ("", IGNORED, "stop", False),
+        ('<operations><op id="o" name="stop" interval="0"/></operations>', IGNORED, "stop", True),
+        (IGNORED.replace("/>", ' enabled="false"/>'), "", "stop", True),
+        ('<operations><op id="o" name="migrate" interval="0" on-fail="block"/></operations>', "", "migrate_to", True),
+    ],
+)
+def test_which_failures_block_without_fencing(own: str, template: str, task: str, blocks: bool) -> None:
+    configuration = etree.fromstring(
+        '<configuration><crm_config><cluster_property_set id="c"><nvpair id="f" name="stonith-enabled" value="false"/>'
+        f'</cluster_property_set></crm_config><resources><template id="t">{template}</template>'
+        f'<primitive id="a" template="t">{own}</primitive></resources></configuration>'
+    )
+    assert read_configuration(configuration).blocked_by([("a", task)]) == ({"a"} if blocks else set())
+
+
 @pytest.mark.parametrize(("count", "expected_ms"), [(3, 1_000), (5, 2_000)])
 def test_an_ordered_clone_stops_on_one_cut_off_node_after_another(count: int, expected_ms: int) -> None:
     ordered = '<meta_attributes id="m"><nvpair id="o" name="ordered" value="true"/></meta_attributes>'

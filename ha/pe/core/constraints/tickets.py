@@ -87,7 +87,7 @@ def _take_away(resource: Resource, dependency: TicketDependency) -> None:
             ban_everywhere(resource, cause)
             for node in resource.active:
                 fence_node(resource.cluster, node, "deadman ticket was lost")
-        else:
+        elif not any(pledge.binds for pledge in resource.cluster.pledges.values()):  # else others count on stops (P1)
             resource.managed = False
             resource.blocked = True
 
