@@ -55,6 +55,7 @@ FOUND = (
     9021667,  # the same with its node's maintenance (P1)
     10001221,  # a monitor that was called off before its first result stayed in the status as pending
     12100164,  # a frozen DC gave a start whose record it had committed alone (P1)
+    13000026,  # a monitor failed with on-fail=block just after the cut: the guest ran on (P1)
 )
 
 

@@ -74,7 +74,7 @@ class Configuration(Struct, frozen=True):
     def habits(self) -> tuple[object, ...]:
         """What a node that is cut off goes by."""
         words = (self.options.get(name) for name in ("no-quorum-policy", "maintenance-mode"))
-        blocks = (self.tied, self.blocking, self.stops_that_may_fail)
+        blocks = (set(self.tied.values()), self.blocking, self.stops_that_may_fail)  # each tie is compared once
         return (*words, *blocks, self.in_maintenance, self.left_running, self.stop_chain_ms)
 
     def blocked_by(self, failures: Iterable[tuple[str, str]]) -> frozenset[str]:
