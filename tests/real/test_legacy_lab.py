@@ -174,13 +174,22 @@ def test_a_lost_link_returns(pair: MixedPair) -> None:
     pair.start_old()
     pair.start_ours()
     pair.both_active()
+
+    def is_link_dead() -> bool:
+        """Ours says so of the node at its deadline, and of the link with the next keepalive."""
+        return all(
+            host.run(["/usr/bin/cl_status", "hblinkstatus", other, "eth0"], check=False).stdout == "dead\n"
+            for host, other in ((pair.old, OURS), (pair.ours, OLD))
+        )
+
     for _ in range(2):
         pair.lab.link(OURS, up=False)
-        wait_for(lambda: pair.state_at_ours(OLD) == "dead", "ours sees it dead", legacy_lab.PATIENCE_S)
-        wait_for(lambda: pair.state_at_old(OURS) == "dead", "3.0.6 sees ours dead", legacy_lab.PATIENCE_S)
-        assert pair.old.run(["cl_status", "hblinkstatus", OURS, "eth0"], check=False).stdout == "dead\n"
-        assert pair.ours.run(["/usr/bin/cl_status", "hblinkstatus", OLD, "eth0"], check=False).stdout == "dead\n"
-        pair.lab.link(OURS, up=True)
+        try:
+            wait_for(lambda: pair.state_at_ours(OLD) == "dead", "ours sees it dead", legacy_lab.PATIENCE_S)
+            wait_for(lambda: pair.state_at_old(OURS) == "dead", "3.0.6 sees ours dead", legacy_lab.PATIENCE_S)
+            wait_for(is_link_dead, "both see the link dead", legacy_lab.PATIENCE_S)
+        finally:
+            pair.lab.link(OURS, up=True)  # the next test has the same hosts
         pair.both_active()
 
 
