@@ -12,10 +12,11 @@ from setuptools import setup
 
 INTERPRETED = {
     "__init__.py",  # nothing to gain
-    "element.py",  # has a class inside a condition, which mypyc does not take
     "reporter.py",  # others derive from it
     "reasons.py",
 }
+LANGUAGE = ("date_rules", "dates", "digits", "options", "rules", "scores", "values")
+"""The parts of ha/cib/language that the scheduler spends its time in."""
 
 
 def scheduler() -> list:
@@ -30,7 +31,7 @@ def scheduler() -> list:
         for path in Path(room).rglob("*.py")
         if path.name not in INTERPRETED
     )
-    modules += [f"ha/cib/model/{name}.py" for name in ("dates", "digits", "values")]  # what it reads scalars with
+    modules += [f"ha/cib/language/{name}.py" for name in LANGUAGE]
     options = ["--config-file=", "--ignore-missing-imports", "--follow-untyped-imports", "--python-version=3.11"]
     return mypycify([*options, *modules], opt_level="1", multi_file=True)
 

@@ -13,7 +13,7 @@ from xml.sax.saxutils import quoteattr
 
 from lxml import etree
 
-from ha.cib.model.characters import NOT_XML
+from ha.cib.language.characters import NOT_XML
 
 NAME_LIMIT = 256
 VALUE_LIMIT = 65_536

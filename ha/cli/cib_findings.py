@@ -7,9 +7,9 @@ from collections.abc import Iterable, Iterator
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from ha.cib.language.options import Option
     from ha.cib.model.document import Document
     from ha.pe.model.cluster import Cluster
-    from ha.pe.model.options import Option
     from ha.pe.model.resource import Resource
 
 LIKE_ENOUGH = 0.85
@@ -29,7 +29,7 @@ class Findings:
 def examine(data: bytes, now_s: int, *, decide: bool = False) -> Findings:
     """Everything found in the text of a CIB, or of its configuration alone, as crmsh gives it before each commit.
     Notices come with `decide` alone: they take as long as a decision. `now_s` is seconds since the epoch."""
-    from ha.cib.model.refusal import Refusal
+    from ha.cib.language.refusal import Refusal
     from ha.pe.core.reading import read
     from ha.pe.model.document import CibError
 
@@ -93,7 +93,7 @@ def _errors(cluster: Cluster) -> Iterator[str]:
 
 def value_errors(cluster: Cluster) -> Iterator[str]:
     """Values that the grammar allows and their options do not."""
-    from ha.pe.model.options import OPTIONS
+    from ha.cib.language.options import OPTIONS
 
     for option in OPTIONS.values():
         yield from _option_errors(cluster, option)
@@ -168,8 +168,8 @@ def _warnings(cluster: Cluster) -> Iterator[str]:
 
 def unknown_options(cluster: Cluster) -> Iterator[str]:
     """Any name is allowed, so only a slip is worth a word."""
+    from ha.cib.language.options import OPTIONS
     from ha.cli.daemon_metadata import BASE, CONTROLLER
-    from ha.pe.model.options import OPTIONS
 
     known = {option.older_name for option in OPTIONS.values() if option.older_name} | set(OPTIONS)
     known |= {parameter.name for parameter in (*CONTROLLER, *BASE)}

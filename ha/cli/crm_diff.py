@@ -36,7 +36,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         options = parser().parse_args(argv)
     except SystemExit as ended:
         return Exit.USAGE if ended.code else Exit.OK
-    from ha.cib.model.refusal import Refusal
+    from ha.cib.language.refusal import Refusal
     from ha.cli.source.cib import SourceError
 
     try:

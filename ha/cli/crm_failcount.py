@@ -65,9 +65,9 @@ def query(root: Root, node: str, options: argparse.Namespace) -> int:
     """The sum over all operations, or one operation's count; what never failed has 0."""
     from lxml import etree
 
+    from ha.cib.language.scores import parse, readable
     from ha.cli.source.cib import read_cib
     from ha.cli.source.durations import DurationError, parse_duration
-    from ha.pe.model.scores import parse, readable
 
     prefix = f"fail-count-{options.resource}"
     wanted = ""

@@ -58,7 +58,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         return emit(options, [PROGRAM, *request], [], code=Exit.USAGE, errors=[mistake])
     from lxml import etree
 
-    from ha.cib.model.dates import parse_moment
+    from ha.cib.language.dates import parse_moment
     from ha.cli.source.cib import SourceError
     from ha.root import RootError
 
@@ -109,7 +109,7 @@ def check(root: etree._Element, now: int, options: argparse.Namespace, request: 
 
 def judge(rule: etree._Element, now: int) -> int:
     """OK, EXPIRED, NOT_YET_IN_EFFECT or UNSATISFIED. Raises Undecided."""
-    from ha.pe.model.rules import RuleInput, evaluate
+    from ha.cib.language.rules import RuleInput, evaluate
 
     dates = list(rule.iter("date_expression"))
     if not dates:
@@ -129,8 +129,8 @@ def judge(rule: etree._Element, now: int) -> int:
 
 def _specified(specification: etree._Element | None, now: int) -> int:
     """Of a date specification: the first part that does not fit decides whether it is over or still to come."""
-    from ha.cib.model.dates import calendar_parts
-    from ha.cib.model.values import integer_range
+    from ha.cib.language.dates import calendar_parts
+    from ha.cib.language.values import integer_range
 
     if specification is None or specification.get("years") is None or specification.get("moon") is not None:
         raise Undecided(
@@ -164,7 +164,7 @@ def _alone(date: etree._Element) -> etree._Element:
 
 def _limits(date: etree._Element) -> tuple[int | None, int | None]:
     """First and last second at which the condition can hold, None for open. Raises Undecided."""
-    from ha.cib.model.dates import add_components, parse_moment
+    from ha.cib.language.dates import add_components, parse_moment
 
     operation = (date.get("operation") or "in_range").lower()
     start, end = parse_moment(date.get("start")), parse_moment(date.get("end"))

@@ -95,9 +95,9 @@ def edit(options: argparse.Namespace) -> int:
 
 
 def diff(options: argparse.Namespace) -> int:
+    from ha.cib.language.refusal import Refusal
     from ha.cib.model.diff import diff_of
     from ha.cib.model.document import Document
-    from ha.cib.model.refusal import Refusal
 
     name = _active()
     try:
@@ -168,8 +168,8 @@ def switch(options: argparse.Namespace) -> int:
 def commit(options: argparse.Namespace) -> int:
     from lxml import etree
 
+    from ha.cib.language.refusal import Refusal
     from ha.cib.model.document import Document
-    from ha.cib.model.refusal import Refusal
 
     _require_force(options)
     try:

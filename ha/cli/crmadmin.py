@@ -155,7 +155,7 @@ def _milliseconds(text: str) -> int | None:
     """Plain numbers are ms here, as in Pacemaker's crmadmin; with a unit they are what it says."""
     if text.isdecimal() and len(text) < 10:
         return int(text)
-    from ha.cib.model.values import milliseconds
+    from ha.cib.language.values import milliseconds
 
     return milliseconds(text) if text[:1].isdecimal() else None
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`pacemaker-schedulerd metadata` and its like: the cluster options, as pcs and crmsh learn them.
 
-The policy engine's part is made from its own table (`ha.pe.model.options`), so that what clients may set is what is
+The policy engine's part is made from its own table (`ha.cib.language.options`), so that what clients may set is what is
 heeded. Options of Pacemaker's other daemons that nothing here depends on are listed and say so: a client refuses to
 set what it does not know, and configurations carry them.
 """
@@ -101,7 +101,7 @@ FENCE_ACTIONS = ("reboot", "off", "on", "list", "monitor", "status")
 
 def scheduler() -> Iterator[Parameter]:
     """The policy engine's options, under their older names, too, which clients of Pacemaker 2.1 know."""
-    from ha.pe.model.options import OPTIONS
+    from ha.cib.language.options import OPTIONS
 
     for option in OPTIONS.values():
         words = tuple(getattr(option.allows, "words", ()))

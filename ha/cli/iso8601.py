@@ -10,7 +10,7 @@ import time
 from collections.abc import Sequence
 from datetime import UTC, datetime
 
-from ha.cib.model.dates import add_components, moment_text, parse_moment
+from ha.cib.language.dates import add_components, moment_text, parse_moment
 from ha.cli.exit_codes import Exit
 from ha.cli.output.result import add_version
 

@@ -7,6 +7,7 @@ import sys
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
+from ha.cib.language.element import children
 from ha.cli.exit_codes import Exit
 from ha.cli.fencing import history
 from ha.cli.fencing.arming import disarmed_for_s
@@ -21,7 +22,6 @@ from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.status.failcounts import fail_count
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError
-from ha.pe.model.element import children
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role

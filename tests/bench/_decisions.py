@@ -20,10 +20,10 @@ from pathlib import Path
 
 from lxml import etree
 
+from ha.cib.language.parse import parse
 from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document, attributes_of
 from ha.cib.model.edit import Transaction
-from ha.cib.model.parse import parse
 from ha.pe.core.engine import decide_on, schedule
 from ha.pe.core.graph.text import graph_text
 from ha.pe.core.graph.writer import write_graph

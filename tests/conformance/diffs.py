@@ -19,8 +19,8 @@ from pathlib import Path
 
 from lxml import etree
 
+from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import Document
-from ha.cib.model.refusal import Refusal
 from tests.conformance.cases import VISIBLE, load_judge
 from tests.conformance.play import load_generator
 from tests.unit.pe.following import (

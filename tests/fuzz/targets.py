@@ -16,10 +16,11 @@ from pathlib import Path
 
 from ha.apphbd.model import notices, read_apphbd_cf, registrations, watchdog_of_ha_cf
 from ha.apphbd.model.applications import ProtocolError, Requests
+from ha.cib.language.element import Element
+from ha.cib.language.refusal import Refusal
 from ha.cib.model import acl_xpath
 from ha.cib.model.document import Document
 from ha.cib.model.query import select
-from ha.cib.model.refusal import Refusal
 from ha.cib.schema import load as load_schema
 from ha.cli.cluster import invitation
 from ha.cli.config.convert import corosync
@@ -43,7 +44,6 @@ from ha.lrm.model import metadata, records
 from ha.pe.core.reading import read as read_for_scheduler
 from ha.pe.model import small_cib
 from ha.pe.model.document import CibError, lxml_tree
-from ha.pe.model.element import Element
 from ha.rmd.model import read_rmd_cf, recovery
 from ha.rmd.model.notify import notify_settings
 from ha.rmd.model.recoverymgrd import read_recoverymgrd_conf

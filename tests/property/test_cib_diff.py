@@ -10,10 +10,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from lxml import etree
 
+from ha.cib.language.parse import parse
 from ha.cib.model.diff import apply_diff, diff_of, reconcile, same
 from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
-from ha.cib.model.parse import parse
 
 _TAGS = ("primitive", "group", "nvpair", "attribute")
 _VALUES = st.sampled_from(["", "a", "b & <c>", "it's", 'say "x"', "ä\n"])

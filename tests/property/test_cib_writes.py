@@ -10,12 +10,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from lxml import etree
 
+from ha.cib.language.parse import parse
+from ha.cib.language.refusal import Refusal
 from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
 from ha.cib.model.judge import apply_write
-from ha.cib.model.parse import parse
-from ha.cib.model.refusal import Refusal
 from ha.cib.msg import Write
 from ha.cib.schema import load
 from tests.unit.cib.test_operations import CIB

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ha.cib.core.context import Caller, Context
+from ha.cib.language.refusal import Rc
 from ha.cib.model.acl import WORKER, User
 from ha.cib.model.query import is_direct
-from ha.cib.model.refusal import Rc
 from ha.cib.model.store import FindUser
 from ha.cib.msg import Answer, Query, Subscribe, Write, Written
 from ha.machine import Client, Local

@@ -15,8 +15,8 @@ from msgspec.structs import replace
 from ha.ccm.msg import ViewId
 from ha.cib.core.context import Caller, Context
 from ha.cib.core.readers import Readers
+from ha.cib.language.refusal import Rc
 from ha.cib.model.acl import User
-from ha.cib.model.refusal import Rc
 from ha.cib.msg import Forward, Forwarded, Write, Written
 from ha.machine import Client, Instant, Local
 

@@ -16,7 +16,7 @@ from ha.cib.core.context import Context
 from ha.cib.core.journal import Journal
 from ha.cib.core.readers import Readers
 from ha.cib.core.replica import Mismatch, Pending, Replica
-from ha.cib.model.refusal import Refusal
+from ha.cib.language.refusal import Refusal
 from ha.cib.model.store import Promise
 from ha.cib.msg import (
     OPENING,

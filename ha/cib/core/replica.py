@@ -12,11 +12,11 @@ from collections import OrderedDict, deque
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.language.parse import parse
+from ha.cib.language.refusal import Refusal
 from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document, Snapshot
 from ha.cib.model.edit import Transaction
-from ha.cib.model.parse import parse
-from ha.cib.model.refusal import Refusal
 from ha.cib.model.store import MAX_REQUESTS, Base
 from ha.cib.msg import Ballot, Entry, Known, Version
 

@@ -31,12 +31,12 @@ from ha.cib.core.member import install
 from ha.cib.core.readers import Readers
 from ha.cib.core.replica import Mismatch, Replica
 from ha.cib.core.storage import electors, suffice
+from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.acl import Permissions, User, is_judged
 from ha.cib.model.document import Snapshot
 from ha.cib.model.edit import Transaction
 from ha.cib.model.judge import apply_write
 from ha.cib.model.operations import set_version, stamp
-from ha.cib.model.refusal import Rc, Refusal
 from ha.cib.model.schema import Schema
 from ha.cib.model.store import MAX_REQUESTS, Promise
 from ha.cib.msg import (

@@ -18,9 +18,9 @@ import struct
 import zlib
 from pathlib import Path
 
+from ha.cib.language.parse import MAX_DOCUMENT_BYTES
+from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import Document
-from ha.cib.model.parse import MAX_DOCUMENT_BYTES
-from ha.cib.model.refusal import Refusal
 from ha.cib.model.store import CheckpointCib
 from ha.cib.msg import Version
 from ha.whole_file import drop_oldest, exists, sync_folder, write_all

@@ -153,7 +153,7 @@ class CibReader:
         """A published generation, whose text is `xml`, on the terms of `tree`.
 
         It comes from the kept tree by diffs where that can be done, else it is parsed.
-        Raises ha.cib.model.refusal.Refusal for what is no CIB.
+        Raises ha.cib.language.refusal.Refusal for what is no CIB.
         """
         from ha.cib.model.document import Document
 
@@ -165,10 +165,10 @@ class CibReader:
 
     def _follow(self, newest: int) -> bool:
         """Bring the kept tree up to `newest` by diffs; False when that cannot be done."""
+        from ha.cib.language.parse import parse
+        from ha.cib.language.refusal import Refusal
         from ha.cib.model.diff import apply_diff
         from ha.cib.model.edit import Transaction
-        from ha.cib.model.parse import parse
-        from ha.cib.model.refusal import Refusal
 
         assert self._tree is not None, "there is a tree to follow with"
         at, document = self._tree

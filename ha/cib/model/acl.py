@@ -27,11 +27,11 @@ from typing import Literal, cast
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.language.parse import describe, line_of
+from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model import acl_xpath
 from ha.cib.model.document import attributes_of
-from ha.cib.model.parse import describe, line_of
 from ha.cib.model.query import select
-from ha.cib.model.refusal import Rc, Refusal
 from ha.cib.model.sections import SECTIONS
 
 Right = Literal["", "read", "write", "deny"]

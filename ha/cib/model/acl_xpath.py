@@ -14,8 +14,8 @@ from typing import cast
 
 from lxml import etree
 
+from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.query import MAX_XPATH_LENGTH, MAX_XPATH_STEPS, TEXT
-from ha.cib.model.refusal import Rc, Refusal
 
 MAX_LEGS = 32
 """Of one XPath: each may visit the whole CIB."""

@@ -11,8 +11,8 @@ from collections.abc import Callable
 
 from lxml import etree
 
-from ha.cib.model.parse import describe, line_of
-from ha.cib.model.refusal import Rc, Refusal
+from ha.cib.language.parse import describe, line_of
+from ha.cib.language.refusal import Rc, Refusal
 
 RESERVED_PREFIX = "CRM_alert_"
 MAX_TIMESTAMP_FORMAT = 256

@@ -13,11 +13,11 @@ from bisect import bisect_left
 
 from lxml import etree
 
+from ha.cib.language.parse import describe, line_of
+from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.document import Document, attributes_of
 from ha.cib.model.edit import Transaction
-from ha.cib.model.parse import describe, line_of
 from ha.cib.model.path import Finder, key_of
-from ha.cib.model.refusal import Rc, Refusal
 
 _NAME = re.compile(r"[A-Za-z_][\w.-]*", re.ASCII)
 

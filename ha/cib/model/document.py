@@ -14,8 +14,8 @@ from typing import NamedTuple, cast
 
 from lxml import etree
 
-from ha.cib.model.parse import describe, line_of, parse
-from ha.cib.model.refusal import Rc, Refusal
+from ha.cib.language.parse import describe, line_of, parse
+from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.sections import CONTAINERS, SECTIONS
 from ha.cib.model.version import numbers_of, version_of
 

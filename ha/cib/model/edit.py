@@ -23,8 +23,8 @@ from collections.abc import Callable, Iterable, Mapping
 
 from lxml import etree
 
+from ha.cib.language.parse import line_of
 from ha.cib.model.document import Document, attributes_of
-from ha.cib.model.parse import line_of
 from ha.cib.model.path import Paths, path_of
 from ha.cib.model.version import COUNTERS, counters
 

@@ -5,13 +5,14 @@ from __future__ import annotations
 
 from lxml import etree
 
-from ha.cib.model import acl, alerts, parse
+from ha.cib.language import parse
+from ha.cib.language.refusal import Rc, Refusal
+from ha.cib.model import acl, alerts
 from ha.cib.model.acl import WORKER, Permissions, User, is_judged
 from ha.cib.model.document import Document, Snapshot
 from ha.cib.model.edit import Transaction
 from ha.cib.model.operations import perform
 from ha.cib.model.references import dangling, duplicates
-from ha.cib.model.refusal import Rc, Refusal
 from ha.cib.model.schema import Schema
 from ha.cib.msg import Write
 

@@ -18,14 +18,14 @@ from datetime import UTC, datetime
 
 from lxml import etree
 
+from ha.cib.language.option_sets import INFINITY
+from ha.cib.language.parse import describe, line_of, parse
+from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.diff import apply_diff, reconcile
 from ha.cib.model.document import SCHEMA_DEFAULT, Document, attributes_of
 from ha.cib.model.edit import Transaction
-from ha.cib.model.options import INFINITY
-from ha.cib.model.parse import describe, line_of, parse
 from ha.cib.model.path import FEW, child_of, key_of
 from ha.cib.model.query import container_of, section, select
-from ha.cib.model.refusal import Rc, Refusal
 from ha.cib.model.sections import SECTIONS
 from ha.cib.model.upgrade import upgrade_acls
 from ha.cib.model.version import COUNTERS, MAX_BY_HAND, MAX_COUNTER, counters, version_of

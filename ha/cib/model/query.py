@@ -8,7 +8,7 @@ import re
 
 from lxml import etree
 
-from ha.cib.model.refusal import Rc, Refusal
+from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.sections import SECTIONS
 
 MAX_XPATH_LENGTH = 4096

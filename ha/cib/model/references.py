@@ -12,8 +12,8 @@ from typing import cast
 
 from lxml import etree
 
-from ha.cib.model.parse import describe, line_of
-from ha.cib.model.refusal import Rc, Refusal
+from ha.cib.language.parse import describe, line_of
+from ha.cib.language.refusal import Rc, Refusal
 
 _POINTERS = ("resource_ref", "obj_ref", "role", "role_ref")
 """Elements whose `id` names another element."""

@@ -16,10 +16,10 @@ from collections.abc import Callable, Iterable, Iterator
 
 from lxml import etree
 
+from ha.cib.language.parse import describe, line_of
+from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.document import Document, attributes_of
 from ha.cib.model.edit import Transaction
-from ha.cib.model.parse import describe, line_of
-from ha.cib.model.refusal import Rc, Refusal
 from ha.cib.model.release import NEWEST_SCHEMA_MAJOR
 from ha.cib.model.sections import CONTAINERS, SECTIONS
 from ha.cib.model.version import COUNTERS

@@ -14,9 +14,9 @@ from itertools import pairwise
 from lxml import etree
 from msgspec import Struct
 
-from ha.cib.model.parse import parse
+from ha.cib.language.parse import parse
+from ha.cib.language.values import boolean, integer, milliseconds
 from ha.cib.model.resource_tree import CONTAINERS, homes, outermost, spell_out, templates
-from ha.cib.model.values import boolean, integer, milliseconds
 
 DEFAULT_STOP_TIMEOUT_MS = 20_000  # Pacemaker's default-action-timeout
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from lxml import etree
 
-from ha.cib.model.parse import describe, line_of
-from ha.cib.model.refusal import Rc, Refusal
+from ha.cib.language.parse import describe, line_of
+from ha.cib.language.refusal import Rc, Refusal
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -9,9 +9,9 @@ from collections.abc import Callable, Sequence
 
 from msgspec import Struct
 
+from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import Document
 from ha.cib.model.judge import apply_write
-from ha.cib.model.refusal import Refusal
 from ha.cib.model.schema import Schema
 from ha.cib.msg import Write
 from ha.cli.output.xml_text import quoteattr

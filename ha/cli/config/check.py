@@ -159,8 +159,8 @@ def _with_the_root_pair(root: Root, timing: Timing) -> Timing:
 
 def _with_the_cib(data: bytes, timing: Timing) -> Timing:
     """As it is, where the CIB cannot be used: that has been told."""
+    from ha.cib.language.refusal import Refusal
     from ha.cib.model.document import Document
-    from ha.cib.model.refusal import Refusal
     from ha.crm.model.configuration import read_configuration
 
     try:
@@ -300,7 +300,7 @@ def _tried(trouble: Callable[[], str], owner: tuple[int, int] | None, limit_ms: 
 
 
 def _cib(data: bytes) -> Iterator[Finding]:
-    from ha.cib.model.values import milliseconds
+    from ha.cib.language.values import milliseconds
     from ha.cli.cib_findings import fences, fences_by_watchdog, unknown_options, value_errors
     from ha.cli.config.cib_traps import traps
     from ha.cli.source.cluster import view_of

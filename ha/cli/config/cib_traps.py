@@ -9,14 +9,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.cib.model.values import interval_ms
+from ha.cib.language import scores
+from ha.cib.language.element import children
+from ha.cib.language.scores import INFINITY, MINUS_INFINITY
+from ha.cib.language.values import interval_ms
 from ha.cli.source.cluster import primitives
 from ha.pe.core.status.failcounts import base_name
-from ha.pe.model import scores
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.element import children
 from ha.pe.model.resource import Resource
-from ha.pe.model.scores import INFINITY, MINUS_INFINITY
 
 Trap = tuple[str, str]
 """(what it does, how to have it otherwise)."""

@@ -15,13 +15,13 @@ import sys
 import threading
 from collections.abc import Iterator
 
-from ha.cib.model.values import integer
+from ha.cib.language.element import Element
+from ha.cib.language.values import integer
 from ha.cli.crm_mon.history import states_online
 from ha.cli.crm_mon.text_report import STATUS_WORDS
 from ha.cli.source.cluster import RC_WORDS
 from ha.pe.core.status.history_facts import expected_exit_code
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.element import Element
 
 TIMEOUT_S = 30
 DONE, PENDING = "0", "-1"

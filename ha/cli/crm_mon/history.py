@@ -5,11 +5,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.cib.model.values import integer
+from ha.cib.language.element import Element, children
+from ha.cib.language.values import integer
 from ha.pe.core.status.failcounts import fail_count
 from ha.pe.core.status.history_facts import masks_probe_failure
 from ha.pe.model.cluster import Cluster, FailedOperation
-from ha.pe.model.element import Element, children
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 

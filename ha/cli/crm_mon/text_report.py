@@ -6,7 +6,8 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
 
-from ha.cib.model.values import integer
+from ha.cib.language.element import Element
+from ha.cib.language.values import integer
 from ha.cli.crm_mon.bans import bans_of
 from ha.cli.crm_mon.history import ResourceHistory, failed_histories, histories, shown_failures, states_online, task_of
 from ha.cli.crm_mon.sections import Sections
@@ -26,7 +27,6 @@ from ha.cli.output.status_text import (
 from ha.cli.source.cluster import RC_WORDS, is_shown, moment
 from ha.pe.model.action import split_key
 from ha.pe.model.cluster import Cluster, FailedOperation
-from ha.pe.model.element import Element
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 from ha.pe.model.resource import Resource
 

@@ -8,7 +8,8 @@ from collections.abc import Callable
 from lxml import etree
 from lxml.etree import _Element as Element
 
-from ha.cib.model.values import integer, interval_ms
+from ha.cib.language.element import Element as CibElement
+from ha.cib.language.values import integer, interval_ms
 from ha.cli.crm_mon.bans import bans_of
 from ha.cli.crm_mon.history import ResourceHistory, failed_histories, histories, shown_failures, task_of
 from ha.cli.crm_mon.sections import SUMMARY, Sections
@@ -19,7 +20,6 @@ from ha.cli.source.cluster import RC_WORDS, agent_name, disabled, is_shown, is_t
 from ha.pe.core.kinds.bundle import Bundle
 from ha.pe.core.placement.health import health_grade
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.element import Element as CibElement
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 

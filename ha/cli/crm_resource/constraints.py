@@ -6,12 +6,12 @@ from __future__ import annotations
 import time
 from typing import NamedTuple
 
+from ha.cib.language.element import Element, children
 from ha.cli.crm_resource.session import OrderError, Session, tell
 from ha.cli.exit_codes import Exit
 from ha.cli.output.xml_text import quoteattr
 from ha.cli.source.cluster import promoted_nodes, running_nodes
 from ha.cli.source.durations import DurationError, parse_duration
-from ha.pe.model.element import Element, children
 from ha.pe.model.resource import Resource
 
 
@@ -93,7 +93,7 @@ def _clear(session: Session, name: str | None, node: str | None, *, expired: boo
 
 def _is_over(constraint: Element, now_s: int) -> bool:
     """Whether its lifetime has ended: a rule of it ends at a date that has passed."""
-    from ha.cib.model.dates import parse_moment
+    from ha.cib.language.dates import parse_moment
 
     ends = [parse_moment(date.get("end")) for date in constraint.iter("date_expression")]
     return any(end is not None and end <= now_s for end in ends)

@@ -5,12 +5,12 @@ from __future__ import annotations
 
 from lxml import etree
 
-from ha.cib.model.values import integer
+from ha.cib.language.element import Element, children
+from ha.cib.language.values import integer
 from ha.cli.crm_resource.session import OrderError, Session
 from ha.cli.exit_codes import Exit
 from ha.cli.output.result import emit
 from ha.pe.core.configuration.digests import calculate
-from ha.pe.model.element import Element, children
 
 KINDS = {"all": "all parameters", "nonprivate": "non-private parameters", "nonreloadable": "non-reloadable parameters"}
 

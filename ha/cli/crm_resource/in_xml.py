@@ -7,6 +7,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from lxml import etree
 
+from ha.cib.language import scores
+from ha.cib.language.element import children
 from ha.cli.crm_resource import agents
 from ha.cli.crm_resource.listing import definition_text, entries_of, execution_words
 from ha.cli.crm_resource.parameters import definition, value_of
@@ -16,8 +18,6 @@ from ha.cli.exit_codes import Exit
 from ha.cli.output.xml_text import yes_no
 from ha.cli.source.cluster import agent_name, moment, primitives, promoted_nodes, running_nodes
 from ha.pe.core.configuration.resources import target_role
-from ha.pe.model import scores
-from ha.pe.model.element import children
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.cib.language.element import Element, children
 from ha.cli.crm_resource.session import Session, tell
 from ha.cli.exit_codes import Exit
 from ha.cli.source.cluster import instances, moment, primitives
-from ha.pe.model.element import Element, children
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
 

@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from ha.cib.model.values import boolean
+from ha.cib.language.values import boolean
 from ha.cli.crm_resource.agents import agent_path
 from ha.cli.crm_resource.session import OrderError, Session, tell
 from ha.cli.exit_codes import Exit, words

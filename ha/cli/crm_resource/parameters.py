@@ -5,10 +5,10 @@ from __future__ import annotations
 
 import re
 
+from ha.cib.language.element import Element, children
 from ha.cli.crm_resource.session import OrderError, Session, tell
 from ha.cli.exit_codes import Exit
 from ha.cli.output.xml_text import quoteattr
-from ha.pe.model.element import Element, children
 
 NAME = re.compile(r"[A-Za-z_][\w.-]{0,255}")
 BLOCKS = {"instance": "instance_attributes", "meta": "meta_attributes", "utilization": "utilization"}

@@ -5,10 +5,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.cib.language import scores
 from ha.cli.crm_resource.session import Session
 from ha.cli.exit_codes import Exit
 from ha.pe.core.constraints.section import read_constraints
-from ha.pe.model import scores
 from ha.pe.model.constraint import Colocation
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role

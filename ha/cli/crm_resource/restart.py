@@ -10,13 +10,13 @@ import contextlib
 import signal
 from collections.abc import Iterator
 
+from ha.cib.language.element import Element
 from ha.cli.crm_resource import constraints
 from ha.cli.crm_resource.orders import settle
 from ha.cli.crm_resource.parameters import definition, delete_value, find_pair, set_value
 from ha.cli.crm_resource.session import OrderError, Session
 from ha.cli.exit_codes import Exit
 from ha.cli.source.cluster import running_nodes
-from ha.pe.model.element import Element
 
 META = "meta_attributes"
 

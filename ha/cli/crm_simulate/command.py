@@ -11,7 +11,7 @@ import time
 from collections.abc import Sequence
 from functools import cached_property
 
-from ha.cib.model.values import integer
+from ha.cib.language.values import integer
 from ha.cli.crm_simulate import report as sections
 from ha.cli.crm_simulate.options import PROGRAM, BadOption, check, events_are_wanted, parser
 from ha.cli.crm_simulate.report import Item, Report, Shown, TextReport, XmlReport
@@ -159,7 +159,7 @@ class Simulation:
         """The moment to decide for: as asked, else when the input was made, else now."""
         wanted = self.options.set_datetime
         if wanted:
-            from ha.cib.model.dates import parse_moment
+            from ha.cib.language.dates import parse_moment
 
             moment = parse_moment(wanted)
             if moment is None:
@@ -169,7 +169,7 @@ class Simulation:
         made = integer(self.document.root.get("execution-date"))
         if made is None or not 0 <= made <= MAX_MOMENT_S:
             return int(time.time())
-        from ha.cib.model.dates import moment_text
+        from ha.cib.language.dates import moment_text
 
         self.report.notice(f"Using the original execution date of: {moment_text(made)}")
         return made

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from lxml import etree
 from lxml.etree import _Element as Element
 
-from ha.cib.model.values import integer
+from ha.cib.language.values import integer
 from ha.pe.core.configuration.digests import digest, operation_parameters_of
 from ha.pe.model.action import notify_key, operation_key
 from ha.pe.model.cluster import FEATURE_SET

@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from lxml.etree import _Element as Element
 
-from ha.cib.model.values import integer
+from ha.cib.language.values import integer
 from ha.cli.crm_simulate.edited_cib import EditedCib, EditError, Result
 from ha.cli.crm_simulate.report import Item
 from ha.pe.model.action import split_key

@@ -9,11 +9,11 @@ from typing import NamedTuple
 from lxml import etree
 from lxml.etree import _Element as Element
 
-from ha.cib.model.values import integer
+from ha.cib.language.scores import INFINITY
+from ha.cib.language.values import integer
 from ha.cli.crm_simulate.edited_cib import EditedCib, EditError, Result
 from ha.cli.crm_simulate.injections import count_failure
 from ha.cli.crm_simulate.report import Item
-from ha.pe.model.scores import INFINITY
 
 
 class Step(NamedTuple):

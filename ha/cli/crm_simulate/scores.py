@@ -3,11 +3,11 @@
 
 from __future__ import annotations
 
+from ha.cib.language.scores import readable
 from ha.cli.crm_simulate.report import Item
 from ha.pe.model.node import Node
 from ha.pe.model.reporter import Reporter
 from ha.pe.model.resource import Resource
-from ha.pe.model.scores import readable
 
 
 class ScoreLines(Reporter):

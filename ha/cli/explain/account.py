@@ -5,6 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.cib.language.element import within
+from ha.cib.language.scores import INFINITY, MINUS_INFINITY, readable
 from ha.cli.explain.trial import GROUP_MEMBERS, Judgement, homes, present, reaches, subject
 from ha.cli.source.cluster import primitives, reason_of
 from ha.pe.core.configuration.resources import target_role
@@ -12,12 +14,10 @@ from ha.pe.core.graph.causes import causes_of
 from ha.pe.core.placement.node_scores import NODE_STATE, SYMMETRIC_DEFAULT
 from ha.pe.core.status.failcounts import fail_count
 from ha.pe.model.action import OPTIONAL, PSEUDO, RUNNABLE
-from ha.pe.model.element import within
 from ha.pe.model.node import Node, available
 from ha.pe.model.reasons import Term, counting
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import INFINITY, MINUS_INFINITY, readable
 
 _RULES = {
     NODE_STATE: "the node is down, leaving, or a container",

@@ -14,16 +14,16 @@ from typing import NamedTuple
 from lxml import etree
 from lxml.etree import _Element as Element
 
-from ha.cib.model.values import is_true
+from ha.cib.language import scores
+from ha.cib.language.scores import readable
+from ha.cib.language.values import is_true
 from ha.cli.crm_simulate.edited_cib import EditedCib
 from ha.cli.explain.trial import Judgement, family, subject
 from ha.cli.output.xml_text import quoteattr
 from ha.cli.source.cluster import primitives
 from ha.pe.core.status.failcounts import base_name
-from ha.pe.model import scores
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
-from ha.pe.model.scores import readable
 
 
 class Change(NamedTuple):

@@ -10,11 +10,11 @@ from typing import NamedTuple
 
 from lxml.etree import _Element as Element
 
+from ha.cib.language.scores import INFINITY
 from ha.cli.explain.changes import Candidates, Change, Number
 from ha.cli.explain.trial import Judgement, homes, judge, reaches, subject
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
-from ha.pe.model.scores import INFINITY
 
 LIMIT_S = 20.0
 """How long to look for changes for one node; large clusters take seconds for every trial."""

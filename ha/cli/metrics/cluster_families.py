@@ -11,15 +11,15 @@ import math
 from collections.abc import Iterator
 from datetime import UTC, datetime
 
+from ha.cib.language import scores
+from ha.cib.language.element import children
+from ha.cib.language.scores import INFINITY
 from ha.cli.crm_mon.history import histories
 from ha.cli.crm_mon.xml_report import role_text
 from ha.cli.metrics.openmetrics import Family
 from ha.cli.source.cluster import agent_name, is_shown, is_there, primitives
-from ha.pe.model import scores
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.element import children
 from ha.pe.model.resource import Resource
-from ha.pe.model.scores import INFINITY
 
 PREFIX = "ha_cluster_pacemaker"
 

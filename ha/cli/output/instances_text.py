@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cmp_to_key
 
-from ha.cib.model.values import compare_names
+from ha.cib.language.values import compare_names
 from ha.cli.output.status_text import (
     Style,
     code_words,

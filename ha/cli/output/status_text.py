@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.cib.model.values import integer
+from ha.cib.language.values import integer
 from ha.cli.exit_codes import words
 from ha.cli.source.cluster import is_there
 from ha.pe.core.configuration.resources import is_disabled

@@ -12,14 +12,14 @@ _REFERENCES = str.maketrans(
 
 def is_xml(text: str) -> bool:
     """Whether XML can hold it."""
-    from ha.cib.model.characters import NOT_XML
+    from ha.cib.language.characters import NOT_XML
 
     return re.search(NOT_XML, text) is None
 
 
 def as_xml(text: str) -> str:
     """The text with what XML cannot hold by its number."""
-    from ha.cib.model.characters import NOT_XML
+    from ha.cib.language.characters import NOT_XML
 
     return re.sub(NOT_XML, lambda match: f"\\x{ord(match.group()):02x}", text)
 

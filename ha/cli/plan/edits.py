@@ -18,11 +18,11 @@ from pathlib import Path
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.language.refusal import Refusal
 from ha.cib.model.diff import diff_of
 from ha.cib.model.document import Document
 from ha.cib.model.edit import PASSING_ATTRIBUTES
 from ha.cib.model.judge import apply_write
-from ha.cib.model.refusal import Refusal
 from ha.cib.msg import Write
 from ha.cib.schema import load as load_schema
 from ha.cli.exit_codes import Exit

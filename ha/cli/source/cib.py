@@ -186,9 +186,9 @@ def part_of(cib: bytes, scope: str, xpath: str, no_children: bool) -> str:
     """What the cib would answer from this text, which is its own. Raises SourceError."""
     from lxml import etree
 
-    from ha.cib.model.parse import parse
+    from ha.cib.language.parse import parse
+    from ha.cib.language.refusal import Refusal
     from ha.cib.model.query import answer
-    from ha.cib.model.refusal import Refusal
 
     try:
         found = answer(parse(cib, is_own=True), scope, xpath, no_children)
@@ -199,9 +199,9 @@ def part_of(cib: bytes, scope: str, xpath: str, no_children: bool) -> str:
 
 def places(cib: bytes, xpath: str) -> list[str]:
     """The way from the top to each match, by identifiers where elements have one. Raises SourceError."""
+    from ha.cib.language.refusal import Refusal
     from ha.cib.model.document import Document
     from ha.cib.model.query import select
-    from ha.cib.model.refusal import Refusal
 
     try:
         found = select(Document.from_bytes(cib).root, xpath)

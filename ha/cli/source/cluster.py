@@ -6,7 +6,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Iterator
 
-from ha.cib.model.values import integer
+from ha.cib.language.values import integer
 from ha.cli.exit_codes import Exit
 from ha.pe.model.roles import Role
 

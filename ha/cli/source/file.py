@@ -30,9 +30,9 @@ class CibFile:
     def query(self, *, scope: str = "", xpath: str = "", no_children: bool = False) -> str:
         from lxml import etree
 
-        from ha.cib.model.parse import parse
+        from ha.cib.language.parse import parse
+        from ha.cib.language.refusal import Refusal
         from ha.cib.model.query import answer
-        from ha.cib.model.refusal import Refusal
 
         try:
             tree = parse(self.read())
@@ -52,8 +52,8 @@ class CibFile:
     ) -> Written:  # fmt: skip
         from lxml import etree
 
+        from ha.cib.language.refusal import Refusal
         from ha.cib.model.judge import apply_write
-        from ha.cib.model.refusal import Refusal
         from ha.cib.msg import Write, Written
         from ha.cib.schema import load as load_schema
 
@@ -70,8 +70,8 @@ class CibFile:
         return Written(request_id=order.request_id, outcome="committed", version=document.version)
 
     def _document(self) -> Document:
+        from ha.cib.language.refusal import Refusal
         from ha.cib.model.document import Document
-        from ha.cib.model.refusal import Refusal
 
         try:
             return Document.from_bytes(self.read())

@@ -26,7 +26,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Literal
 
 from ha.ccm.msg import ViewId
-from ha.cib.model.values import compare_versions
+from ha.cib.language.values import compare_versions
 from ha.crm.core.context import ABSENT_MS, Context
 from ha.crm.msg import AskLeader, FeatureSetIs, JoinOffer, JoinRefuse, JoinRelease, JoinRequest, LeaderIs
 from ha.machine import Instant

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Literal
 from msgspec import Struct
 
 from ha.attrd.msg import UpdateAttribute
-from ha.cib.model.values import compare_versions
+from ha.cib.language.values import compare_versions
 from ha.crm.core.context import Context
 from ha.crm.msg import JoinAck, JoinConfirm, JoinRequest
 from ha.lrm.msg import GetHistory, History, WithdrawBeginnings

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from lxml import etree
 
-from ha.cib.model.values import boolean
+from ha.cib.language.values import boolean
 from ha.crm.msg import AgentTraits
 
 MAX_METADATA_BYTES = 1024 * 1024

@@ -22,7 +22,7 @@ import msgspec
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
-from ha.cib.model.values import is_true
+from ha.cib.language.values import is_true
 from ha.crm.core.context import Context
 from ha.crm.core.migrations import announcement
 from ha.crm.core.vetoes import Vetoes

@@ -13,12 +13,12 @@ from typing import Literal
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
-from ha.cib.model.values import boolean, interval_ms
+from ha.cib.language.rules import RuleInput
+from ha.cib.language.values import boolean, interval_ms
 from ha.crm.model.history import STATUS_CODES, target_rc
 from ha.lrm.msg import OperationResult
 from ha.pe.model.attributes import read_blocks
 from ha.pe.model.document import Document
-from ha.pe.model.rules import RuleInput
 from ha.stonith.msg import Fenced
 
 Kind = Literal["node", "fencing", "resource", "attribute"]

@@ -12,14 +12,14 @@ from lxml import etree
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.cib.model.options import cluster_options, possible_values
+from ha.cib.language.option_sets import cluster_options, possible_values
+from ha.cib.language.options import option_value
+from ha.cib.language.values import boolean, integer, milliseconds
 from ha.cib.model.resource_tree import spell_out
 from ha.cib.model.stop_chain import longest_probe_ms, longest_stop_chain_ms
-from ha.cib.model.values import boolean, integer, milliseconds
 from ha.crm.model.priorities import priorities
 from ha.crm.model.unmanaged import blocking_operations, left_running, stops_that_may_fail, ties
 from ha.pe.model.heeded import attributes_named
-from ha.pe.model.options import option_value
 from ha.pe.model.pledges import POLICIES, Pledge, policy_within
 
 OTHER_SECTIONS = ("crm_config", "nodes", "alerts", "acls")

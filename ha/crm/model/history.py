@@ -14,7 +14,7 @@ from xml.sax.saxutils import quoteattr
 
 from msgspec import Struct
 
-from ha.cib.model.characters import NOT_XML
+from ha.cib.language.characters import NOT_XML
 from ha.crm.model import FEATURE_SET
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import ARRIVES_FROM, FINDS_INACTIVE, OperationResult, RunOperation

@@ -10,10 +10,10 @@ from collections.abc import Iterable, Mapping
 
 from lxml import etree
 
+from ha.cib.language.scores import parse_or
 from ha.cib.model.resource_tree import meta_values, outermost, templates
 from ha.crm.model.history import is_promoted, leaves_active
 from ha.crm.model.status import ResourceRecord
-from ha.pe.model.scores import parse_or
 
 
 def priorities(configuration: etree._Element) -> dict[str, int]:

@@ -13,7 +13,7 @@ from typing import Literal, NamedTuple
 from lxml import etree
 from msgspec import Struct
 
-from ha.cib.model.values import boolean
+from ha.cib.language.values import boolean
 from ha.crm.model.history import call_id, changed_s
 from ha.lrm.msg import Resource
 from ha.pe.model.pledges import Pledge, read_pledge

@@ -11,8 +11,8 @@ from collections.abc import Iterator, Mapping
 
 from lxml import etree
 
+from ha.cib.language.values import is_true
 from ha.cib.model.resource_tree import homes, meta_values, outermost, templates
-from ha.cib.model.values import is_true
 
 LINKS = ("rsc_order", "rsc_colocation")
 STOP = "operations/op[@name='stop']"

@@ -19,7 +19,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from lxml.etree import _Element as LxmlElement
 
-    from ha.pe.model.element import Element
+    from ha.cib.language.element import Element
     from ha.pe.model.history import ResourceHistory
 
 RECURSION_LIMIT = 100_000

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.cib.language.scores import MINUS_INFINITY
 from ha.pe.core.actions.apply_orderings import apply_orderings
 from ha.pe.core.actions.fencing import can_fence, fence_action
 from ha.pe.core.actions.fencing_order import fence_guest, order_resources_after
@@ -21,7 +22,6 @@ from ha.pe.model.action import ORDERED, Action
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import Discovery, Node
 from ha.pe.model.resource import Resource
-from ha.pe.model.scores import MINUS_INFINITY
 
 
 def decide(cluster: Cluster) -> None:

@@ -7,7 +7,7 @@ import traceback
 from typing import TYPE_CHECKING
 
 from ha.cib.io.reader import CibReader
-from ha.cib.model.refusal import Refusal
+from ha.cib.language.refusal import Refusal
 from ha.pe.core.engine import Decision, schedule
 from ha.pe.core.kept.model import KeptModel
 from ha.pe.model.document import CibError

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ha import whole_file
-from ha.pe.model.scores import parse
+from ha.cib.language.scores import parse
 
 if TYPE_CHECKING:
     from ha.pe.model.requests import Decide

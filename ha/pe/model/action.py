@@ -9,9 +9,9 @@ from __future__ import annotations
 from enum import IntEnum
 from functools import lru_cache
 
-from ha.cib.model.digits import number
-from ha.cib.model.values import MEMO_SIZE
-from ha.pe.model.element import Element
+from ha.cib.language.digits import number
+from ha.cib.language.element import Element
+from ha.cib.language.values import MEMO_SIZE
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

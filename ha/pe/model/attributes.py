@@ -8,10 +8,10 @@ Source: Pacemaker Explained, "Rules".
 
 from __future__ import annotations
 
+from ha.cib.language.element import Element, children
+from ha.cib.language.rules import RuleInput, evaluate
+from ha.cib.language.scores import parse_or
 from ha.pe.model.document import Document
-from ha.pe.model.element import Element, children
-from ha.pe.model.rules import RuleInput, evaluate
-from ha.pe.model.scores import parse_or
 
 
 def read_blocks(

@@ -3,12 +3,12 @@
 
 from __future__ import annotations
 
-from ha.cib.model.values import is_true
+from ha.cib.language.element import Element
+from ha.cib.language.options import option_value
+from ha.cib.language.rules import RuleInput
+from ha.cib.language.values import is_true
 from ha.pe.model.attributes import read_blocks
 from ha.pe.model.document import Document
-from ha.pe.model.element import Element
-from ha.pe.model.options import option_value
-from ha.pe.model.rules import RuleInput
 from ha.pe.model.turns import Turns
 
 TYPE_CHECKING = False

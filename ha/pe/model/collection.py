@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from abc import abstractmethod
 
+from ha.cib.language.element import Element
 from ha.pe.model.action import Action
-from ha.pe.model.element import Element
 from ha.pe.model.resource import Place, Resource
 
 TYPE_CHECKING = False

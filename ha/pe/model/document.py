@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.pe.model.element import Element, children
+from ha.cib.language.element import Element, children
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

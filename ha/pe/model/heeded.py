@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.pe.model.element import Element, within
+from ha.cib.language.element import Element, within
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 
 TYPE_CHECKING = False

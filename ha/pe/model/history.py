@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from enum import IntEnum
 
-from ha.pe.model.element import Element
+from ha.cib.language.element import Element
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

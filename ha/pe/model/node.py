@@ -6,7 +6,7 @@ from __future__ import annotations
 from enum import IntEnum
 from functools import cmp_to_key
 
-from ha.cib.model.values import compare_names
+from ha.cib.language.values import compare_names
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

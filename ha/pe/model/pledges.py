@@ -8,8 +8,8 @@ leaves running only what both its pledge and its CIB allow. The crmd's side, and
 
 from __future__ import annotations
 
-from ha.cib.model.values import integer, is_true
-from ha.pe.model.element import Element, children
+from ha.cib.language.element import Element, children
+from ha.cib.language.values import integer, is_true
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

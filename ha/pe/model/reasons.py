@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ha.pe.model import scores
+from ha.cib.language import scores
 from ha.pe.model.action import Action
 from ha.pe.model.node import Node
 from ha.pe.model.reporter import Reporter

@@ -10,11 +10,11 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from enum import IntEnum
 
+from ha.cib.language.element import Element
+from ha.cib.language.scores import INFINITY
 from ha.pe.model.action import Action
-from ha.pe.model.element import Element
 from ha.pe.model.node import Candidate, CandidateTable, Node
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import INFINITY
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

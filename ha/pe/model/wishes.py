@@ -5,9 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ha.pe.model import scores
+from ha.cib.language import scores
+from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.pe.model.node import Candidate, CandidateTable, available
-from ha.pe.model.scores import INFINITY, MINUS_INFINITY
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -9,10 +9,10 @@ from __future__ import annotations
 from itertools import chain
 from typing import TYPE_CHECKING
 
+from ha.cib.language.parse import parse
 from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
-from ha.cib.model.parse import parse
 from ha.pe.core.engine import Decision, schedule
 from ha.pe.core.kept.model import KeptModel
 from ha.pe.model.document import CibError

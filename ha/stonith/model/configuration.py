@@ -13,7 +13,7 @@ import re
 from lxml import etree
 from msgspec import Struct, field
 
-from ha.cib.model.options import INFINITY, score_of
+from ha.cib.language.option_sets import INFINITY, score_of
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
 from ha.stonith.model.options import FencingOptions, read_options
 

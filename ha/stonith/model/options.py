@@ -16,7 +16,7 @@ from __future__ import annotations
 from lxml import etree
 from msgspec import Struct
 
-from ha.cib.model.options import cluster_options
+from ha.cib.language.option_sets import cluster_options
 from ha.stonith.model.device import DURATION, duration_ms
 
 DEFAULT_DRILL_INTERVAL_MS = 3_600_000

@@ -14,10 +14,10 @@ from ha.attrd.core import build
 from ha.attrd.core.attrd import Attrd
 from ha.attrd.msg import Attributes, QueryAttributes, Updated
 from ha.ccm.msg import MAX_MULTICAST_BYTES, Member, MembershipEvent, View, ViewId
+from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import Document
 from ha.cib.model.operations import perform
 from ha.cib.model.query import answer
-from ha.cib.model.refusal import Refusal
 from ha.cib.msg import Answer, Query, Write, Written
 from ha.ipc import codec
 from ha.machine import (

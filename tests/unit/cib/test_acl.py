@@ -9,12 +9,12 @@ import pytest
 from lxml import etree
 
 from ha.cib.io.users import find_user
+from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.acl import WORKER, Permissions, User, is_judged
 from ha.cib.model.acl_xpath import MAX_LEGS, selected
 from ha.cib.model.document import Document
 from ha.cib.model.judge import apply_write
 from ha.cib.model.query import select
-from ha.cib.model.refusal import Rc, Refusal
 from ha.cib.model.store import FindUser
 from ha.cib.msg import Changed, Query, Subscribe, Write, Written
 from ha.cib.schema import load

@@ -8,7 +8,7 @@ from collections import deque
 import pytest
 
 from ha.cib.core.journal import LATE_MS
-from ha.cib.model.refusal import Rc
+from ha.cib.language.refusal import Rc
 from ha.cib.model.store import AppendRecords, CheckpointCib
 from ha.cib.msg import Changed, GetStorage, Storage, Write
 from ha.machine import Fired

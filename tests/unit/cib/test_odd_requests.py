@@ -5,10 +5,10 @@ from __future__ import annotations
 
 import pytest
 
-from ha.cib.model import parse
+from ha.cib.language import parse
+from ha.cib.language.refusal import Rc
 from ha.cib.model.document import Document
 from ha.cib.model.operations import perform
-from ha.cib.model.refusal import Rc
 from ha.cib.model.version import COUNTERS, MAX_COUNTER
 from ha.cib.msg import Answer, Query, Subscribe, Write, Written
 from ha.machine import Client, Lost

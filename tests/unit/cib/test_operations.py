@@ -6,11 +6,11 @@ from __future__ import annotations
 import pytest
 from lxml import etree
 
+from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.acl import User
 from ha.cib.model.document import Document
 from ha.cib.model.judge import apply_write
 from ha.cib.model.operations import perform
-from ha.cib.model.refusal import Rc, Refusal
 from ha.cib.model.schema import RNG, UNITS
 from ha.cib.msg import Version, Write
 from ha.cib.schema import load

@@ -8,12 +8,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 from lxml import etree
 
-from ha.cib.model import parse as limits
+from ha.cib.language import parse as limits
+from ha.cib.language.parse import parse
+from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.document import Document
-from ha.cib.model.parse import parse
 from ha.cib.model.path import Paths, path_of, resolve
 from ha.cib.model.query import answer, is_direct, section, select
-from ha.cib.model.refusal import Rc, Refusal
 
 BOMB = '<!DOCTYPE c [<!ENTITY a "x"><!ENTITY b "&a;&a;">]><cib>&b;</cib>'
 

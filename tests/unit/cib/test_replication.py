@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from ha.ccm.msg import ERA, MembershipEvent
 from ha.cib.core.writer import Phase
-from ha.cib.model.refusal import Rc
+from ha.cib.language.refusal import Rc
 from ha.cib.model.store import AppendRecords, PublishCib
 from ha.cib.msg import Changed, Commit, Have, Query, Subscribe, Version, Write, Written
 from ha.machine import Connected, Local, Received

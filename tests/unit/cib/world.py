@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 
 from ha.ccm.msg import Member, MembershipEvent, Synchronized, View, ViewId
 from ha.cib.core import Cib, build
+from ha.cib.language.parse import parse
 from ha.cib.model.acl import User
-from ha.cib.model.parse import parse
 from ha.cib.model.store import AppendRecords, CheckpointCib, FindUser, KeepDropped, LoadCib, LoadedCib, PublishCib
 from ha.cib.model.version import version_of
 from ha.cib.msg import Changed, Follow, Lead, Leading, Subscribe, Version, Write, Written

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
+from ha.cib.language.options import OPTIONS
 from ha.cli import crm_rule, crm_ticket, crm_verify, daemon_metadata, pacemakerd
-from ha.pe.model.options import OPTIONS
 from tests.unit.cli.contract import CIB, SEQUENCES
 
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 from lxml import etree
 
-from ha.cib.model.options import cluster_options
+from ha.cib.language.option_sets import cluster_options
 from ha.cib.model.stop_chain import longest_stop_chain_ms, stop_order
 from ha.crm.model.configuration import read_configuration
 from ha.pe.model.heeded import is_heeded

@@ -9,10 +9,10 @@ import random
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.parse import parse
 from ha.cib.model.diff import apply_diff, diff_of
 from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
-from ha.cib.model.parse import parse
 from ha.cli.crm_simulate.scores import ScoreLines
 from ha.pe.core.engine import Decision, schedule
 from ha.pe.core.kept.model import KeptModel

@@ -5,15 +5,15 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from ha.cib.language.options import OPTIONS
 from ha.cli.daemon_metadata import BASE, CONTROLLER
-from ha.pe.model.options import OPTIONS
 
 DOCUMENT = Path(__file__).resolve().parents[3] / "docs" / "options.md"
 HEAD = """# Cluster options
 
 What `crm_config` in the CIB may set: `crm_attribute --name OPTION --update VALUE`. A value that is not allowed counts
 as absent. Times are numbers with `ms`, `s`, `min` or `h` (seconds without), or ISO 8601 durations. This page is made by
-`python -m tests.unit.pe.options_table` from `ha/pe/model/options.py` and `ha/cli/daemon_metadata.py`.
+`python -m tests.unit.pe.options_table` from `ha/cib/language/options.py` and `ha/cli/daemon_metadata.py`.
 
 ## What is to run where
 

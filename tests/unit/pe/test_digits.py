@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from ha.cib.model.digits import LARGEST, number
-from ha.cib.model.values import compare_names, integer, integer_range, interval_ms, milliseconds
+from ha.cib.language import scores
+from ha.cib.language.digits import LARGEST, number
+from ha.cib.language.values import compare_names, integer, integer_range, interval_ms, milliseconds
 from ha.cli.crm_simulate import main as crm_simulate
-from ha.pe.model import scores
 from ha.pe.model.action import split_key
 from tests.unit.cli.simulated_cluster import CLUSTER
 

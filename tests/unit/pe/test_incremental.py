@@ -16,9 +16,9 @@ import pytest
 from lxml import etree
 
 from ha.cib.io.publisher import Publisher, purge
+from ha.cib.language.refusal import Refusal
 from ha.cib.model.diff import diff_of
 from ha.cib.model.document import Document
-from ha.cib.model.refusal import Refusal
 from ha.cib.model.store import PublishCib
 from ha.pe.core.engine import schedule
 from ha.pe.core.kept.families import Families

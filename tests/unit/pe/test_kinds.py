@@ -20,7 +20,7 @@ from tests.unit.pe.small_cib import NOW, Plan, cib, primitive, running
 TWIN = '''
 from ha.pe.core.constraints import colocation
 from ha.pe.core.kinds.group import Group
-from ha.pe.model.scores import MINUS_INFINITY
+from ha.cib.language.scores import MINUS_INFINITY
 
 class Twin(Group):
     """Two resources that never share a node."""

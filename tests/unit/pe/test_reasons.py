@@ -5,13 +5,13 @@ from __future__ import annotations
 
 import pytest
 
+from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.pe.core.engine import schedule
 from ha.pe.core.graph.causes import causes_of
 from ha.pe.model.action import OPTIONAL, RUNNABLE
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.reasons import Reasons, Term, counting, fold
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import INFINITY, MINUS_INFINITY
 from tests.unit.pe.small_cib import NOW, absent, cib, primitive, running
 
 

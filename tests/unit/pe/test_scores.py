@@ -3,7 +3,7 @@
 
 import pytest
 
-from ha.pe.model.scores import INFINITY, MINUS_INFINITY, add, factor_of, parse, readable, scaled
+from ha.cib.language.scores import INFINITY, MINUS_INFINITY, add, factor_of, parse, readable, scaled
 
 
 @pytest.mark.parametrize(

@@ -5,8 +5,8 @@ import time
 
 import pytest
 
-from ha.cib.model.dates import calendar_parts, moment_text, parse_moment
-from ha.cib.model.values import boolean, compare_names, compare_versions, integer, milliseconds
+from ha.cib.language.dates import calendar_parts, moment_text, parse_moment
+from ha.cib.language.values import boolean, compare_names, compare_versions, integer, milliseconds
 
 
 @pytest.mark.parametrize("text", ["true", "TRUE", "yes", "on", "y", "1"])

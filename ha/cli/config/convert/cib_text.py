@@ -7,10 +7,10 @@ from collections.abc import Mapping
 
 from lxml import etree
 
+from ha.cib.language.parse import parse
+from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import Document
-from ha.cib.model.parse import parse
 from ha.cib.model.references import dangling, duplicates
-from ha.cib.model.refusal import Refusal
 from ha.cib.model.upgrade import free_id
 from ha.cib.schema import load as load_schema
 from ha.cli.config.convert.model import ConversionError

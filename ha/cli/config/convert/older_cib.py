@@ -10,11 +10,11 @@ from __future__ import annotations
 
 from lxml import etree
 
+from ha.cib.language.parse import parse
+from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import SCHEMA_DEFAULT, Document
 from ha.cib.model.edit import Transaction
 from ha.cib.model.operations import schema_number
-from ha.cib.model.parse import parse
-from ha.cib.model.refusal import Refusal
 from ha.cib.model.upgrade import free_id, upgrade_acls
 from ha.cli.config.convert import dtd_cib
 from ha.cli.config.convert.cib_text import check_valid, option, supersede, take, text_of

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.cib.model.values import ms_to_s
+from ha.cib.language.values import ms_to_s
 from ha.pe.core.actions.orders import cluster_action, new_ordering, order_actions
 from ha.pe.core.configuration.digests import Match, compare_fence_device
 from ha.pe.model.action import (

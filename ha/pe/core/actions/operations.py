@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.cib.model.digits import number
+from ha.cib.language.digits import number
 from ha.pe.core.actions.fencing import can_fence, fence_node
 from ha.pe.core.actions.orders import next_action_id
 from ha.pe.core.configuration.operations import (

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.cib.model.values import is_true
+from ha.cib.language.values import is_true
 from ha.pe.core.actions.orders import order_actions
 from ha.pe.core.placement.instance_search import find_compatible_instance
 from ha.pe.model.action import (

@@ -3,7 +3,8 @@
 
 from __future__ import annotations
 
-from ha.cib.model.values import interval_ms
+from ha.cib.language.element import Element
+from ha.cib.language.values import interval_ms
 from ha.pe.core.actions.fencing import trigger_unfencing
 from ha.pe.core.actions.operations import expect_result, make_action, start_action
 from ha.pe.core.actions.orders import new_ordering, order_actions
@@ -18,7 +19,6 @@ from ha.pe.model.action import (
     Action,
     operation_key,
 )
-from ha.pe.model.element import Element
 from ha.pe.model.history import NOT_RUNNING, RUNNING_PROMOTED
 from ha.pe.model.node import Candidate, Node
 from ha.pe.model.resource import Resource

@@ -8,6 +8,7 @@ creation (the newest relation first), and the result depends on that order.
 
 from __future__ import annotations
 
+from ha.cib.language.scores import INFINITY
 from ha.pe.core.actions.orders import order_actions
 from ha.pe.core.constraints.colocation import with_this_colocations
 from ha.pe.model.action import (
@@ -43,7 +44,6 @@ from ha.pe.model.action import (
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import INFINITY
 
 UPDATED_FIRST = 1
 UPDATED_THEN = 2

@@ -3,7 +3,8 @@
 
 from __future__ import annotations
 
-from ha.cib.model.values import integer, ms_to_s
+from ha.cib.language.scores import MINUS_INFINITY
+from ha.cib.language.values import integer, ms_to_s
 from ha.pe.core.actions.operations import clear_resource_history
 from ha.pe.core.actions.orders import cluster_action, new_ordering
 from ha.pe.core.placement.node_scores import add_node_score
@@ -11,7 +12,6 @@ from ha.pe.model.action import OPTIONAL, ORDERED, UNRUNNABLE_FIRST_BLOCKS, Actio
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
-from ha.pe.model.scores import MINUS_INFINITY
 
 
 def shutdown_action(cluster: Cluster, node: Node) -> Action:

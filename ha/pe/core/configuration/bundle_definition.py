@@ -10,9 +10,9 @@ from __future__ import annotations
 import copy
 import re
 
-from ha.cib.model.digits import number
-from ha.cib.model.values import boolean, integer_at_least
-from ha.pe.model.element import Element, add, children
+from ha.cib.language.digits import number
+from ha.cib.language.element import Element, add, children
+from ha.cib.language.values import boolean, integer_at_least
 
 REMOTE_PORT = "3121"
 REMOTE_KEY = "/etc/pacemaker/authkey"

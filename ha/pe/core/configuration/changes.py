@@ -3,7 +3,8 @@
 
 from __future__ import annotations
 
-from ha.cib.model.values import integer
+from ha.cib.language.element import Element
+from ha.cib.language.values import integer
 from ha.pe.core.actions.fencing import trigger_unfencing
 from ha.pe.core.actions.operations import delete_action, make_action, stop_action
 from ha.pe.core.actions.orders import new_ordering, order_tasks
@@ -14,7 +15,6 @@ from ha.pe.core.status.failcounts import clear_fail_count, fail_count
 from ha.pe.core.status.history_facts import histories_of, span_of
 from ha.pe.model.action import FIRST_IMPLIES_THEN, ORDERED, THEN_CANCELS_FIRST, operation_key
 from ha.pe.model.cluster import Cluster, ParameterCheck
-from ha.pe.model.element import Element
 from ha.pe.model.history import ResourceHistory
 from ha.pe.model.node import Node, available
 from ha.pe.model.resource import Resource

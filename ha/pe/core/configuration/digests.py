@@ -12,7 +12,8 @@ from enum import IntEnum
 from functools import lru_cache
 from types import MappingProxyType
 
-from ha.cib.model.values import MEMO_SIZE, compare_versions, integer
+from ha.cib.language.element import Element
+from ha.cib.language.values import MEMO_SIZE, compare_versions, integer
 from ha.pe.core.configuration.operations import (
     find_operation,
     is_fencing_class,
@@ -21,7 +22,6 @@ from ha.pe.core.configuration.operations import (
     parameters,
 )
 from ha.pe.model.cluster import FEATURE_SET
-from ha.pe.model.element import Element
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 

@@ -3,9 +3,9 @@
 
 from __future__ import annotations
 
-from ha.cib.model.values import INT_MAX, boolean, interval_ms, milliseconds, ms_to_s
+from ha.cib.language.element import Element
+from ha.cib.language.values import INT_MAX, boolean, interval_ms, milliseconds, ms_to_s
 from ha.pe.model.action import OnFail, Requires
-from ha.pe.model.element import Element
 from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role
 
@@ -120,7 +120,7 @@ def _set_start_delay(resource: Resource, interval: int, meta: dict[str, str]) ->
         return
     if interval == 0 or "interval-origin" not in meta:
         return
-    from ha.cib.model.dates import parse_moment
+    from ha.cib.language.dates import parse_moment
 
     origin = parse_moment(meta["interval-origin"])
     if origin is None:

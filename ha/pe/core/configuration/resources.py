@@ -3,15 +3,15 @@
 
 from __future__ import annotations
 
-from ha.cib.model.values import boolean, integer, interval_ms, is_true
+from ha.cib.language import scores
+from ha.cib.language.element import Element, children
+from ha.cib.language.scores import INFINITY
+from ha.cib.language.values import boolean, integer, interval_ms, is_true
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.placement.node_scores import SYMMETRIC_DEFAULT, add_score_everywhere
-from ha.pe.model import scores
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.element import Element, children
 from ha.pe.model.resource import MultiplyActive, Resource
 from ha.pe.model.roles import Role, parse_role
-from ha.pe.model.scores import INFINITY
 
 INSTANCE_NUMBER = "clone"
 """The attribute by which a clone tells its instances their number."""

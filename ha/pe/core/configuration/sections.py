@@ -5,12 +5,12 @@ from __future__ import annotations
 
 from bisect import insort
 
-from ha.cib.model.values import integer, interval_ms, is_true
+from ha.cib.language import scores
+from ha.cib.language.element import Element, add, children
+from ha.cib.language.values import integer, interval_ms, is_true
 from ha.pe.core.configuration.resources import contains_remote_connection, unpack_resource
 from ha.pe.core.placement.health import read_health_colours
-from ha.pe.model import scores
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.element import Element, add, children
 from ha.pe.model.node import Node, by_name
 from ha.pe.model.pledges import in_force, pledges_within, policy_within
 from ha.pe.model.resource import Resource

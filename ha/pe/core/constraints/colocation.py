@@ -6,17 +6,17 @@ from __future__ import annotations
 from collections.abc import Callable
 from itertools import pairwise
 
-from ha.cib.model.values import boolean
+from ha.cib.language import scores
+from ha.cib.language.element import Element
+from ha.cib.language.scores import MINUS_INFINITY
+from ha.cib.language.values import boolean
 from ha.pe.core.actions.orders import order_tasks
 from ha.pe.core.constraints.sets import ResourceSet, constrained_resource, has_sets, pair_of_sets, read_sets
-from ha.pe.model import scores
 from ha.pe.model.action import IF_REQUIRED_ON_SAME_NODE
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.constraint import Colocation
-from ha.pe.model.element import Element
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role, parse_role
-from ha.pe.model.scores import MINUS_INFINITY
 
 UNAME = "#uname"
 """The node attribute by which a place is a node."""

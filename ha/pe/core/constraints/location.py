@@ -5,18 +5,18 @@ from __future__ import annotations
 
 import re
 
-from ha.cib.model.values import is_true
+from ha.cib.language import scores
+from ha.cib.language.element import Element, children
+from ha.cib.language.rules import RuleInput, evaluate, with_submatches
+from ha.cib.language.values import is_true
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.constraints.sets import constrained_resource, has_sets, is_known, members_of_tag, read_sets
 from ha.pe.core.placement.health import node_health
-from ha.pe.model import scores
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.constraint import Location
-from ha.pe.model.element import Element, children
 from ha.pe.model.node import Candidate, Discovery, Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role, parse_role
-from ha.pe.model.rules import RuleInput, evaluate, with_submatches
 
 _CLASSES = {
     "[:alnum:]": "A-Za-z0-9", "[:alpha:]": "A-Za-z", "[:digit:]": "0-9", "[:lower:]": "a-z", "[:upper:]": "A-Z",

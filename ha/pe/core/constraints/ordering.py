@@ -6,10 +6,11 @@ from __future__ import annotations
 from enum import Enum, auto
 from itertools import pairwise
 
-from ha.cib.model.values import boolean, integer_at_least
+from ha.cib.language import scores
+from ha.cib.language.element import Element
+from ha.cib.language.values import boolean, integer_at_least
 from ha.pe.core.actions.orders import new_ordering, order_tasks, pseudo_action
 from ha.pe.core.constraints.sets import ResourceSet, constrained_resource, has_sets, pair_of_sets, read_sets
-from ha.pe.model import scores
 from ha.pe.model.action import (
     ASYMMETRIC,
     FIRST_IMPLIES_THEN,
@@ -23,7 +24,6 @@ from ha.pe.model.action import (
     operation_key,
 )
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.element import Element
 from ha.pe.model.resource import Resource
 
 _INVERSE = {

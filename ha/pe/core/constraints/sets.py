@@ -5,9 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.cib.model.values import boolean
+from ha.cib.language.element import Element, children
+from ha.cib.language.values import boolean
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.element import Element, children
 from ha.pe.model.resource import Resource
 
 

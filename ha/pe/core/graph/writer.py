@@ -10,7 +10,7 @@ import re
 from functools import lru_cache
 from itertools import starmap
 
-from ha.cib.model.values import integer
+from ha.cib.language.values import integer
 from ha.pe.core.actions.orders import pseudo_action
 from ha.pe.core.actions.remote import add_guest_meta, router_of, with_connection_address
 from ha.pe.core.configuration.digests import meta_name, xml_attribute

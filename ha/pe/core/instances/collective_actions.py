@@ -3,7 +3,8 @@
 
 from __future__ import annotations
 
-from ha.cib.model.values import is_true
+from ha.cib.language.scores import INFINITY
+from ha.cib.language.values import is_true
 from ha.pe.core.actions.operations import resource_mark
 from ha.pe.core.actions.orders import order_actions
 from ha.pe.core.actions.relations import UPDATED_FIRST, UPDATED_THEN, update_for_orderings, update_ordered_actions
@@ -22,7 +23,6 @@ from ha.pe.model.action import (
 )
 from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import INFINITY
 
 
 class InstanceStates:

@@ -7,6 +7,7 @@ confirmed-pre (and between post and confirmed-post) the instances' notify action
 
 from __future__ import annotations
 
+from ha.cib.language.scores import INFINITY
 from ha.pe.core.actions.operations import make_action, resource_mark
 from ha.pe.core.actions.orders import order_actions
 from ha.pe.model.action import (
@@ -21,7 +22,6 @@ from ha.pe.model.action import (
 from ha.pe.model.node import CandidateTable, Node, by_name
 from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import INFINITY
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -7,10 +7,10 @@ operation keys and must come out the same every time.
 
 from __future__ import annotations
 
-from ha.cib.model.values import integer
+from ha.cib.language import scores
+from ha.cib.language.values import integer
 from ha.pe.core.constraints.colocation import has_influence, this_with_colocations, with_this_colocations
 from ha.pe.core.placement.assignment import top_allowed
-from ha.pe.model import scores
 from ha.pe.model.node import CandidateTable, Node, available, candidate_of
 from ha.pe.model.resource import Resource, Select
 from ha.pe.model.table_order import merge_sorted

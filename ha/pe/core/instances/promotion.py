@@ -7,6 +7,8 @@ are about the promoted role join in; then the best instances are promoted.
 
 from __future__ import annotations
 
+from ha.cib.language import scores
+from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.pe.core.actions.operations import set_next_role
 from ha.pe.core.actions.orders import order_tasks
 from ha.pe.core.constraints.colocation import has_influence, this_with_colocations, with_this_colocations
@@ -17,7 +19,6 @@ from ha.pe.core.placement.colocation_scores import intersect_nodes, report_chang
 from ha.pe.core.placement.instance_search import find_compatible_instance
 from ha.pe.core.placement.wishes import place_value, same_value
 from ha.pe.core.status.failcounts import base_name
-from ha.pe.model import scores
 from ha.pe.model.action import (
     FIRST_IMPLIES_THEN_GRAPHED,
     OPTIONAL,
@@ -28,7 +29,6 @@ from ha.pe.model.constraint import Colocation, Location
 from ha.pe.model.node import Candidate, Node, available
 from ha.pe.model.resource import Place, Resource, Select
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import INFINITY, MINUS_INFINITY
 from ha.pe.model.table_order import merge_sorted
 
 TYPE_CHECKING = False

@@ -13,6 +13,7 @@ from collections.abc import Set as AbstractSet
 
 from msgspec import Struct
 
+from ha.cib.language.element import Element, within
 from ha.pe.core.configuration.operations import is_probe
 from ha.pe.core.kept.homes import homes_of, unasked_of
 from ha.pe.core.kept.node_states import NodeState, concerns_some, state_of
@@ -21,7 +22,6 @@ from ha.pe.core.kinds import kind_of
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.action import ADDED_TO_GRAPH, OPTIONAL, Action
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.element import Element, within
 from ha.pe.model.heeded import PER_RESOURCE, attributes_named
 from ha.pe.model.resource import Resource
 from ha.pe.model.turns import Given

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from ha.cib.language.options import NOT_DECIDED_BY, OPTIONS
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.options import NOT_DECIDED_BY, OPTIONS
 
 SEEN_ELSEWHERE = frozenset((
     "fence-remote-without-quorum", "node-pending-timeout", "placement-strategy", "shutdown-lock-limit",

@@ -5,6 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from ha.cib.language import scores
+from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.pe.core.actions.operations import resource_mark
 from ha.pe.core.actions.orders import new_ordering, order_starts, order_stops, order_tasks
 from ha.pe.core.configuration.bundle_definition import (
@@ -29,7 +31,6 @@ from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.placement import assignment, colocation_scores, instance_search
 from ha.pe.core.placement.node_scores import NODE_STATE, ban_node
 from ha.pe.core.status.failcounts import threshold_reached
-from ha.pe.model import scores
 from ha.pe.model.action import (
     FIRST_IMPLIES_THEN_GRAPHED,
     GUEST_ALLOWED,
@@ -45,7 +46,6 @@ from ha.pe.model.collection import Collection
 from ha.pe.model.node import Candidate, CandidateTable, Discovery, Node
 from ha.pe.model.resource import MAX_REPLICAS, Place, Resource
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import INFINITY, MINUS_INFINITY
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -6,7 +6,10 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable
 
-from ha.cib.model.values import integer_at_least, is_true
+from ha.cib.language import scores
+from ha.cib.language.element import Element
+from ha.cib.language.scores import INFINITY
+from ha.cib.language.values import integer_at_least, is_true
 from ha.pe.core.actions import probes
 from ha.pe.core.actions.orders import order_starts, order_stops, order_tasks
 from ha.pe.core.configuration.digests import meta_name
@@ -15,7 +18,6 @@ from ha.pe.core.constraints import colocation as colocations
 from ha.pe.core.constraints import location as locations
 from ha.pe.core.instances import collective_actions, distribution, notifications, order, promotion
 from ha.pe.core.placement import assignment, colocation_scores, instance_search
-from ha.pe.model import scores
 from ha.pe.model.action import (
     FIRST_IMPLIES_THEN_GRAPHED,
     ORDERED,
@@ -24,11 +26,9 @@ from ha.pe.model.action import (
     Action,
 )
 from ha.pe.model.collection import Collection
-from ha.pe.model.element import Element
 from ha.pe.model.node import CandidateTable, Discovery, Node
 from ha.pe.model.resource import MAX_INSTANCES, Place, Resource
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import INFINITY
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -5,7 +5,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ha.cib.model.values import is_true
+from ha.cib.language import scores
+from ha.cib.language.element import children
+from ha.cib.language.scores import INFINITY
+from ha.cib.language.values import is_true
 from ha.pe.core.actions import probes, relations
 from ha.pe.core.actions.operations import resource_mark, set_next_role
 from ha.pe.core.actions.orders import order_starts, order_stops, order_tasks
@@ -13,7 +16,6 @@ from ha.pe.core.configuration.resources import INSTANCE_NUMBER, flag_value, unpa
 from ha.pe.core.constraints import colocation as colocations
 from ha.pe.core.constraints import location as locations
 from ha.pe.core.placement import colocation_scores
-from ha.pe.model import scores
 from ha.pe.model.action import (
     FIRST_IMPLIES_THEN,
     FIRST_IMPLIES_THEN_GRAPHED,
@@ -31,11 +33,9 @@ from ha.pe.model.action import (
     Action,
 )
 from ha.pe.model.collection import Collection
-from ha.pe.model.element import children
 from ha.pe.model.node import Candidate, CandidateTable, Node
 from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import INFINITY
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.pe.core.actions import probes, relations, roles, shutdown
 from ha.pe.core.actions.fencing import order_restart_with_unfencing
 from ha.pe.core.actions.operations import set_next_role
@@ -28,7 +29,6 @@ from ha.pe.model.action import (
 from ha.pe.model.node import CandidateTable, Node, any_available, by_name, copy_table
 from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import INFINITY, MINUS_INFINITY
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

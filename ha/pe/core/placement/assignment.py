@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from functools import cmp_to_key
 
+from ha.cib.language.scores import MINUS_INFINITY
 from ha.pe.core.actions.operations import set_next_role
 from ha.pe.core.placement.utilization import ban_insufficient_capacity, compare_capacities, consume, release
 from ha.pe.model.action import OPTIONAL, RUNNABLE
@@ -13,7 +14,6 @@ from ha.pe.model.history import NOT_RUNNING
 from ha.pe.model.node import Candidate, CandidateTable, Node, available, candidate_of
 from ha.pe.model.resource import Place, Resource, Select
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import MINUS_INFINITY
 from ha.pe.model.table_order import merge_sorted, walked
 
 

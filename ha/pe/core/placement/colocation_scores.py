@@ -10,6 +10,8 @@ from __future__ import annotations
 
 from enum import Enum, auto
 
+from ha.cib.language import scores
+from ha.cib.language.scores import INFINITY, MINUS_INFINITY, UNUSABLE
 from ha.pe.core.constraints.colocation import (
     has_influence,
     this_with_colocations,
@@ -24,12 +26,10 @@ from ha.pe.core.placement.wishes import (
     sum_with_followers,
     wishes_of,
 )
-from ha.pe.model import scores
 from ha.pe.model.constraint import Colocation
 from ha.pe.model.node import CandidateTable, any_available, copy_table
 from ha.pe.model.resource import Place, Resource, Select
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import INFINITY, MINUS_INFINITY, UNUSABLE
 
 
 class Affects(Enum):

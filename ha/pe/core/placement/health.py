@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.pe.model import scores
+from ha.cib.language import scores
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import Node
 

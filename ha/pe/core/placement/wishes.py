@@ -7,12 +7,12 @@ the chain has a place yet, each would hear nearly the same, one after another; s
 
 from __future__ import annotations
 
+from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.pe.core.constraints.colocation import UNAME, has_influence, with_this_colocations
 from ha.pe.core.constraints.location import node_attribute
 from ha.pe.model.constraint import Colocation
 from ha.pe.model.node import available, copy_table
 from ha.pe.model.resource import Place, Resource
-from ha.pe.model.scores import INFINITY, MINUS_INFINITY
 from ha.pe.model.wishes import Wishes, WishesOfAll
 
 # The values by which places are compared ---------------------------------------------------------------------------

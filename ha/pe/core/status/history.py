@@ -3,7 +3,9 @@
 
 from __future__ import annotations
 
-from ha.cib.model.values import integer, ms_to_s
+from ha.cib.language.element import Element
+from ha.cib.language.scores import MINUS_INFINITY
+from ha.cib.language.values import integer, ms_to_s
 from ha.pe.core.actions.fencing import fence_node
 from ha.pe.core.actions.operations import (
     clear_resource_history,
@@ -22,12 +24,10 @@ from ha.pe.core.status.history_results import Findings, read_operation, set_acti
 from ha.pe.core.status.running import add_running
 from ha.pe.model.action import OPTIONAL, OnFail, operation_key
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.element import Element
 from ha.pe.model.history import JOIN, ResourceHistory
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import MINUS_INFINITY
 
 
 def read_node_history(cluster: Cluster, state: Element, node: Node) -> None:

@@ -7,11 +7,11 @@ works them out anew only where a diff has touched the text.
 
 from __future__ import annotations
 
-from ha.cib.model.values import integer
+from ha.cib.language.element import Element, children
+from ha.cib.language.values import integer
 from ha.pe.core.configuration.operations import is_probe
 from ha.pe.core.status.history_order import active_span, sorted_operations
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.element import Element, children
 from ha.pe.model.history import (
     INVALID_PARAMETER,
     MAX_EXIT_CODE,

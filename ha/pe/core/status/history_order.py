@@ -3,8 +3,8 @@
 
 from __future__ import annotations
 
-from ha.cib.model.values import integer
-from ha.pe.model.element import Element, children
+from ha.cib.language.element import Element, children
+from ha.cib.language.values import integer
 from ha.pe.model.table_order import merge_sorted
 
 

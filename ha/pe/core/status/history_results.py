@@ -3,7 +3,9 @@
 
 from __future__ import annotations
 
-from ha.cib.model.values import integer, ms_to_s
+from ha.cib.language.element import Element
+from ha.cib.language.scores import MINUS_INFINITY
+from ha.cib.language.values import integer, ms_to_s
 from ha.pe.core.actions.fencing import can_fence, fence_action
 from ha.pe.core.actions.operations import set_next_role, stop_action
 from ha.pe.core.actions.orders import order_actions
@@ -25,7 +27,6 @@ from ha.pe.core.status.migration_history import (
 )
 from ha.pe.model.action import FIRST_IMPLIES_THEN, OnFail
 from ha.pe.model.cluster import FailedOperation, ParameterCheck
-from ha.pe.model.element import Element
 from ha.pe.model.history import (
     ANNOUNCED,
     DEGRADED,
@@ -47,7 +48,6 @@ from ha.pe.model.history import (
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import MINUS_INFINITY
 
 
 class Findings:

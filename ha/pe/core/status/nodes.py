@@ -3,17 +3,17 @@
 
 from __future__ import annotations
 
-from ha.cib.model.values import boolean, integer, is_true, ms_to_s
+from ha.cib.language.element import Element, children
+from ha.cib.language.scores import MINUS_INFINITY
+from ha.cib.language.values import boolean, integer, is_true, ms_to_s
 from ha.pe.core.actions.fencing import fence_node
 from ha.pe.core.actions.operations import set_next_role, stop_action
 from ha.pe.core.configuration.sections import read_node_attributes
 from ha.pe.core.status.history import read_node_history
 from ha.pe.core.status.shutdown_requests import shutdown_requested
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.element import Element, children
 from ha.pe.model.node import Node
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import MINUS_INFINITY
 from ha.pe.model.ticket import Ticket
 
 

@@ -3,11 +3,11 @@
 
 from __future__ import annotations
 
+from ha.cib.language.scores import INFINITY
 from ha.pe.core.placement.node_scores import add_node_score, replace_by_ban
 from ha.pe.model.node import Node
 from ha.pe.model.resource import MultiplyActive, Resource
 from ha.pe.model.roles import Role
-from ha.pe.model.scores import INFINITY
 
 
 def add_running(resource: Resource, node: Node, failed: bool) -> None:

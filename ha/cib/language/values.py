@@ -6,7 +6,7 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 
-from ha.cib.model.digits import number
+from ha.cib.language.digits import number
 
 _TRUE = frozenset(("true", "on", "yes", "y", "1"))
 _FALSE = frozenset(("false", "off", "no", "n", "0"))
@@ -81,7 +81,7 @@ def interval_ms(text: str | None) -> int:
     if text is None:
         return 0
     if text.startswith("P"):
-        from ha.cib.model.dates import duration_s
+        from ha.cib.language.dates import duration_s
 
         seconds = duration_s(text)
         return 0 if seconds is None else max(0, min(seconds * 1000, UINT_MAX))

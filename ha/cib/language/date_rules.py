@@ -3,10 +3,10 @@
 
 from __future__ import annotations
 
-from ha.cib.model.dates import add_components, calendar_parts, parse_moment
-from ha.cib.model.values import integer, integer_range
-from ha.pe.model.element import Element
-from ha.pe.model.rules import RuleInput
+from ha.cib.language.dates import add_components, calendar_parts, parse_moment
+from ha.cib.language.element import Element
+from ha.cib.language.rules import RuleInput
+from ha.cib.language.values import integer, integer_range
 
 _DURATION_PARTS = ("years", "months", "weeks", "days", "hours", "minutes", "seconds")
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from ha.cib.model.values import boolean, milliseconds
-from ha.pe.model.scores import parse
+from ha.cib.language.scores import parse
+from ha.cib.language.values import boolean, milliseconds
 
 
 class Option:

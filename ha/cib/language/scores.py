@@ -12,8 +12,8 @@ import struct
 from collections.abc import Mapping
 from functools import lru_cache
 
-from ha.cib.model.digits import number
-from ha.cib.model.values import INTEGER, MEMO_SIZE
+from ha.cib.language.digits import number
+from ha.cib.language.values import INTEGER, MEMO_SIZE
 
 INFINITY = 1_000_000
 MINUS_INFINITY = -INFINITY

@@ -11,7 +11,7 @@ from typing import cast
 
 from lxml import etree
 
-from ha.cib.model.refusal import Rc, Refusal
+from ha.cib.language.refusal import Rc, Refusal
 
 MAX_DOCUMENT_BYTES = 64 * 1024 * 1024
 """A CIB, and any XML that is given to change it. 32 nodes with 1000 resources make 16 MB."""

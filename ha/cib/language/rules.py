@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 
-from ha.cib.model.values import compare_versions, integer, interval_ms
-from ha.pe.model.element import Element
+from ha.cib.language.element import Element
+from ha.cib.language.values import compare_versions, integer, interval_ms
 
 Resolve = Callable[[Element], "Element | None"]
 """Follows an id-ref: gives the element itself if it has none, None if it leads nowhere."""
@@ -90,7 +90,7 @@ def _condition(condition: Element, given: RuleInput) -> bool:
     if tag == "expression":
         return _attribute(condition, given)
     if tag == "date_expression":
-        from ha.pe.model.date_rules import passes  # few clusters have one
+        from ha.cib.language.date_rules import passes  # few clusters have one
 
         return passes(condition, given)
     if tag == "rsc_expression":

@@ -12,7 +12,7 @@ import re
 from collections.abc import Mapping
 from datetime import UTC, date, datetime, timedelta
 
-from ha.cib.model.digits import number
+from ha.cib.language.digits import number
 
 _DATE = re.compile(r"(\d{4,})-(\d{1,2})-(\d{1,2})(?=\D|$)|(\d{4})(\d{2})(\d{2})(?=\D|$)")
 _WEEK_DATE = re.compile(r"(\d{4})-?W(\d{1,2})-?(\d)")
