@@ -11,6 +11,7 @@ from ha.cib.model import acl, alerts
 from ha.cib.model.acl import WORKER, Permissions, User, is_judged
 from ha.cib.model.document import Document, Snapshot
 from ha.cib.model.edit import Transaction
+from ha.cib.model.node_entries import fold_node_names
 from ha.cib.model.operations import perform
 from ha.cib.model.references import dangling, duplicates
 from ha.cib.model.schema import Schema
@@ -30,11 +31,13 @@ OF_THE_WHOLE = ("bump", "erase", "sync", "upgrade")
 """Operations that concern the whole CIB, whatever they change of it."""
 
 
-def apply_write(document: Document, write: Write, schema: Schema, user: User = WORKER) -> Transaction:
+def apply_write(
+    document: Document, write: Write, schema: Schema, user: User = WORKER, *, is_live: bool = False
+) -> Transaction:
     """Perform `write` on the document if the result is valid. Raises Refusal, with the document as it was.
 
     `force` permits references to what does not exist; nothing permits a breach of the grammar or a second id, nor what
-    the ACLs deny the `user`.
+    the ACLs deny the `user`. `is_live` marks the CIB of a running cluster, whose node names are kept in lower case.
     """
     before = document.snapshot()
     permissions = Permissions(document.root, user) if is_judged(document.root, user) else None
@@ -48,6 +51,8 @@ def apply_write(document: Document, write: Write, schema: Schema, user: User = W
         may_see = permissions.found_by(write.xpath).__contains__ if write.xpath else permissions.may_see
         transaction = perform(document, write, may_see)
     refusal = _unpermitted(permissions, transaction) if permissions is not None else None
+    if is_live and not transaction.is_empty:
+        fold_node_names(transaction)
     refusal = refusal or schema.check_changes(transaction)
     is_on = document.root.get("validate-with") != "none"
     if refusal is None and is_on and transaction.touches_configuration and transaction.touches_references:
