@@ -11,7 +11,7 @@ import contextlib
 import os
 from pathlib import Path
 
-from ha.directives import MAX_CONFIG_BYTES, ConfigError, decoded
+from ha.directives import HASH_COMMENT, MAX_CONFIG_BYTES, ConfigError, decoded
 
 SUFFIX = ".new"
 """Of the file beside the target in which the new contents are collected."""
@@ -82,14 +82,21 @@ def drop_oldest(newest: Path, pattern: str, kept: int) -> None:
             os.unlink(path)
 
 
-def config_text(path: Path) -> str:
-    """Of a configuration file; "" where it is absent.
+def read_text(
+    path: str | os.PathLike[str], max_bytes: int = MAX_CONFIG_BYTES, *, comment: str | None = HASH_COMMENT
+) -> str:
+    """Return the text of a user's file or pipe, as `ha.directives.decoded` reads it. Stops reading past `max_bytes`.
 
-    Raises ConfigError for one that cannot be read, is longer than MAX_CONFIG_BYTES, or is no UTF-8.
+    Raises OSError, and ConfigError for a file that is too long or not text.
     """
+    with open(path, "rb") as file:
+        return decoded(file.read(max_bytes + 1), os.fspath(path), max_bytes, comment=comment)
+
+
+def config_text(path: Path, *, comment: str | None = HASH_COMMENT) -> str:
+    """Return the text of an optional configuration file, or "" if it is absent. Raises ConfigError."""
     try:
-        with path.open("rb") as file:
-            return decoded(file.read(MAX_CONFIG_BYTES + 1), str(path))
+        return read_text(path, comment=comment)
     except FileNotFoundError:
         return ""
     except OSError as error:

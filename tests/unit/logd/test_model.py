@@ -55,7 +55,7 @@ def test_mistakes_name_file_line_and_mistake(text: str, mistake: str) -> None:
 
 def test_a_huge_file_is_refused() -> None:
     with pytest.raises(ConfigError, match="larger than"):
-        read_ha_cf("x" * 300_000, "ha.cf", Settings())
+        read_ha_cf("x" * 2_000_000, "ha.cf", Settings())
 
 
 @given(st.text())
