@@ -20,6 +20,7 @@ from typing import Literal, cast
 
 from msgspec import Struct
 
+from ha.cib.language.scores import INFINITY
 from ha.machine import (
     Arm,
     Connected,
@@ -42,7 +43,6 @@ from ha.te.msg import AbortTransition, ActionDone, RequestAction, StartTransitio
 
 CRMD = Local("crmd")
 STARTING_TASKS = ("start", "promote", "migrate_from")
-INFINITY = 1_000_000
 Progress = Literal["waiting", "running", "done", "failed", "skipped"]
 
 

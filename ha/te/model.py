@@ -15,6 +15,9 @@ from typing import Literal, TypeAlias, cast
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.language import scores
+from ha.cib.language.values import milliseconds
+
 MAX_GRAPH_BYTES = 64 * 1024 * 1024
 MAX_ACTIONS = 500_000
 MAX_TRIGGERS = 10_000_000
@@ -26,20 +29,6 @@ DEFAULT_FENCING_TIMEOUT_MS = 60_000
 Kind: TypeAlias = Literal["rsc_op", "crm_event", "pseudo_event"]
 KINDS = ("rsc_op", "crm_event", "pseudo_event")
 
-_UNITS_MS: Mapping[str, float] = {
-    "us": 0.001,
-    "usec": 0.001,
-    "ms": 1,
-    "msec": 1,
-    "": 1000,
-    "s": 1000,
-    "sec": 1000,
-    "m": 60_000,
-    "min": 60_000,
-    "h": 3_600_000,
-    "hr": 3_600_000,
-}
-_DURATION = re.compile(r"\s*(\d{1,15})\s*([a-z]*)\s*")
 _NUMBER = re.compile(r"-?\d{1,15}")
 
 
@@ -90,14 +79,6 @@ class Graph(Struct, frozen=True):
     migration_limit: int = 0
 
 
-def parse_duration_ms(text: str) -> int:
-    """`60s`, `3min`, `250ms`, or plain seconds, as milliseconds. Raises GraphError."""
-    match = _DURATION.fullmatch(text.lower())
-    if match is None or match[2] not in _UNITS_MS:
-        raise GraphError(f"{text!r} is no duration (a number with ms, s, min or h)")
-    return min(int(int(match[1]) * _UNITS_MS[match[2]]), MAX_DURATION_MS)
-
-
 def parse_graph(text: str) -> Graph:
     """Read and check a transition graph. Raises GraphError."""
     data = text.encode()
@@ -118,8 +99,8 @@ def parse_graph(text: str) -> Graph:
         actions=actions,
         cluster_delay_ms=_duration(root, ("cluster-delay",), DEFAULT_CLUSTER_DELAY_MS),
         fencing_timeout_ms=_duration(root, ("fencing-timeout", "stonith-timeout"), DEFAULT_FENCING_TIMEOUT_MS),
-        batch_limit=max(0, _integer(root, "batch-limit", 0)),
-        migration_limit=max(0, _integer(root, "migration-limit", 0)),
+        batch_limit=_limit(root, "batch-limit"),
+        migration_limit=_limit(root, "migration-limit"),
     )
 
 
@@ -216,7 +197,7 @@ def _integer(element: etree._Element, name: str, default: int | None = None) -> 
 
 def _number(value: str, element: etree._Element, name: str) -> int:
     if value == "INFINITY":
-        return 1_000_000
+        return scores.INFINITY
     if _NUMBER.fullmatch(value) is None:
         raise GraphError(f"line {element.sourceline}: {name}={value!r} of <{element.tag}> is no number")
     return int(value)
@@ -226,5 +207,17 @@ def _duration(root: etree._Element, names: tuple[str, ...], default_ms: int) -> 
     for name in names:
         value = root.get(name)
         if value is not None:
-            return parse_duration_ms(value)
+            value_ms = milliseconds(value)
+            if value_ms is None:
+                raise GraphError(f"invalid {name} {value!r}: expected a duration such as 60s")
+            return max(0, min(value_ms, MAX_DURATION_MS))
     return default_ms
+
+
+def _limit(root: etree._Element, name: str) -> int:
+    """Return a limit that the scheduler copied from the cluster options, or 0 for no limit."""
+    value = root.get(name)
+    limit = scores.parse(value)
+    if limit is None:
+        raise GraphError(f"invalid {name} {value!r}: expected an integer")
+    return max(0, limit)

@@ -11,6 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from datetime import UTC, date, datetime, timedelta
+from fractions import Fraction
 
 from ha.cib.language.digits import number
 
@@ -18,9 +19,13 @@ _DATE = re.compile(r"(\d{4,})-(\d{1,2})-(\d{1,2})(?=\D|$)|(\d{4})(\d{2})(\d{2})(
 _WEEK_DATE = re.compile(r"(\d{4})-?W(\d{1,2})-?(\d)")
 _ORDINAL_DATE = re.compile(r"(\d{4})-(\d{1,3})(?=\D|$)")
 _TIME = re.compile(r"[T ]\s*(\d{2}):?(\d{2})?(?::?(\d{2}))?(?:[.,]\d+)?\s*(Z|[+-]\d{2}:?(?:\d{2})?)?")
-_DURATION = re.compile(r"P(?:\d+[YMWDHS]|T)+(?=[\s/]|$)")
-_DURATION_PART = re.compile(r"(\d+)([YMWDHS])|(T)")
+_DURATION_PART = re.compile(r"(-?)(\d+)(?:[.,](\d+))?([YMWDHS])|(T)", re.ASCII)
+_DURATION = re.compile(rf"P(?:{_DURATION_PART.pattern})+", re.ASCII)
 _DAY_S = 86_400
+UNIT_S = {
+    "years": 365 * _DAY_S, "months": 30 * _DAY_S, "weeks": 7 * _DAY_S, "days": _DAY_S,
+    "hours": 3600, "minutes": 60, "seconds": 1,
+}  # fmt: skip
 
 
 def parse_moment(text: str | None) -> int | None:
@@ -80,22 +85,30 @@ def _zone_s(zone: str) -> int:
     return -seconds if zone[0] == "-" else seconds
 
 
-def duration_s(text: str) -> int | None:
-    """An ISO 8601 duration in seconds (a year has 365 days, a month 30), or None.
+def duration_components(text: str) -> dict[str, Fraction] | None:
+    """Return the amounts of an ISO 8601 duration by unit ("years" to "seconds"), or None if the text is not one.
 
-    Hours and seconds may also be given before the T, where M means months.
+    As in Pacemaker, amounts may be negative and in any order. The T is needed only to tell minutes from months.
     """
-    match = _DURATION.match(text)
-    if match is None:
+    if _DURATION.fullmatch(text) is None:
         return None
-    units = {"Y": 365 * _DAY_S, "M": 30 * _DAY_S, "W": 7 * _DAY_S, "D": _DAY_S, "H": 3600, "S": 1}
-    total = 0
-    for value, unit, separator in _DURATION_PART.findall(match.group()):
+    units = {"Y": "years", "M": "months", "W": "weeks", "D": "days", "H": "hours", "S": "seconds"}
+    components: dict[str, Fraction] = {}
+    for sign, whole, fraction, letter, separator in _DURATION_PART.findall(text):
         if separator:
-            units["M"] = 60
-        else:
-            total += number(value) * units[unit]
-    return total
+            units["M"] = "minutes"
+            continue
+        amount = number(whole) + Fraction(f"0.{fraction[:9]}0")
+        components[units[letter]] = components.get(units[letter], 0) + (-amount if sign else amount)
+    return components or None
+
+
+def duration_ms(text: str) -> int | None:
+    """Return an ISO 8601 duration in ms, or None if the text is not one. A year has 365 days, and a month 30."""
+    components = duration_components(text)
+    if components is None:
+        return None
+    return int(1000 * sum(amount * UNIT_S[unit] for unit, amount in components.items()))
 
 
 def add_components(start: int, components: Mapping[str, int]) -> int | None:

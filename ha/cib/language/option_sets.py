@@ -6,43 +6,40 @@ Source: Pacemaker Explained, "Cluster Options" and "Scores".
 
 from __future__ import annotations
 
-from lxml import etree
+from ha.cib.language.attribute_sets import add_pairs, pairs, ranked_sets
+from ha.cib.language.element import Element
+from ha.cib.language.references import References
+from ha.cib.language.rules import Resolve
+from ha.cib.language.scores import INFINITY as INFINITY
+from ha.cib.language.scores import parse_or
 
 BOOTSTRAP_SET = "cib-bootstrap-options"
-INFINITY = 1_000_000
 
 
-def cluster_options(configuration: etree._Element) -> dict[str, str]:
+def cluster_options(configuration: Element) -> dict[str, str]:
     """Name to value. The set `cib-bootstrap-options` wins over all, then the higher score, then the later set."""
+    resolve = References(configuration).resolve
     found: dict[str, str] = {}
-    for properties in _ranked(configuration):
-        for pair in properties.iterfind("nvpair"):
-            found.setdefault(pair.get("name", ""), pair.get("value", ""))
+    for properties in _ranked(configuration, resolve):
+        add_pairs(properties, resolve, found)
     return found
 
 
-def possible_values(configuration: etree._Element, name: str) -> list[str]:
+def possible_values(configuration: Element, name: str) -> list[str]:
     """All that the option may be, whichever rules hold."""
+    resolve = References(configuration).resolve
     found: list[str] = []
-    for properties in _ranked(configuration):
-        values = [pair.get("value", "") for pair in properties.iterfind("nvpair") if pair.get("name") == name]
+    for properties in _ranked(configuration, resolve):
+        values = [value for each, value in pairs(properties, resolve) if each == name]
         found += values[:1]
         if values and properties.find("rule") is None:
             break
     return found
 
 
-def _ranked(configuration: etree._Element) -> list[etree._Element]:
-    sets = reversed(configuration.findall("crm_config/cluster_property_set"))
-    return sorted(sets, key=lambda each: (each.get("id") != BOOTSTRAP_SET, -score_of(each)))
+def _ranked(configuration: Element, resolve: Resolve) -> list[Element]:
+    return ranked_sets(configuration.find("crm_config"), "cluster_property_set", resolve, BOOTSTRAP_SET)
 
 
-def score_of(element: etree._Element) -> int:
-    """From -INFINITY to INFINITY; 0 where it has none, or what is none."""
-    word = element.get("score", "0").strip().upper()
-    if word.lstrip("+-") in ("INFINITY", "INF"):
-        return -INFINITY if word.startswith("-") else INFINITY
-    try:
-        return max(-INFINITY, min(INFINITY, int(word)))
-    except ValueError:
-        return 0
+def score_of(element: Element) -> int:
+    return parse_or(element.get("score"))

@@ -34,7 +34,7 @@ def _flag(text: str) -> bool:
 
 
 def _time(text: str) -> bool:
-    return text.startswith("P") or milliseconds(text) is not None
+    return milliseconds(text) is not None
 
 
 def _number(text: str) -> bool:

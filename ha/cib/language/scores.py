@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from functools import lru_cache
 
 from ha.cib.language.digits import number
-from ha.cib.language.values import INTEGER, MEMO_SIZE
+from ha.cib.language.values import INTEGER, MEMO_SIZE, is_integer
 
 INFINITY = 1_000_000
 MINUS_INFINITY = -INFINITY
@@ -70,6 +70,11 @@ def parse_or(text: str | None, default: int = 0) -> int:
     """Like `parse`, with the default also for what is not a score."""
     score = parse(text, default)
     return default if score is None else score
+
+
+def is_score(text: str) -> bool:
+    """Return True if the whole text is a score. `parse` also reads "1,000", as 1."""
+    return text in ("INFINITY", "+INFINITY", "-INFINITY") or text.lower() in _COLOURS or is_integer(text)
 
 
 def single(value: float) -> float:

@@ -11,6 +11,10 @@ from ha.cib.language.digits import number
 _TRUE = frozenset(("true", "on", "yes", "y", "1"))
 _FALSE = frozenset(("false", "off", "no", "n", "0"))
 INTEGER = re.compile(r"\s*([+-]?\d+)")
+_AMOUNT = re.compile(r"[+-]?(?:\d+(?:\.\d*)?|\.\d+)", re.ASCII)
+_UNIT_US = {"us": 1, "ms": 1000, "s": 10**6, "m": 60 * 10**6, "h": 3600 * 10**6}
+"""Microseconds per unit, by the unit's first letters. "ms" comes before "m"."""
+_UNIT_NAME = re.compile(r"|[um]?s(?:ecs?|econds?)?|m(?:ins?|inutes?)?|h(?:rs?|ours?)?")
 
 MEMO_SIZE = 8192
 """How many texts a function remembers the meaning of: a CIB says the same few over and over."""
@@ -53,40 +57,65 @@ def integer_at_least(text: str | None, minimum: int, default: int | None = None)
     return min(max(value, minimum), INT_MAX)
 
 
+def is_integer(text: str) -> bool:
+    """Return True if the whole text is an integer. `integer` also reads "1,000", as 1."""
+    return INTEGER.fullmatch(text.rstrip()) is not None
+
+
 @lru_cache(maxsize=MEMO_SIZE)
 def milliseconds(text: str | None) -> int | None:
-    """A time with an optional unit, in ms. Without a unit it is in seconds. None if it is no time."""
+    """Return a duration in ms, or None if the text is not one: "90" (seconds), "1.5min", "500ms" or "PT5M".
+
+    The result may be negative. As in Pacemaker, the first letters decide the unit and the rest is ignored, so that
+    "1month" is one minute. `exact_milliseconds` rejects such a text.
+    """
     if text is None:
         return None
-    match = INTEGER.match(text)
+    text = text.strip()
+    if text.startswith("P"):
+        return _iso_milliseconds(text.split()[0].partition("/")[0])
+    match = _AMOUNT.match(text)
     if match is None:
         return None
-    unit = text[match.end() :].lstrip("0123456789.").lstrip().lower()
-    value = number(match.group(1))
-    if unit == "" or unit.startswith("s"):
-        return value * 1000
-    if unit.startswith("ms"):
-        return value
-    if unit.startswith("us"):
-        return int(value / 1000)
-    if unit.startswith("m"):
-        return value * 60_000
-    if unit.startswith("h"):
-        return value * 3_600_000
-    return None
+    rest = text[match.end() :].lstrip("0123456789.").lstrip().lower()
+    unit = next((unit for unit in _UNIT_US if rest.startswith(unit)), None) if rest else "s"
+    return None if unit is None else _scaled_ms(match.group(), _UNIT_US[unit])
+
+
+def exact_milliseconds(text: str, *, allow_days: bool = False) -> int | None:
+    """Like `milliseconds`, but return None unless the whole text is understood.
+
+    `allow_days` adds the unit "d", which commands accept and the CIB does not.
+    """
+    text = text.strip()
+    if text.startswith("P"):
+        return _iso_milliseconds(text)
+    match = _AMOUNT.match(text)
+    if match is None:
+        return None
+    unit = text[match.end() :].lstrip().lower()
+    if allow_days and unit in ("d", "day", "days"):
+        return _scaled_ms(match.group(), 24 * _UNIT_US["h"])
+    return milliseconds(text) if _UNIT_NAME.fullmatch(unit) else None
+
+
+def _scaled_ms(amount: str, unit_us: int) -> int:
+    """Return a decimal amount of a unit in whole ms, rounded toward zero."""
+    whole, _, fraction = amount.lstrip("+-").partition(".")
+    billionths = number(whole or "0") * 10**9 + int(fraction[:9].ljust(9, "0"))
+    value = billionths * unit_us // 10**12
+    return -value if amount.startswith("-") else value
+
+
+def _iso_milliseconds(text: str) -> int | None:
+    from ha.cib.language.dates import duration_ms
+
+    return duration_ms(text)
 
 
 def interval_ms(text: str | None) -> int:
-    """An interval: a time with unit or an ISO 8601 duration, in ms. 0 where there is none or it is not one."""
-    if text is None:
-        return 0
-    if text.startswith("P"):
-        from ha.cib.language.dates import duration_s
-
-        seconds = duration_s(text)
-        return 0 if seconds is None else max(0, min(seconds * 1000, UINT_MAX))
-    value = milliseconds(text)
-    return 0 if value is None else max(0, min(value, UINT_MAX))
+    """Return a duration in ms within the range of an interval, or 0 if the text is absent or invalid."""
+    return max(0, min(milliseconds(text) or 0, UINT_MAX))
 
 
 def ms_to_s(value_ms: int) -> int:

@@ -17,6 +17,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
+from ha.cib.language.values import is_true
 from ha.lrm.core.queue import Task
 from ha.lrm.model import codes
 from ha.lrm.model.execution import AgentResult, EvidenceKept, GatherEvidence, KillProcesses, ProcessesKilled
@@ -29,7 +30,6 @@ PATIENCE_MS = 10_000
 """With evidence and kill together: both may hang on what the stop hung on, a dead disk say."""
 
 POLICY = "kill_if_stop_fails"
-TRUE_WORDS = frozenset({"true", "yes", "on", "y", "1"})
 
 STOP, STOP_AGAIN, CONFIRM = 1, 2, 3
 """The rungs (`Task.attempt`) of a task whose order is a stop; every other task is on the first always."""
@@ -46,7 +46,7 @@ def is_failed_stop(task: Task, outcome: AgentResult) -> bool:
 
 def may_kill(task: Task) -> bool:
     return any(
-        name.removeprefix("CRM_meta_").replace("-", "_") == POLICY and value.lower() in TRUE_WORDS
+        name.removeprefix("CRM_meta_").replace("-", "_") == POLICY and is_true(value)
         for given in (task.order.meta, task.order.parameters)
         for name, value in sorted(given.items())
     )
