@@ -63,7 +63,7 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("apphbd.model.notices.MAX_NOTICE_BYTES", "bytes", "a datagram to NOTIFY_SOCKET", "it is dropped"),
     ),
     "The CIB": (
-        ("cib.language.parse.MAX_DOCUMENT_BYTES", "bytes", "the CIB, and XML in a request", REFUSED),
+        ("cib.language.limits.MAX_DOCUMENT_BYTES", "bytes", "the CIB, and XML in a request", REFUSED),
         ("cib.model.judge.MAX_TAG_BYTES", "bytes", "a tag with its attributes", REFUSED),
         ("cib.model.judge.MAX_NESTING", "levels", "elements within a section", REFUSED),
         ("cib.model.query.MAX_XPATH_LENGTH", "characters", "an XPath", REFUSED),

@@ -18,8 +18,9 @@ import struct
 import zlib
 from pathlib import Path
 
-from ha.cib.language.parse import MAX_DOCUMENT_BYTES
+from ha.cib.language.limits import MAX_DOCUMENT_BYTES
 from ha.cib.language.refusal import Refusal
+from ha.cib.language.saved_xml import to_utf8
 from ha.cib.model.document import Document
 from ha.cib.model.store import CheckpointCib
 from ha.cib.msg import Version
@@ -214,10 +215,11 @@ def _read_document(path: Path) -> tuple[bytes, str]:
     if exists(sig) and _hash(data) not in sig.read_text(encoding="ascii", errors="replace").split():
         return data, f"it does not match its digest in {sig.name} (edit the CIB with cibadmin, or remove the .sig file)"
     try:
-        Document.from_bytes(data)
+        xml = to_utf8(data)
+        Document.from_bytes(xml)
     except Refusal as refusal:
         return data, str(refusal)
-    return data.rstrip(b"\n"), ""
+    return xml.rstrip(b"\n"), ""
 
 
 def _records(data: bytes) -> tuple[tuple[bytes, ...], int]:

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""From text to a tree, without trusting the text.
+"""The XML reader: from text to a tree.
 
-No entities, no document type, no network, nothing but UTF-8; sizes and depth have limits. libxml2's own limits (depth
-256, one text or attribute 10 MB) stay on: `huge_tree` is never used.
+`parse` is for a CIB, or a part of one, from outside: no entities, no document type, no network, and libxml2's own
+limits (depth 256, one text or attribute 10 MB) stay on. `parse_own` is for XML that our own processes wrote, and
+`parse_metadata` for the metadata of agents.
 """
 
 from __future__ import annotations
@@ -11,10 +12,12 @@ from typing import cast
 
 from lxml import etree
 
+from ha.cib.language.limits import MAX_DOCUMENT_BYTES
 from ha.cib.language.refusal import Rc, Refusal
+from ha.cib.language.saved_xml import to_utf8, without_misleading_declaration
 
-MAX_DOCUMENT_BYTES = 64 * 1024 * 1024
-"""A CIB, and any XML that is given to change it. 32 nodes with 1000 resources make 16 MB."""
+__all__ = ["MAX_DOCUMENT_BYTES", "describe", "line_of", "parse", "parse_metadata", "parse_own"]
+
 MAX_DEPTH = 256
 """Nested elements, kept by libxml2; the deepest real ones (rules in sets in a group in a clone) stay under 20."""
 
@@ -22,39 +25,66 @@ _texts = etree.XPath("//text()")
 _namespaced = etree.XPath("(//*[namespace-uri()] | //*[@*[namespace-uri()]])[1]")
 
 
-_parser = etree.XMLParser(
-    encoding="utf-8",
-    resolve_entities=False,
-    no_network=True,
-    load_dtd=False,
-    dtd_validation=False,
-    remove_blank_text=True,
-    remove_pis=True,
-    huge_tree=False,
-)
+def _new_parser(*, comments: bool, blanks: bool = False, huge: bool = False) -> etree.XMLParser:
+    return etree.XMLParser(
+        encoding="utf-8",
+        resolve_entities=False,
+        no_network=True,
+        load_dtd=False,
+        remove_blank_text=not blanks,
+        remove_comments=not comments,
+        remove_pis=True,
+        huge_tree=huge,
+    )
 
 
-def parse(data: bytes | str, is_own: bool = False) -> etree._Element:
-    """The root element of `data`. Raises Refusal (65) with the line for anything that is no plain, bounded XML.
+_parser = _new_parser(comments=True)
+_parser_without_comments = _new_parser(comments=False)
+_own_parsers = {comments: _new_parser(comments=comments, huge=True) for comments in (False, True)}
+_metadata_parser = _new_parser(comments=False, blanks=True)
 
-    `is_own` spares text that another cib wrote the search for what no cib would write.
+
+def parse(data: bytes | str, is_own: bool = False, *, comments: bool = True) -> etree._Element:
+    """Return the root element of CIB XML. Raises Refusal (65), with the line, for anything but plain, bounded XML.
+
+    Bytes may be in any form that `saved_xml.to_utf8` reads. `is_own` is for text that another cib worker wrote: the
+    limits hold, but the checks for people's mistakes are skipped.
     """
     if isinstance(data, str):
-        data = data.encode("utf-8", "surrogatepass")
+        data = without_misleading_declaration(data.removeprefix("\ufeff").encode("utf-8", "surrogatepass"))
+    elif not is_own:
+        data = to_utf8(data)
     if len(data) > MAX_DOCUMENT_BYTES:
         raise Refusal(Rc.DATA, f"the XML is {len(data)} bytes long; the limit is {MAX_DOCUMENT_BYTES}")
     if b"<!DOCTYPE" in data or b"<!ENTITY" in data:
         raise Refusal(Rc.DATA, "document types and entities are not accepted")
-    try:
-        root = etree.fromstring(data.strip(), _parser)
-    except (etree.XMLSyntaxError, ValueError) as error:
-        line = getattr(error, "lineno", 0) or 0
-        raise Refusal(Rc.DATA, f"not well-formed XML: {getattr(error, 'msg', None) or error}", line=line) from error
+    root = _tree(data, _parser if comments else _parser_without_comments)
     if not is_own:
         _check_shape(root)
         if b"xmlns" in data:  # declared and not used: each part would repeat it, until the CIB is read again
             etree.cleanup_namespaces(root)
     return root
+
+
+def parse_own(data: bytes | str, *, comments: bool = False) -> etree._Element:
+    """Return the root element of UTF-8 XML that our own processes wrote, or that `parse` has accepted before.
+
+    Blanks between elements are dropped, and so are comments unless asked for. Raises `etree.XMLSyntaxError`.
+    """
+    return etree.fromstring(data.encode() if isinstance(data, str) else data, _own_parsers[comments])
+
+
+def parse_metadata(data: bytes) -> etree._Element:
+    """Return the root element of an agent's metadata, which has text and often a document type. Raises Refusal."""
+    return _tree(to_utf8(data), _metadata_parser)
+
+
+def _tree(data: bytes, parser: etree.XMLParser) -> etree._Element:
+    try:
+        return etree.fromstring(data, parser)
+    except (etree.XMLSyntaxError, ValueError) as error:
+        line = getattr(error, "lineno", 0) or 0
+        raise Refusal(Rc.DATA, f"not well-formed XML: {getattr(error, 'msg', None) or error}", line=line) from error
 
 
 def _check_shape(root: etree._Element) -> None:

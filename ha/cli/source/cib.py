@@ -8,7 +8,9 @@ running cluster needs is imported when it is asked.
 from __future__ import annotations
 
 import os
+import sys
 
+from ha.cib.language.limits import MAX_DOCUMENT_BYTES
 from ha.cli.exit_codes import Exit
 from ha.ipc.limits import CONNECT_TIMEOUT_MS
 from ha.ipc.plain import connect as connect_plainly
@@ -32,10 +34,12 @@ else:
 DEFAULT_TIMEOUT_MS = 30_000
 PATIENCE_MS = 300
 """After that a part is looked for in shared memory: the cib hangs, or has much to do."""
-MAX_FILE_BYTES = 64 * 1024 * 1024
-"""The CIB's own limit."""
+MAX_FILE_BYTES = MAX_DOCUMENT_BYTES
+STANDARD_INPUT = "-"
 MAX_SHOWN_BYTES = 1024 * 1024
 """A larger CIB is asked for: to find a part of it in its text takes longer than to ask."""
+
+_from_pipes: dict[object, bytes] = {}
 
 
 class SourceError(Exception):
@@ -247,27 +251,58 @@ def chosen_file(*, shadow: bool = True) -> Path | None:
 
 
 def read_file(path: str | Path) -> bytes:
-    """Raises SourceError for a file that is missing, unreadable or over the limit."""
+    """Return the XML in a file, a pipe or standard input ("-") as plain UTF-8. Raises SourceError.
+
+    A pipe can be read only once, so its content is kept for later calls.
+    """
+    name = os.fspath(path)
+    if name == STANDARD_INPUT:
+        if sys.stdin is None:
+            raise SourceError(Exit.NO_INPUT, "standard input is closed")
+        return _read_once(sys.stdin, lambda: read_stream(sys.stdin.buffer))
+    return _read_path(name) if os.path.isfile(name) else _read_once(name, lambda: _read_path(name))
+
+
+def _read_once(pipe: object, read: Callable[[], bytes]) -> bytes:
+    if pipe not in _from_pipes:
+        _from_pipes[pipe] = read()
+    return _from_pipes[pipe]
+
+
+def _read_path(path: str) -> bytes:
     try:
-        if os.path.isfile(path) and os.path.getsize(path) > MAX_FILE_BYTES:
-            raise SourceError(Exit.DATA_ERROR, f"{path} is larger than a CIB can be ({MAX_FILE_BYTES} bytes)")
         with open(path, "rb") as file:
-            return file.read()
+            return read_stream(file, path)
     except FileNotFoundError:
         raise SourceError(Exit.NO_INPUT, f"{path}: no such file") from None
     except OSError as error:
         raise SourceError(Exit.NO_INPUT, f"{path}: {error.strerror}") from error
 
 
-def read_stream(stream: BinaryIO) -> bytes:
-    """Raises SourceError for what is over the limit, or cannot be read."""
+def read_stream(stream: BinaryIO, name: str = "standard input") -> bytes:
+    """Return the XML in a stream as plain UTF-8. Raises SourceError; no more than the limit is ever read."""
     try:
         data = stream.read(MAX_FILE_BYTES + 1)
     except OSError as error:
-        raise SourceError(Exit.NO_INPUT, f"standard input: {error.strerror}") from error
+        raise SourceError(Exit.NO_INPUT, f"{name}: {error.strerror}") from error
     if len(data) > MAX_FILE_BYTES:
-        raise SourceError(Exit.DATA_ERROR, f"standard input is larger than a CIB can be ({MAX_FILE_BYTES} bytes)")
-    return data
+        raise SourceError(Exit.DATA_ERROR, f"{name} is larger than a CIB can be ({MAX_FILE_BYTES} bytes)")
+    return _as_utf8(data, name)
+
+
+def read_argument(text: str) -> bytes:
+    """Return XML that was given on the command line as plain UTF-8. Raises SourceError."""
+    return _as_utf8(text.encode("utf-8", "surrogateescape"), "the XML argument")
+
+
+def _as_utf8(data: bytes, name: str) -> bytes:
+    from ha.cib.language.refusal import Refusal
+    from ha.cib.language.saved_xml import to_utf8
+
+    try:
+        return to_utf8(data)
+    except Refusal as refusal:
+        raise SourceError(refusal.rc, f"{name}: {refusal}") from refusal
 
 
 def open_cib(root: Root, program: str, timeout_ms: int = DEFAULT_TIMEOUT_MS, *, shadow: bool = True) -> CibSource:

@@ -81,7 +81,11 @@ class CibFile:
     def _save(self, data: bytes) -> None:
         """In place, for pcs reads the new text through the file it holds open. The text lies complete in a copy before
         the file is touched; a copy that could not take the file's place is kept and named."""
+        from ha.cib.language.saved_xml import compress, compression_of
+
         try:
+            with open(self._path, "rb") as old:
+                data = compress(data, compression_of(old.read(8)))
             copy = self._copy(data)
         except OSError as error:
             raise SourceError(Exit.IO_ERROR, f"{self._path} cannot be written: {error.strerror}") from error
