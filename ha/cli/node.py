@@ -10,6 +10,7 @@ from contextlib import contextmanager
 import click
 
 from ha.ccm.msg import GetMembership, MembershipEvent
+from ha.cib.language.node_names import node_key
 from ha.cli.exit_codes import Exit
 from ha.crm.msg import MAX_VOTES, AddNode, Done, RemoveNode
 from ha.ipc.client import Connection, NotConnected, TimedOut
@@ -58,7 +59,7 @@ def add(names: tuple[str, ...], votes: int, prefix: str | None) -> None:
     It counts for quorum from now on, also before it is started. What it needs itself: the cluster's authkeys, and its
     ha.cf with the line `autojoin any`.
     """
-    for name in map(str.lower, names):
+    for name in map(node_key, names):
         done = _changed(prefix, name, votes)
         click.echo(f"{name} is a node of the cluster ({done.reason})")
 
@@ -71,7 +72,7 @@ def delete(names: tuple[str, ...], prefix: str | None) -> None:
 
     The cluster must have been stopped on it, or it was fenced. It does not come back by itself: only by `ha node add`.
     """
-    for name in map(str.lower, names):
+    for name in map(node_key, names):
         _changed(prefix, name, None)
         click.echo(f"{name} is deleted")
 

@@ -34,6 +34,7 @@ from ha.attrd.msg import (
     Updated,
 )
 from ha.ccm.msg import MembershipEvent, View, lives
+from ha.cib.language.node_names import node_key
 from ha.cib.msg import Answer, Query, Written
 from ha.heartbeat.msg import ModuleStatus
 from ha.machine import (
@@ -222,7 +223,7 @@ class Attrd:
     def on_update(self, sender: Asker, message: UpdateAttribute) -> None:
         change = Change(
             request_id=message.request_id,
-            node=message.node or self.node,
+            node=node_key(message.node) or self.node,
             name=message.name,
             value=message.value,
             set_id=message.set_id,
@@ -235,7 +236,7 @@ class Attrd:
     def on_count_failure(self, sender: Asker, message: CountFailure) -> None:
         values = model.failure(message.resource_id, message.operation, message.interval_ms, message.at_s, message.fatal)
         changes = [
-            Change(request_id=f"{message.request_id}/{name}", node=message.node, name=name, value=value)
+            Change(request_id=f"{message.request_id}/{name}", node=node_key(message.node), name=name, value=value)
             for name, value in values.items()
         ]
         self._ask_if_fit(sender, message.request_id, changes)
@@ -254,7 +255,7 @@ class Attrd:
             Change(request_id=f"{message.request_id}/{node}/{name}", node=node, name=name)
             for (node, name), entry in sorted(self.table.entries.items())
             if entry.value is not None
-            and message.node in ("", node)
+            and node_key(message.node) in ("", node)
             and model.is_failure_of(name, message.resource_id, message.operation, message.interval_ms)
         ]
         self._ask(sender, message.request_id, changes)
@@ -267,7 +268,7 @@ class Attrd:
             return
         self._requests += 1
         request_id = f"clear-{self._incarnation}-{self._requests}"
-        self._ask(None, request_id, [Change(request_id=request_id, node=message.node, clear=True)])
+        self._ask(None, request_id, [Change(request_id=request_id, node=node_key(message.node), clear=True)])
 
     def on_keep(self, sender: Asker, message: KeepAttributes) -> None:
         noted = [
@@ -283,7 +284,9 @@ class Attrd:
         found = [
             Attribute(node=entry.node, name=entry.name, value=entry.value)
             for entry in self.table.listed()
-            if entry.value is not None and message.name in ("", entry.name) and message.node in ("", entry.node)
+            if entry.value is not None
+            and message.name in ("", entry.name)
+            and node_key(message.node) in ("", entry.node)
         ]
         self._answer(sender, Attributes(request_id=message.request_id, attributes=found))
 

@@ -7,7 +7,9 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, TypeAlias
 
 from msgspec import Struct
+from msgspec.structs import replace
 
+from ha.cib.language.node_names import node_key
 from ha.crm.core.context import Context
 from ha.crm.core.waits import waits
 from ha.crm.model.history import operation_key
@@ -57,6 +59,8 @@ class Requests:
     # From programs ---------------------------------------------------------------------------------------------------
 
     def asked(self, client: Client, request: Request) -> None:
+        if not isinstance(request, WatchTimeline):
+            request = replace(request, node=node_key(request.node))
         target = self._target(request)
         if target == self.context.node:
             self._answer_to(request, lambda answer: self.context.out.append(Reply(client, answer)))

@@ -17,6 +17,7 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
+from ha.cib.language.node_names import node_key
 from ha.machine import Arm, Client, Disarm, Effect, Everyone, Instant, Local, Note, Remote, Send
 from ha.stonith.core.brake import Brake
 from ha.stonith.core.confirmations import Confirmations
@@ -66,6 +67,7 @@ class Leader:
     # Requests --------------------------------------------------------------------------------------------------------
 
     def fence(self, message: FenceNode, asker: Asker, now: Instant) -> list[Effect]:
+        message = replace(message, target=node_key(message.target))
         known = self._told.of_request(asker, message.request_id)
         if known is not None:
             return [answer(asker, known)]
@@ -108,22 +110,22 @@ class Leader:
     def _accept(self, message: FenceNode, asker: Asker, now: Instant) -> list[Effect]:
         timeout_ms = max(MIN_TIMEOUT_MS, message.timeout_ms)
         delay_ms = max(0, message.delay_ms, self._race_delay_ms(message))
-        is_lost = is_clusters(asker) and message.action != "on" and message.target.lower() not in self.members
-        brake_ms = self._brake.hold_ms(message.target.lower(), now) if is_lost else 0
+        is_lost = is_clusters(asker) and message.action != "on" and message.target not in self.members
+        brake_ms = self._brake.hold_ms(message.target, now) if is_lost else 0
         delay_ms = max(delay_ms, brake_ms)
         request = Request(
             key=request_key(asker, message.request_id),
-            target=message.target.lower(),
+            target=message.target,
             action=message.action,
             view=message.view,
             timeout_ms=timeout_ms,
             askers=[(asker, message.request_id)],
             deadline_ms=now + delay_ms + timeout_ms,
-            target_was_member=message.target.lower() in self.members,
+            target_was_member=message.target in self.members,
             due_ms=now + delay_ms,
             braked=brake_ms > 0,
             cause=message.cause[:MAX_CAUSE_LENGTH] if message.cause.isprintable() else "",
-            life=self.lives.get(message.target.lower(), ""),
+            life=self.lives.get(message.target, ""),
         )
         self._requests[request.key] = request
         because = f": {request.cause}" if request.cause else ""
@@ -145,18 +147,18 @@ class Leader:
 
     def _race_delay_ms(self, message: FenceNode) -> int:
         """Two delays, one on each side, could cancel each other out: then both halves would be dead."""
-        delays = [self._registry.delay_base_ms(node) for node in (self._node, message.target.lower())]
+        delays = [self._registry.delay_base_ms(node) for node in (self._node, message.target)]
         return message.race_delay_ms if delays[0] == delays[1] else 0
 
     def _confirmed_down(self, message: FenceNode, asker: Asker, now: Instant) -> Fenced | None:
         """For a crmd that was restarted before it wrote down what it was told. A person's request is always done (P1:
         so is one for a node that is or was a member since, and any without quorum: others may have let it in)."""
-        if isinstance(asker, Client) or not self.quorate or message.target.lower() in self.members:
+        if isinstance(asker, Client) or not self.quorate or message.target in self.members:
             return None
-        return self._told.down(message.target.lower(), message.action, now)
+        return self._told.down(message.target, message.action, now)
 
     def _under_way(self, target: str, action: FenceAction) -> Request | None:
-        wanted = (target.lower(), action)
+        wanted = (node_key(target), action)
         equal = (r for r in self._requests.values() if (r.target, r.action) == wanted)
         return next((r for r in equal if not self._has_begun_anew(r)), None)
 
@@ -395,9 +397,9 @@ class Leader:
             nameless = Fenced(request_id=request_id, target=target, action="off", ok=False, reason="no name of a node")
             return [answer(asker, nameless)]
         manual = Request(
-            key=f"confirm {request_key(asker, request_id)}", target=target.lower(), action="off", view=None,
+            key=f"confirm {request_key(asker, request_id)}", target=node_key(target), action="off", view=None,
             timeout_ms=0, askers=[(asker, request_id)], deadline_ms=now, target_was_member=False,
-            life=self.lives.get(target.lower(), ""),
+            life=self.lives.get(node_key(target), ""),
         )  # fmt: skip
         if manual.key in self._requests:
             return []

@@ -3,6 +3,9 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
+from ha.cib.language.node_names import node_key
 from ha.machine import Client, Effect, Instant, Message, Note, Reply, Send
 from ha.stonith.core.drills import DrillMaster
 from ha.stonith.core.history import FenceLog
@@ -39,8 +42,9 @@ class Questions:
             case ListDevices():
                 return [Reply(client, Devices(request_id=message.request_id, devices=self._devices(message.target)))]
             case GetFenceHistory():
-                return [Reply(client, self._history(message.request_id, message.target, now))]
+                return [Reply(client, self._history(message.request_id, node_key(message.target), now))]
             case ForgetFenceHistory():
+                message = replace(message, target=node_key(message.target))
                 forgotten = [*self._log.forget(message.target), Send(EVERY_STONITHD, message)]
                 return [*forgotten, Reply(client, self._history(message.request_id, "", now))]
             case DrillDevices(request_id=request_id, device=device):
@@ -56,7 +60,7 @@ class Questions:
         if not target:
             watchdog = [self._registry.configuration.watchdog.id] if self._registry.armed() else []
             return [*self._registry.configuration.devices, *watchdog]
-        return [device.id for device in self._registry.able(target.lower())]
+        return [device.id for device in self._registry.able(node_key(target))]
 
     def _history(self, request_id: str, target: str, now: Instant) -> FenceHistory:
         pending = [event for event in self._leader.pending(now) if target in ("", event.target)]

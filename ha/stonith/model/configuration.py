@@ -13,6 +13,7 @@ import re
 from lxml import etree
 from msgspec import Struct, field
 
+from ha.cib.language.node_names import node_key
 from ha.cib.language.option_sets import INFINITY, score_of
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
 from ha.stonith.model.options import FencingOptions, read_options
@@ -60,7 +61,7 @@ class Configuration(Struct, frozen=True):
         """
         for matches in (
             lambda level: level.target == target,
-            lambda level: bool(level.pattern) and re.search(level.pattern, target) is not None,
+            lambda level: bool(level.pattern) and re.search(level.pattern, target, re.IGNORECASE) is not None,
             lambda level: (
                 level.attribute is not None
                 and self.node_attributes.get(target, {}).get(level.attribute[0]) == level.attribute[1]
@@ -158,7 +159,7 @@ def _by_id(configuration: etree._Element, tag: str, wanted: str) -> etree._Eleme
 
 def _bans(configuration: etree._Element) -> dict[str, frozenset[str]]:
     """Resource -> nodes that it may never run on."""
-    names = [node.get("uname", "").lower() for node in configuration.iterfind("nodes/node")]
+    names = [node_key(node.get("uname", "")) for node in configuration.iterfind("nodes/node")]
     bans: dict[str, frozenset[str]] = {}
     for constraint in configuration.iterfind("constraints/rsc_location"):
         resource = constraint.get("rsc", "")
@@ -170,7 +171,7 @@ def _bans(configuration: etree._Element) -> dict[str, frozenset[str]]:
 
 def _banned(constraint: etree._Element, names: list[str]) -> frozenset[str]:
     if constraint.get("node") and score_of(constraint) <= -INFINITY:
-        return frozenset({constraint.get("node", "").lower()})
+        return frozenset({node_key(constraint.get("node", ""))})
     banned: set[str] = set()
     for rule in constraint.iterfind("rule"):
         if score_of(rule) <= -INFINITY:
@@ -181,7 +182,7 @@ def _banned(constraint: etree._Element, names: list[str]) -> frozenset[str]:
 def _matches(rule: etree._Element, name: str) -> bool:
     """Whether the rule holds for the node, as far as its name decides; what else it asks counts as false."""
     verdicts = [
-        (expression.get("value", "").lower() == name) == (expression.get("operation") == "eq")
+        (node_key(expression.get("value", "")) == name) == (expression.get("operation") == "eq")
         if expression.get("attribute") == "#uname" and expression.get("operation") in ("eq", "ne")
         else False
         for expression in rule.iterfind("expression")
@@ -210,7 +211,7 @@ def _levels(configuration: etree._Element) -> tuple[tuple[Level, ...], list[str]
             Level(
                 int(index),
                 devices,
-                target=element.get("target", "").lower(),
+                target=node_key(element.get("target", "")),
                 pattern=pattern,
                 attribute=(attribute, element.get("target-value", "")) if attribute else None,
             )
@@ -230,6 +231,6 @@ def _is_pattern(text: str) -> bool:
 
 def _node_attributes(configuration: etree._Element) -> dict[str, dict[str, str]]:
     return {
-        node.get("uname", "").lower(): _attributes(configuration, node, "instance_attributes")
+        node_key(node.get("uname", "")): _attributes(configuration, node, "instance_attributes")
         for node in configuration.iterfind("nodes/node")
     }

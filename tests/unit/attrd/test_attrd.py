@@ -471,3 +471,10 @@ def test_what_a_node_has_kept_is_spread_in_as_many_multicasts_as_it_takes() -> N
     world.start("n2", boot=False)
     world.run(1_000)
     assert world.table("n1") == {f"n2:{name}": value for name, value in values.items()}
+
+
+def test_a_node_name_in_capitals_is_the_same_node() -> None:
+    world = cluster("n1", "n2")
+    assert world.ask("n1", update("r1", "pingd", "100", node="N2")) is not None
+    assert world.written("n2") == {"pingd": "100"}
+    assert world.table("n1") == {"n2:pingd": "100"}

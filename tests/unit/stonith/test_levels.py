@@ -125,3 +125,14 @@ def test_the_power_comes_back_although_its_cut_has_changed_the_view(leader: str)
     world.lose("n3")
     world.advance(60_000)
     assert world.called() == ["n1: pdu1 off n3", "n1: pdu2 off n3", "n1: pdu1 on n3", "n1: pdu2 on n3"]
+
+
+@pytest.mark.parametrize("target", ['target="N3"', 'target-pattern="^N[0-9]"'])
+def test_levels_and_requests_name_a_node_in_any_letter_case(target: str) -> None:
+    resources = "".join(primitive(device, pcmk_host_list="N3") for device in ("ipmi", "pdu"))
+    world = World(resources, ("n1", "n3"), topology=f'<fencing-level id="l" index="1" {target} devices="pdu"/>')
+    world.lose("n3")
+    world.nodes["n1"].fences("N3")
+    world.advance(1_000)
+    assert world.called() == ["n1: pdu reboot n3"]
+    assert [(told.target, told.ok) for told in world.nodes["n1"].fenced()] == [("n3", True)]
