@@ -17,7 +17,7 @@ MINUTES ?= 5
 PREFIX ?= /usr/local
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo check test sim lab shells bench conformance compiled fuzz chaos install uninstall clean
+.PHONY: help setup demo lint check test sim lab shells bench conformance compiled fuzz chaos install uninstall clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z]*\):[^#]*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 20
@@ -31,11 +31,13 @@ $(READY): pyproject.toml .ci/setup
 demo: setup ## run three nodes, a web page that survives the loss of its node
 	@$(BIN)/ha playground demo --port $(PORT)
 
-check: setup ## the fast loop: style, types, layers, unit tests, scenarios (under two minutes)
+lint: setup ## ruff on all code, mypy on ha/, and the import contracts
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check --quiet .
 	$(BIN)/mypy
 	$(BIN)/lint-imports --no-cache
+
+check: lint ## the fast loop: lint, unit tests, scenarios (about two minutes)
 	$(PARALLEL) tests/architecture tests/unit tests/scenarios
 
 test: setup ## all tests, with a swarm of 300 seeds
