@@ -36,6 +36,7 @@ from ha.cib.model.acl import Permissions, User, is_judged
 from ha.cib.model.document import Snapshot
 from ha.cib.model.edit import Transaction
 from ha.cib.model.judge import apply_write
+from ha.cib.model.node_entries import fold_node_names
 from ha.cib.model.operations import set_version, stamp
 from ha.cib.model.schema import Schema
 from ha.cib.model.store import MAX_REQUESTS, Promise
@@ -289,6 +290,7 @@ class Writer:
                 self._send_whole(node, peer)
         transaction = Transaction(self._replica.document)
         set_version(transaction, self._opening_version())
+        fold_node_names(transaction)
         self._record(transaction, None, configuration=True)
         self._ready()
         self._flush()
@@ -375,7 +377,7 @@ class Writer:
     def _perform(self, node: str, forward: Forward) -> None:
         write, document = forward.write, self._replica.document
         try:
-            transaction = apply_write(document, write, self._schema, _user_of(forward))
+            transaction = apply_write(document, write, self._schema, _user_of(forward), is_live=True)
         except Refusal as refusal:
             self._refuse(node, write.request_id, refusal)
             return

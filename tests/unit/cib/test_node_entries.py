@@ -9,8 +9,8 @@ from lxml import etree
 from ha.cib.language.ids import derive_id
 from ha.cib.model import judge
 from ha.cib.model.document import Document
-from ha.cib.model.schema import load_schema
 from ha.cib.msg import Write
+from ha.cib.schema import load as load_schema
 from tests.unit.cib.world import World
 
 
