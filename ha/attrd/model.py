@@ -14,12 +14,13 @@ from xml.sax.saxutils import quoteattr
 from lxml import etree
 
 from ha.cib.language.characters import NOT_XML
+from ha.cib.language.parse import parse_own
+from ha.cib.language.scores import INFINITY, parse_or, readable
 
 NAME_LIMIT = 256
 VALUE_LIMIT = 65_536
 REQUEST_ID_LIMIT = 4_096
 """It is multicast with the value, as its cause."""
-INFINITY = 1_000_000
 
 _NAME = re.compile(r"[^\s'\"<>&\x00-\x1f]+")
 _NOT_XML = re.compile(NOT_XML)
@@ -43,40 +44,22 @@ def check(node: str, name: str, value: str | None, set_id: str = "") -> None:
         raise BadAttribute(f"the value of {name} has a character that XML cannot carry")
 
 
-def score(text: str | None) -> int:
-    """A score's number: INFINITY is 1000000 and the bound, what is no number counts 0."""
-    if text is None:
-        return 0
-    sign = -1 if text.startswith("-") else 1
-    digits = text.lstrip("+-")
-    if digits == "INFINITY":
-        return sign * INFINITY
-    number = sign * int(digits) if re.fullmatch(r"[0-9]{1,18}", digits) else 0
-    return max(-INFINITY, min(INFINITY, number))
-
-
-def print_score(number: int) -> str:
-    if abs(number) >= INFINITY:
-        return "INFINITY" if number > 0 else "-INFINITY"
-    return str(number)
-
-
 def expand(name: str, value: str | None, present: str | None) -> str | None:
     """The value meant by `NAME++`, `value++`, `NAME+=3` ..., counted from the present one; any other as it is."""
     match = _COUNT.fullmatch(value) if value is not None else None
     if match is None or match["prefix"] not in (name, "value", ""):
         return value
-    step = 1 if match["one"] else score(match["step"])
-    before = score(present)
+    step = 1 if match["one"] else parse_or(match["step"])
+    before = parse_or(present)
     # Infinity stays infinite, whatever is taken from it.
-    return print_score(before if abs(before) >= INFINITY else max(-INFINITY, min(INFINITY, before + step)))
+    return readable(before if abs(before) >= INFINITY else before + step)
 
 
 def failure(resource_id: str, operation: str, interval_ms: int, at_s: int, fatal: bool) -> dict[str, str]:
     """The attributes that count and date a failure, as Pacemaker names them; see `expand` for the count."""
     about = f"{resource_id}#{operation}_{interval_ms}"
     count = f"fail-count-{about}"
-    return {count: print_score(INFINITY) if fatal else f"{count}++", f"last-failure-{about}": str(at_s)}
+    return {count: readable(INFINITY) if fatal else f"{count}++", f"last-failure-{about}": str(at_s)}
 
 
 def is_of_agents(name: str) -> bool:
@@ -141,7 +124,7 @@ def _quote(value: str) -> str:
 def read_state(xml: str) -> tuple[str, dict[str, tuple[str, str]]]:
     """A node_state's id and its attributes: name -> (set id, value). ValueError for what is no node_state."""
     try:
-        state = etree.fromstring(xml.encode(), etree.XMLParser(resolve_entities=False, no_network=True))
+        state = parse_own(xml)
     except etree.XMLSyntaxError as error:
         raise ValueError(f"no XML: {error}") from error
     if state.tag != "node_state" or not state.get("id"):

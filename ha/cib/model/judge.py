@@ -6,6 +6,7 @@ from __future__ import annotations
 from lxml import etree
 
 from ha.cib.language import parse
+from ha.cib.language.limits import MAX_NESTING, MAX_TAG_BYTES, has_long_tag
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model import acl, alerts
 from ha.cib.model.acl import WORKER, Permissions, User, is_judged
@@ -19,10 +20,6 @@ from ha.cib.msg import Write
 
 ROOM_BYTES = 64 * 1024
 """For what is said of a change in <cib> itself."""
-MAX_TAG_BYTES = 4 * 1024 * 1024
-"""With its attributes, as it is written. libxml2 reads none of 10 MB."""
-MAX_NESTING = 64
-"""Within a section: well below what libxml2 reads, for diffs and answers put more around it."""
 _is_too_deep = etree.XPath(f"boolean(*{'/*' * MAX_NESTING})")
 _BREACHES = {"alerts": alerts.breaches, "acls": acl.breaches}
 """What the grammar cannot say of a section."""
@@ -92,16 +89,9 @@ def _unreadable(transaction: Transaction, before: Snapshot) -> Refusal | None:
         if len(part) and part.getparent() is not None and _is_too_deep(part):
             return Refusal(Rc.DATA, f"holds elements nested deeper than {MAX_NESTING}", parse.describe(part))
     for data in document.snapshot().parts:
-        if len(data) > MAX_TAG_BYTES and _has_long_tag(data) and data not in before.parts:
+        if len(data) > MAX_TAG_BYTES and has_long_tag(data) and data not in before.parts:
             return Refusal(Rc.DATA, f"the attributes of an element would have more than {MAX_TAG_BYTES} bytes")
     return None
-
-
-def _has_long_tag(data: bytes) -> bool:
-    at = 0
-    while at >= 0 and len(data) - at > MAX_TAG_BYTES:
-        at = data.rfind(b"<", at + 1, at + 1 + MAX_TAG_BYTES)
-    return at < 0
 
 
 def _broken_references(transaction: Transaction, write: Write, snapshot: Snapshot) -> Refusal | None:

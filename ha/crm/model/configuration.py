@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from ha.cib.language.option_sets import cluster_options, possible_values
 from ha.cib.language.options import option_value
+from ha.cib.language.parse import parse_own
 from ha.cib.language.values import boolean, integer, milliseconds
 from ha.cib.model.resource_tree import spell_out
 from ha.cib.model.stop_chain import longest_probe_ms, longest_stop_chain_ms
@@ -155,8 +156,7 @@ def _structure_of(configuration: etree._Element) -> _Structure:
 
 @lru_cache(maxsize=1)
 def _structure(sections: bytes, cut_off: int) -> _Structure:
-    parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True)
-    configuration = etree.fromstring(b"<configuration>%s</configuration>" % sections, parser)
+    configuration = parse_own(b"<configuration>%s</configuration>" % sections)
     spell_out(configuration)
     tied = ties(configuration)
     return _Structure(

@@ -13,6 +13,7 @@ from typing import Literal, NamedTuple
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.language.parse import parse_own
 from ha.cib.language.values import boolean
 from ha.crm.model.history import call_id, changed_s
 from ha.lrm.msg import Resource
@@ -86,7 +87,7 @@ class NodeRecord(Struct):
     @property
     def resources(self) -> dict[str, ResourceRecord]:
         if self.unread:
-            history, self.unread = etree.fromstring(self.unread), b""
+            history, self.unread = parse_own(self.unread), b""
             for element in history.iterfind("lrm_resources/lrm_resource"):
                 found = self.known[element.get("id", "")] = _read_resource(element)
                 self.newest = max(self.newest, *map(call_id, found.operations.values()), 0)

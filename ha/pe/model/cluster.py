@@ -3,11 +3,11 @@
 
 from __future__ import annotations
 
+from ha.cib.language.attribute_sets import read_sets
 from ha.cib.language.element import Element
 from ha.cib.language.options import option_value
 from ha.cib.language.rules import RuleInput
 from ha.cib.language.values import is_true
-from ha.pe.model.attributes import read_blocks
 from ha.pe.model.document import Document
 from ha.pe.model.turns import Turns
 
@@ -170,13 +170,13 @@ class Cluster:
         given: RuleInput | None = None,
         first_id: str | None = None,
     ) -> None:
-        """Adds the attribute sets `tag` of `parent` to `values` (see `model.attributes`)."""
+        """Adds the attribute sets `tag` of `parent` to `values` (see `language.attribute_sets`)."""
         if parent is None:
             return
         if given is None:
             given = self.rule_input()
         given.next_change = None
-        read_blocks(self.document, parent, tag, given, values, first_id)
+        read_sets(parent, tag, given, values, first_id)
         if given.next_change is not None:
             self.recheck_at(given.next_change)
 

@@ -3,8 +3,11 @@
 
 from __future__ import annotations
 
-from lxml import etree
 from msgspec import Struct
+
+from ha.cib.language import parse
+from ha.cib.language.refusal import Refusal
+from ha.cib.language.values import is_true
 
 MAX_NAMES = 1_000
 
@@ -28,9 +31,9 @@ class AgentDescription(Struct, frozen=True):
 def parse_metadata(document: bytes) -> AgentDescription:
     """Raises MetadataError."""
     try:
-        root = etree.fromstring(document, etree.XMLParser(resolve_entities=False, no_network=True))
-    except etree.XMLSyntaxError as error:
-        raise MetadataError(f"the meta-data is no XML: {error}") from error
+        root = parse.parse_metadata(document)
+    except Refusal as error:
+        raise MetadataError(f"invalid meta-data: {error}") from error
     if root.tag != "resource-agent":
         raise MetadataError(f"<{root.tag}> is no meta-data of an agent")
     obsoleted = {parameter.get("obsoletes", "") for parameter in root.iter("parameter")}
@@ -40,10 +43,6 @@ def parse_metadata(document: bytes) -> AgentDescription:
     return AgentDescription(
         parameters=tuple(name for name in parameters if name and name not in obsoleted)[:MAX_NAMES],
         actions=tuple(name for name in actions if name)[:MAX_NAMES],
-        unfences=any(_is_true(action.get("automatic")) or _is_true(action.get("required")) for action in on),
-        on_target=any(_is_true(action.get("on_target")) for action in on),
+        unfences=any(is_true(action.get("automatic")) or is_true(action.get("required")) for action in on),
+        on_target=any(is_true(action.get("on_target")) for action in on),
     )
-
-
-def _is_true(word: str | None) -> bool:
-    return (word or "").lower() in ("1", "true", "yes", "on", "y")

@@ -7,12 +7,12 @@ import re
 
 from lxml import etree
 
+from ha.cib.language.parse import parse_own
 from ha.stonith.model.configuration import Configuration
 from ha.stonith.model.options import OPTIONS
 
 _OPTIONS_PATH = "/cib/configuration/crm_config"
 _PRIMITIVE = re.compile(r"""/cib/configuration/resources/.*?\bprimitive\[@id=(['"])(.*?)\1\](/?)""")
-_PARSER = etree.XMLParser(resolve_entities=False, no_network=True)
 
 
 def may_concern(diff: str, configuration: Configuration) -> bool:
@@ -23,7 +23,7 @@ def may_concern(diff: str, configuration: Configuration) -> bool:
     """
     if not diff or configuration.refers:
         return True  # what one element refers to may stand in any other
-    changes = etree.fromstring(diff.encode(), _PARSER).iterchildren("change")
+    changes = parse_own(diff).iterchildren("change")
     return any(_may_concern(change, change.get("path", ""), configuration) for change in changes)
 
 

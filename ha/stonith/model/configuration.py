@@ -13,8 +13,11 @@ import re
 from lxml import etree
 from msgspec import Struct, field
 
+from ha.cib.language.attribute_sets import unconditional_values
 from ha.cib.language.node_names import node_key
-from ha.cib.language.option_sets import INFINITY, score_of
+from ha.cib.language.parse import parse_own
+from ha.cib.language.references import References
+from ha.cib.language.scores import INFINITY, parse_or
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
 from ha.stonith.model.options import FencingOptions, read_options
 
@@ -78,9 +81,8 @@ def parse_configuration(text: str | bytes) -> Configuration:
     data = text.encode() if isinstance(text, str) else text
     if len(data) > MAX_CONFIGURATION_BYTES:
         raise ConfigurationError(f"the configuration is larger than {MAX_CONFIGURATION_BYTES} bytes")
-    parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True, remove_comments=True)
     try:
-        root = etree.fromstring(data, parser)
+        root = parse_own(data)
     except etree.XMLSyntaxError as error:
         raise ConfigurationError(f"the configuration is no XML: {error}") from error
     configuration = root if root.tag == "configuration" else root.find("configuration")
@@ -106,6 +108,7 @@ def parse_configuration(text: str | bytes) -> Configuration:
 
 def _devices(configuration: etree._Element, bans: dict[str, frozenset[str]]) -> dict[str, Device]:
     devices: dict[str, Device] = {}
+    references = References(configuration)
     templates = {str(template.get("id")): template for template in configuration.iterfind("resources//template")}
     for primitive in configuration.iterfind("resources//primitive"):
         template = templates.get(primitive.get("template", ""))
@@ -113,48 +116,25 @@ def _devices(configuration: etree._Element, bans: dict[str, frozenset[str]]) -> 
         kind = next((source.get("class") for source in sources if source.get("class")), "")
         agent = next((source.get("type") for source in sources if source.get("type")), "")
         device_id = primitive.get("id", "")
-        if kind != "stonith" or not agent or not device_id or _meta(configuration, sources, "target-role") == "stopped":
+        if kind != "stonith" or not agent or not device_id or _meta(references, sources, "target-role") == "stopped":
             continue
         parameters: dict[str, str] = {}
         for source in sources:
-            for name, value in _attributes(configuration, source, "instance_attributes").items():
+            for name, value in unconditional_values(source, "instance_attributes", references.resolve).items():
                 parameters.setdefault(name, value)
         banned = bans.get(device_id, ABSENT)
         for ancestor in primitive.iterancestors("group", "clone"):
             banned |= bans.get(ancestor.get("id", ""), ABSENT)
-        unfences = _meta(configuration, sources, "provides") == "unfencing"
+        unfences = _meta(references, sources, "provides") == "unfencing"
         devices[device_id] = Device(device_id, agent, parameters, banned, provides_unfencing=unfences)
     return dict(sorted(devices.items()))
 
 
-def _meta(configuration: etree._Element, sources: list[etree._Element], name: str) -> str:
+def _meta(references: References, sources: list[etree._Element], name: str) -> str:
     """Of a primitive and its template, in lower case. The innermost value decides."""
     holders = [*sources, *sources[0].iterancestors("group", "clone")]
-    values = (_attributes(configuration, holder, "meta_attributes").get(name, "") for holder in holders)
+    values = (unconditional_values(holder, "meta_attributes", references.resolve).get(name, "") for holder in holders)
     return next(filter(None, values), "").lower()
-
-
-def _attributes(configuration: etree._Element, holder: etree._Element, kind: str) -> dict[str, str]:
-    """Name-value pairs of the holder's sets, by score; the first value of a name wins. References are followed."""
-    blocks: list[etree._Element] = []
-    for own in holder.iterfind(kind):
-        referred = own.get("id-ref")
-        block = _by_id(configuration, kind, referred) if referred else own
-        if block is not None and block.find("rule") is None:
-            blocks.append(block)
-    found: dict[str, str] = {}
-    for block in sorted(blocks, key=lambda block: -score_of(block)):
-        for pair in block.iterfind("nvpair"):
-            referred = pair.get("id-ref")
-            real = _by_id(configuration, "nvpair", referred) if referred else pair
-            name = pair.get("name") or (real.get("name") if real is not None else None)
-            if real is not None and name:
-                found.setdefault(name, real.get("value", ""))
-    return found
-
-
-def _by_id(configuration: etree._Element, tag: str, wanted: str) -> etree._Element | None:
-    return next((element for element in configuration.iter(tag) if element.get("id") == wanted), None)
 
 
 def _bans(configuration: etree._Element) -> dict[str, frozenset[str]]:
@@ -170,11 +150,11 @@ def _bans(configuration: etree._Element) -> dict[str, frozenset[str]]:
 
 
 def _banned(constraint: etree._Element, names: list[str]) -> frozenset[str]:
-    if constraint.get("node") and score_of(constraint) <= -INFINITY:
+    if constraint.get("node") and parse_or(constraint.get("score")) <= -INFINITY:
         return frozenset({node_key(constraint.get("node", ""))})
     banned: set[str] = set()
     for rule in constraint.iterfind("rule"):
-        if score_of(rule) <= -INFINITY:
+        if parse_or(rule.get("score")) <= -INFINITY:
             banned |= {name for name in names if _matches(rule, name)}
     return frozenset(banned)
 
@@ -230,7 +210,8 @@ def _is_pattern(text: str) -> bool:
 
 
 def _node_attributes(configuration: etree._Element) -> dict[str, dict[str, str]]:
+    references = References(configuration)
     return {
-        node_key(node.get("uname", "")): _attributes(configuration, node, "instance_attributes")
+        node_key(node.get("uname", "")): unconditional_values(node, "instance_attributes", references.resolve)
         for node in configuration.iterfind("nodes/node")
     }

@@ -11,9 +11,9 @@ from typing import Literal
 
 from msgspec import Struct
 
-DURATION = re.compile(r"\s*(\d{1,12})\s*(us|usec|ms|msec|s|sec|m|min|h|hr)?\s*", re.IGNORECASE)
-DURATION_MS = {"us": 0.001, "usec": 0.001, "ms": 1, "msec": 1, "s": 1_000, "sec": 1_000, "m": 60_000, "min": 60_000,
-               "h": 3_600_000, "hr": 3_600_000}  # fmt: skip
+from ha.cib.language.node_names import node_key
+from ha.cib.language.values import interval_ms
+
 MAX_DURATION_MS = 24 * 3_600_000
 MAX_TRIES = 10
 DEFAULT_TRIES = 2
@@ -69,7 +69,7 @@ class Device(Struct, frozen=True):
     @property
     def host_list(self) -> frozenset[str]:
         """Nodes that it reaches by configuration."""
-        listed = HOST_SEPARATORS.split(self.parameters.get("pcmk_host_list", "").lower())
+        listed = HOST_SEPARATORS.split(node_key(self.parameters.get("pcmk_host_list", "")))
         return frozenset(host for host in listed if host) | frozenset(self.host_map)
 
     def host_check(self, traits: AgentTraits) -> HostCheck:
@@ -150,11 +150,8 @@ class Device(Struct, frozen=True):
 
 
 def duration_ms(text: str) -> int:
-    """0 for what is no length of time; a bare number is seconds."""
-    match = DURATION.fullmatch(text)
-    if match is None:
-        return 0
-    return min(MAX_DURATION_MS, int(int(match[1]) * DURATION_MS[(match[2] or "s").lower()]))
+    """Return a duration in ms, at most MAX_DURATION_MS; 0 if it is invalid. A bare number is in seconds."""
+    return min(MAX_DURATION_MS, interval_ms(text))
 
 
 def parse_host_map(text: str) -> dict[str, str]:
@@ -165,7 +162,7 @@ def parse_host_map(text: str) -> dict[str, str]:
     hosts: dict[str, str] = {}
     for entry in re.split(r"[;\s]+", text):
         if found := re.fullmatch(r"([^:=]+)[:=](.+)", entry):
-            hosts[found[1].lower()] = found[2]
+            hosts[node_key(found[1])] = found[2]
     return hosts
 
 

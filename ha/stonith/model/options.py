@@ -17,7 +17,9 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.cib.language.option_sets import cluster_options
-from ha.stonith.model.device import DURATION, duration_ms
+from ha.cib.language.options import option_value
+from ha.cib.language.values import is_true, milliseconds
+from ha.stonith.model.device import duration_ms
 
 DEFAULT_DRILL_INTERVAL_MS = 3_600_000
 MIN_DRILL_INTERVAL_MS = 10_000
@@ -29,7 +31,6 @@ OPTIONS = frozenset(
 """All that are heeded: a change of others is no reason to read the configuration."""
 AUTO = -1
 MAX_UNIX_S = 1 << 40
-FALSE_WORDS = frozenset({"false", "off", "no", "n", "0"})
 
 
 class FencingOptions(Struct, frozen=True):
@@ -59,13 +60,16 @@ def read_options(configuration: etree._Element) -> tuple[FencingOptions, list[st
 
     def duration(name: str, default_ms: int) -> int:
         text = given.get(name, "")
-        if text and DURATION.fullmatch(text) is None:
-            complaints.append(f"{name}={text!r} is no length of time: {default_ms // 1000} s is used")
-        return duration_ms(text) if DURATION.fullmatch(text) else default_ms
+        value = milliseconds(text)
+        if value is not None and value >= 0:
+            return duration_ms(text)
+        if text:
+            complaints.append(f"invalid {name} {text!r}: expected a duration such as 10s; using {default_ms // 1000} s")
+        return default_ms
 
     is_auto = given.get("stonith-watchdog-timeout", "").strip().startswith("-")
     interval_ms = duration("fencing-drill-interval", DEFAULT_DRILL_INTERVAL_MS)
-    enabled = given.get("fencing-enabled", given.get("stonith-enabled", "true")).lower() not in FALSE_WORDS
+    enabled = is_true(option_value(given, "fencing-enabled"))
     options = FencingOptions(
         enabled=enabled,
         drill_interval_ms=max(MIN_DRILL_INTERVAL_MS, interval_ms) if interval_ms else 0,
