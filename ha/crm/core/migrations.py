@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from ha.crm.model.history import RC_NOT_RUNNING, migrated_to, parse_transition_key
+from ha.cib.language.history import ANNOUNCED, NOT_RUNNING, parse_transition_key
+from ha.crm.model.history import migrated_to
 from ha.crm.model.status import Migration
 from ha.lrm.msg import ARRIVES_FROM, OF_ONE_OPERATION
-from ha.pe.model.history import ANNOUNCED
 from ha.te.msg import RequestAction
 
 if TYPE_CHECKING:
@@ -103,7 +103,7 @@ def announcement(request: RequestAction) -> RequestAction:
         task="monitor",
         node=target,
         attributes=request.attributes if request.target_attributes is None else request.target_attributes,
-        transition_key=str(replace(key, target_rc=RC_NOT_RUNNING)),
-        target_rc=RC_NOT_RUNNING,
+        transition_key=str(key._replace(target_rc=NOT_RUNNING)),
+        target_rc=NOT_RUNNING,
         meta={**meta, "on_node": target, "timeout": str(request.timeout_ms), ARRIVES_FROM: request.node},
     )

@@ -19,11 +19,10 @@ from xml.sax.saxutils import quoteattr
 from lxml import etree
 from msgspec.structs import replace
 
+from ha.cib.language.history import JOIN, LAST_FAILURE, OK, TransitionKey, parse_transition_key
 from ha.crm.core.context import Context
 from ha.crm.model.change import Meaning
 from ha.crm.model.history import (
-    RC_OK,
-    TransitionKey,
     call_id,
     changed_s,
     ending_entry,
@@ -33,13 +32,11 @@ from ha.crm.model.history import (
     is_held,
     leaves_active,
     lock_after,
-    parse_transition_key,
     pending_entry,
 )
 from ha.crm.model.status import GRACE, Status
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import OperationResult, RunOperation
-from ha.pe.model.history import JOIN
 from ha.pe.model.pledges import ATTRIBUTES, Pledge
 
 if TYPE_CHECKING:
@@ -340,7 +337,7 @@ class StatusKeeper:
     def forget_failure(self, node: str, resource_id: str) -> None:
         """It has expired. A monitor that still fails does not say so again: without its entry it is begun anew."""
         mine = self.copy.find(node, resource_id)
-        failure = mine.operations.get(f"{resource_id}_last_failure_0") if mine is not None else None
+        failure = mine.operations.get(resource_id + LAST_FAILURE) if mine is not None else None
         if mine is None or failure is None:
             return
         before = mine.operations.get(failure.get("operation_key", ""))
@@ -353,7 +350,7 @@ class StatusKeeper:
         engine knows that by a probe which is not answered."""
         for record in list(self.copy.nodes[node].resources.values()):
             if not record.operations:
-                key = str(TransitionKey(0, 0, RC_OK, self.crmd.te_uuid))
+                key = str(TransitionKey(0, 0, OK, self.crmd.te_uuid))
                 probe = RunOperation(resource=record.resource, operation="monitor", timeout_ms=0, user_data=key)
                 self.record_order(node, probe)
 
@@ -446,7 +443,7 @@ class StatusKeeper:
             number
             for number, entry in mine.operations.items()
             if entry.get("interval", "0") != "0"
-            and not number.endswith("_last_failure_0")
+            and not number.endswith(LAST_FAILURE)
             and (not before or call_id(entry) < before)
         ]
         if before:
@@ -510,12 +507,15 @@ class StatusKeeper:
 
     @staticmethod
     def _with_traits(known: dict[str, dict[str, str]], wanted: dict[str, dict[str, str]]) -> list[dict[str, str]]:
-        """What the CIB has of an operation beyond the history (digests by meta-data) is kept."""
+        """What the CIB has of an operation beyond the history (digests by meta-data) is kept.
+
+        An earlier release may have spelled op-digest differently for the same result.
+        """
         result = []
         for number, entry in wanted.items():
             old = known.get(number, {})
-            same = all(old.get(name) == value for name, value in entry.items())
-            result.append(dict(old) if same else entry)
+            same = all(old.get(name) == value for name, value in entry.items() if name != "op-digest")
+            result.append({**old, **entry} if same else entry)
         return result
 
     # Writing ---------------------------------------------------------------------------------------------------------

@@ -22,11 +22,12 @@ import msgspec
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
+from ha.cib.language.history import OK, RUNNING_PROMOTED, operation_key
 from ha.cib.language.values import is_true
 from ha.crm.core.context import Context
 from ha.crm.core.migrations import announcement
 from ha.crm.core.vetoes import Vetoes
-from ha.crm.model.history import RC_OK, RC_PROMOTED, has_ended, is_failure, operation_key
+from ha.crm.model.history import has_ended, is_failure
 from ha.crm.msg import JoinConfirm, Leave, Order, OrderDone, OrderSeen
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, Resource, RunOperation
 from ha.te.msg import AbortTransition, ActionDone, RequestAction, StartTransition, TransitionDone
@@ -424,7 +425,7 @@ class Transition:
             return False
         ok = not is_failure(result) and result.status != "cancelled"
         reason = "" if ok else f"rc {result.rc}, {result.status}, {order.request.target_rc} was expected"
-        self.has_found_active |= _is_probe(order.what) and result.rc in (RC_OK, RC_PROMOTED)
+        self.has_found_active |= _is_probe(order.what) and result.rc in (OK, RUNNING_PROMOTED)
         orphan = order.orphan
         self._end(order, ok, f"{reason} ({result.exit_reason})" if result.exit_reason else reason)
         if ok:

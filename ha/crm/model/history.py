@@ -1,41 +1,55 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Results of the LRM as the status section keeps them: `lrm_rsc_op` elements, their keys, magic and digests.
+"""Results of the LRM as the status section keeps them: `lrm_rsc_op` elements, and what they say about a resource.
 
-Form: Pacemaker's, as observed in the status sections of its scheduler cases; meaning of codes and digests: the agent
-contract (OCF 1.1, Pacemaker's `lrm_rsc_op`).
+The formats of their keys and digests are in `ha.cib.language`, which the scheduler reads them with.
 """
 
 from __future__ import annotations
 
-import hashlib
 import re
 from collections.abc import Iterable, Mapping
-from xml.sax.saxutils import quoteattr
-
-from msgspec import Struct
 
 from ha.cib.language.characters import NOT_XML
+from ha.cib.language.digests import (
+    digested_parameters,
+    name_list,
+    operation_digest,
+    public_parameters,
+    restart_parameters,
+)
+from ha.cib.language.history import (
+    ANNOUNCED,
+    ARRIVAL,
+    LAST,
+    LAST_FAILURE,
+    NOT_RUNNING,
+    OK,
+    RESULT,
+    RUNNING_PROMOTED,
+    UNDER_WAY,
+    UNKNOWN_RESULT,
+    WITHOUT_DEGRADATION,
+    Execution,
+    parse_transition_key,
+    transition_magic,
+)
+from ha.cib.language.history import operation_key as operation_key
 from ha.crm.model import FEATURE_SET
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import ARRIVES_FROM, FINDS_INACTIVE, OperationResult, RunOperation
-from ha.pe.model.history import ANNOUNCED, ARRIVAL, UNDER_WAY
 
 STATUS_CODES: Mapping[str, int] = {
-    "pending": -1,
-    "done": 0,
-    "cancelled": 1,
-    "timeout": 2,
-    "not supported": 3,
-    "error": 4,
-    "not installed": 7,
-    "not connected": 8,
-    "invalid": 9,
-    "no secrets": 11,
+    "pending": Execution.PENDING.value,
+    "done": Execution.DONE.value,
+    "cancelled": Execution.CANCELLED.value,
+    "timeout": Execution.TIMEOUT.value,
+    "not supported": Execution.NOT_SUPPORTED.value,
+    "error": Execution.ERROR.value,
+    "not installed": Execution.NOT_INSTALLED.value,
+    "not connected": Execution.NOT_CONNECTED.value,
+    "invalid": Execution.INVALID.value,
+    "no secrets": Execution.NO_SECRETS.value,
 }
-RC_OK, RC_NOT_RUNNING, RC_PROMOTED = 0, 7, 8
-RC_UNKNOWN = 193  # of an operation that is still pending
-DEGRADED: Mapping[int, int] = {190: RC_OK, 191: RC_PROMOTED}
-NEVER_IN_DIGEST = frozenset(("id", "crm_feature_set", "op-digest", "on_node", "on_node_uuid", "pcmk_external_ip"))
 ALWAYS_SECRET = ("passwd", "password")
 COUNTED = ("start", "stop", "promote", "demote", "migrate_to", "migrate_from")
 RELOADS = ("reload", "reload-agent")
@@ -44,29 +58,6 @@ MAX_EXIT_REASON = 1_000
 """Characters of an agent's text that the status keeps; the rest is in the log of its node."""
 
 _NOT_XML = re.compile(NOT_XML)
-
-
-class TransitionKey(Struct, frozen=True):
-    """`ACTION:TRANSITION:TARGET_RC:UUID`: which action of which graph of which DC, and the result it hoped for."""
-
-    action_id: int
-    transition_id: int
-    target_rc: int
-    te_uuid: str
-
-    def __str__(self) -> str:
-        return f"{self.action_id}:{self.transition_id}:{self.target_rc}:{self.te_uuid}"
-
-
-def parse_transition_key(text: str) -> TransitionKey | None:
-    """None for anything that is not one."""
-    parts = text.split(":", 3)
-    if len(parts) != 4:
-        return None
-    try:
-        return TransitionKey(int(parts[0]), int(parts[1]), int(parts[2]), parts[3])
-    except ValueError:
-        return None
 
 
 def has_ended(order: RunOperation, result: OperationResult) -> bool:
@@ -79,14 +70,10 @@ def has_ended(order: RunOperation, result: OperationResult) -> bool:
     return is_later or ended == ordered
 
 
-def operation_key(resource_id: str, operation: str, interval_ms: int) -> str:
-    return f"{resource_id}_{operation}_{interval_ms}"
-
-
 def target_rc(result: OperationResult) -> int:
     """What the transition key says was expected; without a key, what the operation means to reach."""
     key = parse_transition_key(result.user_data)
-    return key.target_rc if key is not None else RC_OK
+    return key.target_rc if key is not None else OK
 
 
 def is_failure(result: OperationResult) -> bool:
@@ -98,7 +85,7 @@ def is_failure(result: OperationResult) -> bool:
         return False
     if result.status != "done":
         return True
-    return DEGRADED.get(result.rc, result.rc) != target_rc(result)
+    return WITHOUT_DEGRADATION.get(result.rc, result.rc) != target_rc(result)
 
 
 def counts_as_failure(result: OperationResult) -> bool:
@@ -116,38 +103,38 @@ def leaves_active(operations: Iterable[Mapping[str, str]]) -> bool:
 def migrated_to(operations: Iterable[Mapping[str, str]]) -> str:
     """The node to which the last of them has sent the resource; "" if it has not."""
     last = _last(operations)
-    return last.get("migrate_target", "") if _outcome(last) == ("migrate_to", RC_OK) else ""
+    return last.get("migrate_target", "") if _outcome(last) == ("migrate_to", OK) else ""
 
 
 def is_held(operations: Iterable[Mapping[str, str]]) -> bool:
     """Whether the last of them shows that an active resource is this node's: it was begun here, or found running."""
     operation, rc = _outcome(_last(operations))
     if operation == "monitor":
-        return DEGRADED.get(rc, rc) in (RC_OK, RC_PROMOTED)
-    return operation in ("start", "promote", "demote") or (operation, rc) == ("migrate_from", RC_OK)
+        return WITHOUT_DEGRADATION.get(rc, rc) in (OK, RUNNING_PROMOTED)
+    return operation in ("start", "promote", "demote") or (operation, rc) == ("migrate_from", OK)
 
 
 def is_promoted(operations: Iterable[Mapping[str, str]]) -> bool:
     """Whether the last of an active resource's operations leaves it promoted."""
-    return _outcome(_last(operations)) in (("promote", RC_OK), ("monitor", RC_PROMOTED))
+    return _outcome(_last(operations)) in (("promote", OK), ("monitor", RUNNING_PROMOTED))
 
 
 def _last(operations: Iterable[Mapping[str, str]]) -> Mapping[str, str]:
     """The newest that is not repeated, rather than its copy as the last failure; empty if there is none."""
     once = (entry for entry in operations if entry.get("interval", "0") == "0" and not is_ending(entry))
-    return max(once, key=lambda entry: (call_id(entry), entry.get("id", "").endswith("_last_0")), default={})
+    return max(once, key=lambda entry: (call_id(entry), entry.get("id", "").endswith(LAST)), default={})
 
 
 def _outcome(entry: Mapping[str, str]) -> tuple[str, int]:
     code = entry.get("rc-code", "")
-    return entry.get("operation", ""), int(code) if code.isdecimal() else RC_UNKNOWN
+    return entry.get("operation", ""), int(code) if code.isdecimal() else UNKNOWN_RESULT
 
 
 def lock_after(result: OperationResult) -> str:
     """Since when the resource waits for its node's return (option shutdown-lock), "0" when it does no longer; "" when
     the result says nothing of it. The policy engine gives the moment with the order. (Pacemaker's way.)"""
     since = result.meta.get("shutdown_lock", "")
-    is_stopped = (result.operation, result.rc) in (("stop", RC_OK), ("monitor", RC_NOT_RUNNING))
+    is_stopped = (result.operation, result.rc) in (("stop", OK), ("monitor", NOT_RUNNING))
     return since if not since or (is_stopped and result.status == "done") else "0"
 
 
@@ -175,11 +162,11 @@ def entries(result: OperationResult, node: str, traits: AgentTraits | None = Non
     if result.operation in ("notify", "meta-data", "validate-all") or result.status == "cancelled":
         return []
     if is_failure(result):
-        ids = [f"{name}_last_failure_0"] + ([f"{name}_last_0"] if result.interval_ms == INTERVAL_OF_ONCE else [])
+        ids = [name + LAST_FAILURE] + ([name + LAST] if result.interval_ms == INTERVAL_OF_ONCE else [])
     elif result.interval_ms > 0:
         ids = [operation_key(name, result.operation, result.interval_ms)]
     else:
-        ids = [f"{name}_last_0"]
+        ids = [name + LAST]
     common = _attributes(result, node, traits)
     found = [{"id": each, **common} for each in ids]
     if ARRIVES_FROM in result.meta:
@@ -193,23 +180,25 @@ def pending_entry(order: RunOperation, node: str, number: int, now_s: int) -> di
     name = order.resource.id
     key = operation_key(name, order.operation, order.interval_ms)
     return {
-        "id": key if order.interval_ms or order.operation in ("promote", "migrate_to") else f"{name}_last_0",
+        "id": key if order.interval_ms or order.operation in ("promote", "migrate_to") else name + LAST,
         "operation_key": key,
         "operation": order.operation,
         "crm-debug-origin": UNDER_WAY,
         "crm_feature_set": FEATURE_SET,
         "transition-key": order.user_data,
-        "transition-magic": f"-1:{RC_UNKNOWN};{order.user_data}",
+        "transition-magic": transition_magic(Execution.PENDING, UNKNOWN_RESULT, order.user_data),
         "exit-reason": "",
         "on_node": node,
         "call-id": str(number),
-        "rc-code": str(RC_UNKNOWN),
+        "rc-code": str(UNKNOWN_RESULT),
         "op-status": "-1",
         "interval": str(order.interval_ms),
         "last-rc-change": str(now_s),
         "exec-time": "0",
         "queue-time": "0",
-        "op-digest": digest(digested(order.parameters, order.meta, order.interval_ms)),
+        "op-digest": operation_digest(
+            digested_parameters(order.parameters, order.interval_ms, order.meta.get("timeout"))
+        ),
         **_migration(order.operation, order.meta),
     }
 
@@ -239,14 +228,14 @@ def recorded_task(result: OperationResult) -> str:
 def _attributes(result: OperationResult, node: str, traits: AgentTraits | None) -> dict[str, str]:
     status = STATUS_CODES[result.status]
     task = recorded_task(result)
-    parameters = digested(result.parameters, result.meta, result.interval_ms)
+    parameters = digested_parameters(result.parameters, result.interval_ms, result.meta.get("timeout"))
     return {
         "operation_key": operation_key(result.resource.id, task, result.interval_ms),
         "operation": task,
-        "crm-debug-origin": "crmd",
+        "crm-debug-origin": RESULT,
         "crm_feature_set": FEATURE_SET,
         "transition-key": result.user_data,
-        "transition-magic": f"{status}:{result.rc};{result.user_data}",
+        "transition-magic": transition_magic(status, result.rc, result.user_data),
         "exit-reason": _NOT_XML.sub("?", result.exit_reason)[:MAX_EXIT_REASON],
         "on_node": node,
         "call-id": str(result.call_id),
@@ -256,7 +245,7 @@ def _attributes(result: OperationResult, node: str, traits: AgentTraits | None) 
         "last-rc-change": str(result.last_rc_change_s),
         "exec-time": str(result.exec_ms),
         "queue-time": str(result.queue_ms),
-        "op-digest": digest(parameters),
+        "op-digest": operation_digest(parameters),
         **_migration(result.operation, result.meta),
         **_traits_digests(parameters, traits, result.interval_ms),
     }
@@ -269,29 +258,6 @@ def _migration(operation: str, meta: Mapping[str, str]) -> dict[str, str]:
     return {**ends, "crm-debug-origin": ANNOUNCED} if ANNOUNCED in meta else ends
 
 
-def digested(parameters: Mapping[str, str], meta: Mapping[str, str], interval_ms: int) -> dict[str, str]:
-    """The parameters that count: all but bookkeeping, and for a recurring operation also its timeout."""
-    kept = {
-        name: value
-        for name, value in parameters.items()
-        if name not in NEVER_IN_DIGEST and not name.startswith("CRM_meta_")
-    }
-    if interval_ms > 0 and "timeout" in meta:
-        kept["CRM_meta_timeout"] = meta["timeout"]
-    return kept
-
-
-def digest(parameters: Mapping[str, str]) -> str:
-    """MD5 of ` <parameters a="…"/>\\n` with the names in order (not a secret: the CIB's form demands MD5)."""
-    inner = "".join(f" {name}={_quoted(parameters[name])}" for name in sorted(parameters))
-    text = f" <parameters{inner}/>\n"
-    return hashlib.md5(text.encode(), usedforsecurity=False).hexdigest()
-
-
-def _quoted(value: str) -> str:
-    return quoteattr(value, {"\n": "&#10;", "\t": "&#9;", "\r": "&#13;", '"': "&quot;"})
-
-
 def _traits_digests(parameters: Mapping[str, str], traits: AgentTraits | None, interval_ms: int) -> dict[str, str]:
     """op-restart-digest and op-secure-digest, which need the agent's meta-data.
 
@@ -301,15 +267,10 @@ def _traits_digests(parameters: Mapping[str, str], traits: AgentTraits | None, i
         return {}
     found: dict[str, str] = {}
     if traits.reloads and traits.reloadable and not interval_ms:
-        fixed = [name for name in traits.parameters if name not in traits.reloadable]
-        found["op-force-restart"] = _listed(fixed)
-        found["op-restart-digest"] = digest({n: v for n, v in parameters.items() if n not in traits.reloadable})
-    private = sorted({*traits.private, *(n for n in ALWAYS_SECRET if n in traits.parameters)})
-    if private:
-        found["op-secure-params"] = _listed(private)
-        found["op-secure-digest"] = digest({n: v for n, v in parameters.items() if n not in private})
+        fixed = name_list(name for name in traits.parameters if name not in traits.reloadable)
+        found["op-force-restart"] = fixed
+        found["op-restart-digest"] = operation_digest(restart_parameters(parameters, fixed))
+    if private := name_list(sorted({*traits.private, *(n for n in ALWAYS_SECRET if n in traits.parameters)})):
+        found["op-secure-params"] = private
+        found["op-secure-digest"] = operation_digest(public_parameters(parameters, private))
     return found
-
-
-def _listed(names: list[str]) -> str:
-    return f" {'  '.join(names)} " if names else ""

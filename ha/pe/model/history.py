@@ -1,62 +1,32 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""An entry of the operation history, and the codes in it.
-
-Sources: OCF resource agent API 1.1 (exit codes); Pacemaker's published execution status codes.
-"""
+"""The operation history as the scheduler holds it. Its formats and codes are in `ha.cib.language.history`."""
 
 from __future__ import annotations
 
-from enum import IntEnum
-
 from ha.cib.language.element import Element
+from ha.cib.language.history import ANNOUNCED as ANNOUNCED
+from ha.cib.language.history import ARRIVAL as ARRIVAL
+from ha.cib.language.history import DEGRADED as DEGRADED
+from ha.cib.language.history import DEGRADED_PROMOTED as DEGRADED_PROMOTED
+from ha.cib.language.history import FAILED_PROMOTED as FAILED_PROMOTED
+from ha.cib.language.history import INSUFFICIENT_PRIVILEGES as INSUFFICIENT_PRIVILEGES
+from ha.cib.language.history import INVALID_PARAMETER as INVALID_PARAMETER
+from ha.cib.language.history import JOIN as JOIN
+from ha.cib.language.history import MAX_EXIT_CODE as MAX_EXIT_CODE
+from ha.cib.language.history import NOT_CONFIGURED as NOT_CONFIGURED
+from ha.cib.language.history import NOT_INSTALLED as NOT_INSTALLED
+from ha.cib.language.history import NOT_RUNNING as NOT_RUNNING
+from ha.cib.language.history import OK as OK
+from ha.cib.language.history import RUNNING_PROMOTED as RUNNING_PROMOTED
+from ha.cib.language.history import UNDER_WAY as UNDER_WAY
+from ha.cib.language.history import UNIMPLEMENTED as UNIMPLEMENTED
+from ha.cib.language.history import UNKNOWN_RESULT as UNKNOWN_RESULT
+from ha.cib.language.history import Execution as Execution
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ha.pe.model.node import Node
     from ha.pe.model.resource import Resource
-
-OK = 0
-INVALID_PARAMETER = 2
-UNIMPLEMENTED = 3
-INSUFFICIENT_PRIVILEGES = 4
-NOT_INSTALLED = 5
-NOT_CONFIGURED = 6
-NOT_RUNNING = 7
-RUNNING_PROMOTED = 8
-FAILED_PROMOTED = 9
-DEGRADED = 190
-DEGRADED_PROMOTED = 191
-UNKNOWN_RESULT = 193
-"""Of an operation that is still under way."""
-MAX_EXIT_CODE = 255
-
-
-class Execution(IntEnum):
-    """How an operation ended, apart from what the agent answered."""
-
-    PENDING = -1
-    DONE = 0
-    CANCELLED = 1
-    TIMEOUT = 2
-    NOT_SUPPORTED = 3
-    ERROR = 4
-    ERROR_HARD = 5
-    ERROR_FATAL = 6
-    NOT_INSTALLED = 7
-    NOT_CONNECTED = 8
-    INVALID = 9
-    NO_FENCE_DEVICE = 10
-    NO_SECRETS = 11
-
-
-JOIN = "join"
-"""The crm-debug-origin of a node_state of one of our members. An empty lrm_resource there may still be active."""
-UNDER_WAY = "under-way"
-"""The crm-debug-origin of a pending operation that our crmd has recorded: it decides anew without waiting for it."""
-ARRIVAL = "arrival"
-"""The crm-debug-origin of a probe or stop after which the resource may have come by a live migration."""
-ANNOUNCED = "announced"
-"""That of a migrate_to or migrate_from whose target was told first, and the meta attribute that their orders have."""
 
 
 class Recorded:

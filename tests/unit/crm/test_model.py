@@ -7,6 +7,8 @@ import pytest
 from lxml import etree
 from msgspec.structs import replace
 
+from ha.cib.language.digests import digested_parameters, operation_digest
+from ha.cib.language.history import parse_transition_key
 from ha.cib.model.query import select
 from ha.cib.msg import Changed, Version
 from ha.crm.core.ground import MAX_WRITES
@@ -14,12 +16,9 @@ from ha.crm.core.traits import read_traits
 from ha.crm.model.change import AttributeChange, meaning_of
 from ha.crm.model.history import (
     counts_as_failure,
-    digest,
-    digested,
     entries,
     has_ended,
     is_failure,
-    parse_transition_key,
     pending_entry,
 )
 from ha.crm.model.priorities import priorities, weight_of
@@ -62,14 +61,14 @@ def result(
 
 
 def test_digests_are_those_of_the_agent_contract() -> None:
-    assert digest({"state": "/a", "fake": "x"}) == "0bc7c848f856e0cbe0dd2feeb0631c4c"
-    assert digest({}) == "f2317cad3d54cec5d7d7aa7d0bf35cf8"
+    assert operation_digest({"state": "/a", "fake": "x"}) == "0bc7c848f856e0cbe0dd2feeb0631c4c"
+    assert operation_digest({}) == "f2317cad3d54cec5d7d7aa7d0bf35cf8"
 
 
 def test_a_recurring_operation_has_its_timeout_in_the_digest() -> None:
     parameters = {"state": "/a", "CRM_meta_name": "x", "id": "1", "on_node": "n1"}
-    assert digested(parameters, {"timeout": "5000"}, 0) == {"state": "/a"}
-    assert digested(parameters, {"timeout": "5000"}, 10_000) == {"state": "/a", "CRM_meta_timeout": "5000"}
+    assert digested_parameters(parameters, 0, "5000") == {"state": "/a"}
+    assert digested_parameters(parameters, 10_000, "5000") == {"state": "/a", "CRM_meta_timeout": "5000"}
 
 
 @pytest.mark.parametrize(
@@ -152,7 +151,8 @@ def test_digests_by_meta_data() -> None:
     names = ("fake", "passwd", "state")
     traits = AgentTraits(parameters=names, reloadable=("fake",), private=("passwd",), reloads=True)
     entry = entries(result("start"), "n1", traits)[0]
-    assert entry["op-force-restart"] == " passwd  state " and entry["op-restart-digest"] == digest({"state": "/a"})
+    assert entry["op-force-restart"] == " passwd  state "
+    assert entry["op-restart-digest"] == operation_digest({"state": "/a"})
     assert entry["op-secure-params"] == " passwd "
 
 

@@ -136,7 +136,7 @@ def _only_private_changed(resource: Resource, operation: Element, digests: Diges
         resource.cluster.sanitized
         and digests.match is not Match.SAME
         and recorded is not None
-        and digests.secure == recorded
+        and digests.matches_secure(recorded)
     )
 
 

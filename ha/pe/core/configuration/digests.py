@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Digests of an operation's parameters: did the definition change since it was done?
+"""Compares the digests in the history with the configuration: did a definition change since the operation ran?
 
-The history keeps digests of all parameters, of those whose change needs a restart, and of those that are not
-private. A digest is the MD5 of the parameters as one XML element with sorted attributes.
+The digests themselves are defined in `ha.cib.language.digests`.
 """
 
 from __future__ import annotations
@@ -12,11 +11,24 @@ from enum import IntEnum
 from functools import lru_cache
 from types import MappingProxyType
 
+from ha.cib.language.digests import (
+    META_PREFIX,
+    TIMEOUT,
+    digested_attributes,
+    digested_parameters,
+    matches,
+    operation_digest,
+    public_parameters,
+    restart_parameters,
+)
+from ha.cib.language.digests import xml_attribute as xml_attribute
 from ha.cib.language.element import Element
+from ha.cib.language.history import OUR_ORIGINS
 from ha.cib.language.values import MEMO_SIZE, compare_versions, integer
 from ha.pe.core.configuration.operations import (
     find_operation,
     is_fencing_class,
+    is_probe,
     operation_meta,
     operation_parameters,
     parameters,
@@ -25,15 +37,12 @@ from ha.pe.model.cluster import FEATURE_SET
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 
-_PRIVATE_BY_DEFAULT = ("passwd", "password", "user")
+_PRIVATE_BY_DEFAULT = "passwd password user"
 _FENCE_PARAMETERS = frozenset((
     "provides", "stonith-timeout", "pcmk_action_limit", "pcmk_delay_base", "pcmk_delay_max", "pcmk_host_argument",
     "pcmk_host_check", "pcmk_host_list", "pcmk_host_map",
 ))  # fmt: skip
-_NOT_PARAMETERS = frozenset((
-    "id", "crm_feature_set", "op-digest", "on_node", "on_node_uuid", "pcmk_external_ip",
-))  # fmt: skip
-_META = "CRM_meta_"
+digest, operation_parameters_of = operation_digest, digested_attributes
 _OTHER = "other"
 """Stands for a digest that no parameters have."""
 _SECURE_OF_ALL_SINCE = "3.16.0"
@@ -50,50 +59,30 @@ class Match(IntEnum):
 
 
 class Digests:
-    __slots__ = ("everything", "match", "restart", "secure")
+    """The digests of an operation as it is configured now, each beside the parameters that it covers."""
 
-    def __init__(self, match: Match, everything: str) -> None:
+    __slots__ = ("everything", "match", "parameters", "public_parameters", "restart", "restart_parameters", "secure")
+
+    def __init__(self, match: Match, parameters: dict[str, str]) -> None:
         self.match = match
-        self.everything = everything
+        self.parameters = parameters
+        self.everything = operation_digest(parameters)
+        self.restart_parameters: dict[str, str] = {}
         self.restart: str | None = None
+        self.public_parameters: dict[str, str] = {}
         self.secure: str | None = None
+
+    def matches_secure(self, recorded: str) -> bool:
+        """Return True if only private parameters differ from those of the op-secure-digest `recorded`."""
+        # Release 0.1.0 included the timeout of a recurring operation.
+        timeout = {TIMEOUT: self.parameters[TIMEOUT]} if TIMEOUT in self.parameters else {}
+        return matches(recorded, self.public_parameters) or matches(recorded, self.public_parameters | timeout)
 
 
 @lru_cache(maxsize=MEMO_SIZE)
 def meta_name(name: str) -> str:
     """The name under which an agent is told a meta-attribute."""
-    return _META + name.replace("-", "_")
-
-
-@lru_cache(maxsize=MEMO_SIZE)
-def xml_attribute(value: str) -> str:
-    """`value` escaped for an XML attribute."""
-    if value.isalnum():
-        return value
-    value = value.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;").replace('"', "&quot;")
-    if not value.isprintable():
-        value = "".join(f"&#x{ord(c):02X};" if ord(c) < 32 or ord(c) == 127 else c for c in value)
-    return value
-
-
-def digest(attributes: dict[str, str]) -> str:
-    from hashlib import md5  # few commands that read a cluster compare parameters
-
-    inner = "".join(f' {name}="{xml_attribute(attributes[name])}"' for name in sorted(attributes))
-    return md5(f" <parameters{inner}/>\n".encode(), usedforsecurity=False).hexdigest()
-
-
-def _parameters_only(attributes: dict[str, str], keep_timeout: bool) -> dict[str, str]:
-    kept = {k: v for k, v in attributes.items() if not k.startswith(_META) and k not in _NOT_PARAMETERS}
-    timeout = attributes.get("CRM_meta_timeout")
-    if keep_timeout and timeout is not None:
-        kept["CRM_meta_timeout"] = timeout
-    return kept
-
-
-def operation_parameters_of(attributes: dict[str, str]) -> dict[str, str]:
-    """What of an action's attributes counts: its parameters, and the timeout if it recurs."""
-    return _parameters_only(attributes, (integer(attributes.get("CRM_meta_interval")) or 0) != 0)
+    return META_PREFIX + name.replace("-", "_")
 
 
 def is_fence_parameter(name: str) -> bool:
@@ -127,32 +116,27 @@ def calculate(
     for name, value in operation_meta(resource, node, task, interval, config).items():
         if "#" not in name and ":" not in name:
             attributes.setdefault(meta_name(name), value)
-    everything = operation_parameters_of(attributes)
-    result = Digests(Match.RESTART if interval == 0 and own else Match.SAME, digest(everything))
+    everything = digested_attributes(attributes)
+    result = Digests(Match.RESTART if interval == 0 and own else Match.SAME, everything)
     if with_secure:
-        result.secure = digest(_without_private(resource, everything, plain, operation))
+        result.public_parameters = _without_private(resource, everything, plain, operation)
+        result.secure = operation_digest(result.public_parameters)
     if operation is not None and (with_restart or operation.get("op-restart-digest") is not None):
-        restart = everything
-        names = operation.get("op-force-restart")
-        if names is not None:
-            wanted = set(names.split(" "))
-            restart = {name: value for name, value in everything.items() if name in wanted}
-        result.restart = digest(restart)
+        result.restart_parameters = restart_parameters(everything, operation.get("op-force-restart"))
+        result.restart = operation_digest(result.restart_parameters)
     return result
 
 
 def _without_private(
     resource: Resource, everything: dict[str, str], plain: dict[str, str], operation: Element | None
 ) -> dict[str, str]:
-    private: tuple[str, ...] = _PRIVATE_BY_DEFAULT
-    if operation is not None:
-        private = tuple((operation.get("op-secure-params") or "").split(" "))
+    private = _PRIVATE_BY_DEFAULT if operation is None else operation.get("op-secure-params") or ""
     version = (None if operation is None else operation.get("crm_feature_set")) or (
         resource.cluster.document.root.get("crm_feature_set") or FEATURE_SET
     )
     if compare_versions(version, _SECURE_OF_ALL_SINCE) >= 0:
-        return {name: value for name, value in _parameters_only(everything, False).items() if name not in private}
-    kept = {name: value for name, value in _parameters_only(plain, False).items() if name not in private}
+        return public_parameters(everything, private)
+    kept = public_parameters(digested_parameters(plain), private)
     if is_fencing_class(resource):
         kept = {name: value for name, value in kept.items() if not is_fence_parameter(name)}
     return kept
@@ -200,17 +184,42 @@ def compare_with_history(
     result = _cached(resource, task, interval, node, operation, resource.cluster.sanitized, marked_for_restart)
     recorded = operation.get("op-digest")
     restart = _OTHER if marked_for_restart else operation.get("op-restart-digest")
+    is_ours = operation.get("crm-debug-origin") in OUR_ORIGINS
+    is_unchanged = recorded is not None and (
+        recorded == result.everything
+        or matches(recorded, result.parameters)
+        or (is_ours and is_probe(task, interval) and _is_unchanged_probe_of_0_1_0(resource, node, recorded))
+    )
+    if is_unchanged and is_ours and not marked_for_restart:
+        # The op-restart-digest of release 0.1.0 covers undeclared parameters, which op-force-restart does not list, so
+        # it cannot be computed again. It need not be: if no parameter has changed, none that needs a restart has.
+        result.match = Match.SAME
     # Another entry of the same operation may have been without one; what is not known is not different.
-    if restart is not None and result.restart is not None and result.restart != restart:
+    elif (
+        restart is not None
+        and result.restart not in (None, restart)
+        and not matches(restart, result.restart_parameters)
+    ):
         result.match = Match.RESTART
     elif recorded is None:
         result.match = Match.UNKNOWN
-    elif recorded != result.everything:
-        if not (interval == 0 and result.match is Match.RESTART):
-            result.match = Match.OTHER
-    else:
+    elif is_unchanged:
         result.match = Match.SAME
+    elif not (interval == 0 and result.match is Match.RESTART):
+        result.match = Match.OTHER
     return result
+
+
+def _is_unchanged_probe_of_0_1_0(resource: Resource, node: Node, recorded: str) -> bool:
+    """Return True if `recorded` is the op-digest that release 0.1.0 gave a probe of the resource as it is defined now.
+
+    That release read an interval such as 0.5s as 0, so its probes had the parameters of that recurring monitor.
+    """
+    for config in resource.operations:
+        if config.get("name") == "monitor" and (config.get("interval") or "").strip().startswith("0."):
+            given = operation_parameters(resource, config, node) | parameters(resource, node)
+            return matches(recorded, digested_parameters(given))
+    return False
 
 
 def compare_fence_device(resource: Resource, agent: str | None, node: Node) -> Digests:

@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The formats of the operation history (`lrm_rsc_op`): exit codes, operation keys, transition keys and magic.
+
+Sources: OCF resource agent API 1.1 (exit codes); Pacemaker's published execution status codes.
+"""
+
+from __future__ import annotations
+
+from collections import namedtuple
+from enum import IntEnum
+from functools import lru_cache
+
+from ha.cib.language.digits import number
+from ha.cib.language.values import MEMO_SIZE, integer
+
+OK = 0
+GENERIC_ERROR = 1
+INVALID_PARAMETER = 2
+UNIMPLEMENTED = 3
+INSUFFICIENT_PRIVILEGES = 4
+NOT_INSTALLED = 5
+NOT_CONFIGURED = 6
+NOT_RUNNING = 7
+RUNNING_PROMOTED = 8
+FAILED_PROMOTED = 9
+DEGRADED = 190
+DEGRADED_PROMOTED = 191
+UNKNOWN_RESULT = 193
+"""Of an operation that is still under way."""
+MAX_EXIT_CODE = 255
+WITHOUT_DEGRADATION = {DEGRADED: OK, DEGRADED_PROMOTED: RUNNING_PROMOTED}
+"""The exit code that each degraded one counts as."""
+
+
+class Execution(IntEnum):
+    """How an operation ended, apart from what the agent answered."""
+
+    PENDING = -1
+    DONE = 0
+    CANCELLED = 1
+    TIMEOUT = 2
+    NOT_SUPPORTED = 3
+    ERROR = 4
+    ERROR_HARD = 5
+    ERROR_FATAL = 6
+    NOT_INSTALLED = 7
+    NOT_CONNECTED = 8
+    INVALID = 9
+    NO_FENCE_DEVICE = 10
+    NO_SECRETS = 11
+
+
+JOIN = "join"
+"""The crm-debug-origin of a node_state of one of our members. An empty lrm_resource there may still be active."""
+UNDER_WAY = "under-way"
+"""The crm-debug-origin of a pending operation that our crmd has recorded: it decides anew without waiting for it."""
+ARRIVAL = "arrival"
+"""The crm-debug-origin of a probe or stop after which the resource may have come by a live migration."""
+ANNOUNCED = "announced"
+"""That of a migrate_to or migrate_from whose target was told first, and the meta attribute that their orders have."""
+RESULT = "crmd"
+"""The crm-debug-origin of any other result that our crmd has recorded."""
+OUR_ORIGINS = frozenset((RESULT, UNDER_WAY, ARRIVAL, ANNOUNCED))
+
+LAST = "_last_0"
+"""The id of a resource's latest non-recurring operation is the resource's id and this suffix."""
+LAST_FAILURE = "_last_failure_0"
+"""The same for its latest failure."""
+
+_UNDERSCORED = ("migrate_from", "migrate_to")
+_NOTIFY_PREFIXES = ("pre_notify", "post_notify", "confirmed-pre_notify", "confirmed-post_notify")
+
+
+def operation_key(resource_id: str, task: str, interval_ms: int = 0) -> str:
+    return f"{resource_id}_{task}_{interval_ms}"
+
+
+def notify_key(resource_id: str, notify_type: str | None, task: str | None) -> str:
+    return f"{resource_id}_{notify_type}_notify_{task}_0"
+
+
+@lru_cache(maxsize=MEMO_SIZE)
+def split_key(key: str) -> tuple[str, str, int] | None:
+    """(resource id, task, interval in ms) of an operation key, or None."""
+    head, _, interval = key.rpartition("_")
+    if not head or not interval.isdecimal():
+        return None
+    interval_ms = number(interval)
+    for task in _UNDERSCORED:
+        if head.endswith("_" + task):
+            return head[: -len(task) - 1], task, interval_ms
+    resource_id, _, task = head.rpartition("_")
+    if not resource_id:
+        return None
+    for prefix in _NOTIFY_PREFIXES:
+        if resource_id.endswith("_" + prefix):
+            return resource_id[: -len(prefix) - 1], f"{prefix}_{task}", interval_ms
+    return resource_id, task, interval_ms
+
+
+class TransitionKey(namedtuple("TransitionKey", "action_id transition_id target_rc te_uuid")):
+    """`ACTION:TRANSITION:TARGET_RC:UUID`: which action of which graph of which DC, and the exit code it expects."""
+
+    __slots__ = ()
+    action_id: int
+    transition_id: int
+    target_rc: int
+    te_uuid: str
+
+    def __str__(self) -> str:
+        return f"{self.action_id}:{self.transition_id}:{self.target_rc}:{self.te_uuid}"
+
+
+def parse_transition_key(text: str | None) -> TransitionKey | None:
+    """Return None if `text` is not a valid transition key."""
+    parts = (text or "").split(":", 3)
+    if len(parts) != 4:
+        return None
+    action_id, transition_id, target_rc = integer(parts[0]), integer(parts[1]), integer(parts[2])
+    if action_id is None or transition_id is None or target_rc is None:
+        return None
+    return TransitionKey(action_id, transition_id, target_rc, parts[3])
+
+
+def transition_magic(execution: int, exit_code: int, transition_key: str) -> str:
+    """Return `EXECUTION:EXIT_CODE;TRANSITION_KEY`: an outcome, together with the action that it belongs to."""
+    return f"{execution:d}:{exit_code};{transition_key}"
+
+
+def key_of_magic(magic: str | None) -> TransitionKey | None:
+    """Return the transition key within a transition magic, or None if it has no valid one."""
+    return parse_transition_key((magic or "").partition(";")[2])
