@@ -8,7 +8,7 @@
   wait. `takeover-grace=auto` is the detection skew, a worker that hangs on the cut-off node when it should stop, and
   the longest ordered chain of stops by timeouts; and not less than stonith-watchdog-timeout: then a node that fences
   itself has been reset, whatever became of its stops. 0 is the operator's explicit choice to risk two copies, warned
-  of.
+  of. Under no-quorum-policy=ignore the lost node stops nothing, so `auto` is only the wait for its watchdog.
 * A node that would not stop what it runs (maintenance, no-quorum-policy=freeze) is not covered by any grace: what ran
   there waits until it is back, or confirmed down. The status says so, also to the next DC. So do single resources that
   were not managed or were blocked when it was lost, and what hangs together with them; the others move after the grace.
@@ -102,7 +102,17 @@ class TakeoverGrace:
             return configuration.takeover_grace_ms
         chain_ms = max(each.stop_chain_ms for each in (self._in_force(loss) if loss else [configuration]))
         stopped_ms = self._skew_ms + HUNG_WORKER_MS + max(chain_ms, pledged_ms)
-        return max(stopped_ms, wait_of(configuration.watchdog_wait_ms, self.crmd.lease.watchdog_timeout_ms or 0))
+        return max(stopped_ms, self._watchdog_wait_ms)
+
+    @property
+    def _watchdog_wait_ms(self) -> int:
+        return wait_of(self.crmd.ground.configuration.watchdog_wait_ms, self.crmd.lease.watchdog_timeout_ms or 0)
+
+    def _ignores_quorum(self, node: str) -> bool:
+        """Return True if the lost node runs on without quorum. One that was lost before the policy was set does not."""
+        pledge = self.crmd.status.copy.nodes[node].pledge
+        is_committed = pledge is None or pledge.policy == "ignore"
+        return is_committed and self.crmd.ground.configuration.no_quorum_policy == "ignore"
 
     def review(self) -> None:
         """The DC, whenever it has read the CIB or the view changed: who of the status is not in the view?"""
@@ -153,6 +163,8 @@ class TakeoverGrace:
         it has the answers."""
         if self.crmd.ground.configuration.takeover_grace_ms is not None:
             return self.grace_ms()
+        if self._ignores_quorum(node):
+            return self._watchdog_wait_ms
         if not loss.grace_ms:
             record = self.crmd.status.copy.nodes[node]
             before, pledged_ms = record.attributes.get("awaited_ms", ""), (record.pledge or Pledge()).stops_ms
@@ -185,15 +197,18 @@ class TakeoverGrace:
         left_running = self._left_running(node, loss)
         if left_ms <= 0:
             self.crmd.migrations.source_is_down(node)
-            self._over(node, f"takeover grace of {grace_ms} ms is over", left_running)
+            why = f"takeover grace of {grace_ms} ms is over"
+            if not grace_ms and self.crmd.ground.configuration.takeover_grace_ms is None:
+                why = "with no-quorum-policy=ignore there is no stop to wait for; it may still run its resources"
+            self._over(node, why, left_running)
             return
         self.waiting[node] = until
         self.context.arm(f"grace/{node}", left_ms)
         self._await(node, GRACE, left_running, grace_ms)
+        by_then = "" if self._ignores_quorum(node) else ", when it must have stopped them itself"
         self.context.note(
             "notice",
-            f"{node} is lost; without fencing its resources move only in {left_ms} ms (takeover-grace), when it must "
-            "have stopped them itself",
+            f"{node} is lost; without fencing its resources move only in {left_ms} ms (takeover-grace){by_then}",
         )
 
     def _await(self, node: str, why: str, left_running: tuple[str, ...] = (), grace_ms: int = 0) -> bool:
