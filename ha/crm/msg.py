@@ -27,6 +27,17 @@ class GetState(Message, frozen=True, kw_only=True):
     node: str = ""
 
 
+class RestartLoop(msgspec.Struct, frozen=True, kw_only=True):
+    """A resource that keeps restarting on a node."""
+
+    resource_id: str
+    node: str
+    restarts: int
+    within_ms: int
+    failed_operation: str
+    """The operation whose failure preceded the last restart; "" if nothing had failed."""
+
+
 class State(Message, frozen=True, kw_only=True):
     """`fsm` is S_IDLE, S_TRANSITION_ENGINE ...; `dc` is "" when there is none; `idle` when nothing is left to do.
 
@@ -41,6 +52,7 @@ class State(Message, frozen=True, kw_only=True):
     transition_id: int = 0
     version: Version | None = None
     waits: tuple[str, ...] = ()
+    restart_loops: tuple[RestartLoop, ...] = ()
 
 
 class Cleanup(Message, frozen=True, kw_only=True):

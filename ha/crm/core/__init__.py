@@ -8,6 +8,7 @@ join            how the others become its members
 ground          the DC's CIB: leading it, writing, hearing of changes
 status          who is in and what ran where, into the CIB
 failures        fail counts, through attrd
+restarts        which resources keep restarting
 cold_start      how long the first nodes wait for the others
 takeover_grace  when a node that fell out counts as lost (P1)
 pledges         what it stops until then (P1)

@@ -35,6 +35,7 @@ from ha.crm.core.migrations import Migrations
 from ha.crm.core.orders import Orders
 from ha.crm.core.pledges import Pledges
 from ha.crm.core.requests import Requests
+from ha.crm.core.restarts import Restarts
 from ha.crm.core.scheduling import Scheduling
 from ha.crm.core.shutdown import QUESTION, Shutdown
 from ha.crm.core.status import StatusKeeper
@@ -94,6 +95,7 @@ class Crmd:
         self.ground = Ground(self)
         self.status = StatusKeeper(self)
         self.failures = Failures(self)
+        self.restarts = Restarts()
         self.takeover_grace = TakeoverGrace(self)
         self.pledges = Pledges(self)
         self.departures = Departures(self)
@@ -283,6 +285,7 @@ class Crmd:
             self.join,
             self.status,
             self.failures,
+            self.restarts,
             self.fencing,
             self.takeover_grace,
             self.clean_ups,
@@ -390,6 +393,8 @@ class Crmd:
         for order in self.transition.still_starting(node, result.resource.id):
             self.status.record_order(node, order)
         failed = is_failure(result)
+        if new:
+            self.restarts.on_result(node, result, self.context.now, self.ground.configuration.recheck_interval_ms)
         if new and failed:
             self.timeline.failed(node, result)
             self.failures.count(node, result)
