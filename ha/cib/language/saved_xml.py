@@ -145,8 +145,14 @@ def _decode(data: bytes, encoding: str) -> str:
 
 
 def _valid_utf8(data: bytes) -> bytes:
-    if data.isascii():
-        return data
+    try:
+        data.decode()
+    except UnicodeDecodeError:
+        return _with_comments_escaped(data)
+    return data
+
+
+def _with_comments_escaped(data: bytes) -> bytes:
     view, pieces, at = memoryview(data), [], 0
     for comment in re.finditer(rb"(?s)<!--.*?(?:-->|\Z)|\Z", data):
         try:

@@ -324,7 +324,7 @@ def read_cib(root: Root, program: str) -> bytes:
     """The CIB that the environment chooses, whole. Raises SourceError."""
     path = chosen_file()
     if path is not None:
-        return read_file(path)
+        return open_cib(root, program).read()
     live = connect(root, program)
     try:
         return live.read()
