@@ -20,6 +20,8 @@ from pathlib import Path
 
 from lxml import etree
 
+from ha.cib.language import parse as xml_reader
+from ha.cib.language import saved_xml
 from ha.cib.language.parse import parse
 from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document, attributes_of
@@ -31,7 +33,6 @@ from ha.pe.core.kept.model import KeptModel
 from ha.pe.core.reading import read
 from ha.pe.core.stages import decide
 from ha.pe.io.collector import paused_collector
-from ha.pe.model import document as document_model
 from tests.unit.pe.small_cib import WITH_TIMEOUT, WITHOUT_PARAMETERS
 
 NOW_S = 1_700_000_000
@@ -41,7 +42,8 @@ DIFFS = 3
 def main(arguments: Sequence[str]) -> int:
     path, *kinds = arguments
     began = time.monotonic()
-    document_model.MAX_CIB_BYTES = 1 << 30  # Larger than any cluster's; to see how time and memory grow.
+    # Larger than any cluster's; to see how time and memory grow.
+    xml_reader.MAX_DOCUMENT_BYTES = saved_xml.MAX_DOCUMENT_BYTES = 1 << 30
     text = Path(path).read_bytes()
     told: dict[str, object] = {"spans": spans(text), "diffs": {}}
     usage = resource.getrusage(resource.RUSAGE_SELF)

@@ -29,7 +29,7 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
-from ha.pe.model.document import MAX_CIB_BYTES
+from ha.cib.language.limits import MAX_DOCUMENT_BYTES
 
 VISIBLE = Path(__file__).resolve().parents[3] / "shared" / "conformance"
 """Where the generator and the cases are, if they are here at all."""
@@ -106,7 +106,7 @@ def measure(size: str, scenario: str, kinds: Sequence[str], peer: str | None, so
     subprocess.run([sys.executable, str(source / "generate_cibs.py"), *arguments], check=True)
     theirs = from_file((peer,), cib, folder / "theirs.xml") if peer else None
     # What no cluster of ours would take, crm_simulate refuses: the process that times its own decisions stands for it.
-    refused = cib.stat().st_size > MAX_CIB_BYTES
+    refused = cib.stat().st_size > MAX_DOCUMENT_BYTES
     ours = None if refused else from_file(OURS, cib, folder / "ours.xml")
     assert ours is None or ours.status == 0, f"{cib.name}: exit status {ours.status}"
     command = [sys.executable, "-m", "tests.bench._decisions", str(cib), *kinds]

@@ -17,11 +17,14 @@ def find_user(request: FindUser) -> User:
     """Whose rights `request` has. A uid without a name is called by its number. Raises OSError."""
     own = _name_of(request.uid)
     privileged = trusted_as_worker(Peer(0, request.uid, request.gid))
-    if privileged and request.wanted in ("", own, "root", CLUSTER_USER):
-        return User(request.wanted, privileged=True)
     if privileged:
-        return User(request.wanted, _groups_of(request.wanted, None))
+        return User(own, privileged=True) if request.wanted == own else named_user(request.wanted)
     return User(own, _groups_of(own, request.gid))
+
+
+def named_user(name: str) -> User:
+    """Return the user that a privileged caller acts as. Without a name, the caller stays privileged."""
+    return User(name, privileged=True) if name in ("", "root", CLUSTER_USER) else User(name, _groups_of(name, None))
 
 
 def _name_of(uid: int) -> str:

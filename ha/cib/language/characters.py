@@ -6,3 +6,19 @@ from __future__ import annotations
 NOT_XML = "[\\x00-\\x08\\x0b\\x0c\\x0e-\\x1f\ud800-\udfff\ufffe\uffff]"
 """A character that it cannot, as a regular expression; compiled by who needs it, as commands load this. (The few that
 it cannot, not all but the many that it can: that one takes ten times as long to compile.)"""
+
+
+def name_of(character: str) -> str:
+    """Return a character's name for a message: `'&'`, or `U+00A0 (NO-BREAK SPACE)` if it could be mistaken."""
+    if "!" <= character <= "~":
+        return repr(character)
+    import unicodedata
+
+    name = unicodedata.name(character, "")
+    return f"U+{ord(character):04X} ({name})" if name else f"U+{ord(character):04X}"
+
+
+def unusual_character_note(text: str) -> str:
+    """Return a note that names the first character outside printable ASCII, to append to a message; or ""."""
+    unusual = next((character for character in text if not " " <= character <= "~"), None)
+    return "" if unusual is None else f"; it contains {name_of(unusual)}"

@@ -15,12 +15,16 @@ from lxml import etree
 from ha.cib.language.limits import MAX_DOCUMENT_BYTES
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.language.saved_xml import to_utf8, without_misleading_declaration
+from ha.cib.language.syntax_errors import line_of_stray_text, stray_text_fault, syntax_refusal
+from ha.escaping import printable
 
 __all__ = ["MAX_DOCUMENT_BYTES", "describe", "line_of", "parse", "parse_metadata", "parse_own"]
 
 MAX_DEPTH = 256
 """Nested elements, kept by libxml2; the deepest real ones (rules in sets in a group in a clone) stay under 20."""
 
+_LAST_COUNTED_LINE = 65535
+"""libxml2 gives this number to all later elements."""
 _texts = etree.XPath("//text()")
 _namespaced = etree.XPath("(//*[namespace-uri()] | //*[@*[namespace-uri()]])[1]")
 
@@ -56,11 +60,11 @@ def parse(data: bytes | str, is_own: bool = False, *, comments: bool = True) -> 
         data = to_utf8(data)
     if len(data) > MAX_DOCUMENT_BYTES:
         raise Refusal(Rc.DATA, f"the XML is {len(data)} bytes long; the limit is {MAX_DOCUMENT_BYTES}")
-    if b"<!DOCTYPE" in data or b"<!ENTITY" in data:
-        raise Refusal(Rc.DATA, "document types and entities are not accepted")
+    if (at := max(data.find(b"<!DOCTYPE"), data.find(b"<!ENTITY"))) >= 0:
+        raise Refusal(Rc.DATA, "document types and entities are not accepted", line=data.count(b"\n", 0, at) + 1)
     root = _tree(data, _parser if comments else _parser_without_comments)
     if not is_own:
-        _check_shape(root)
+        _check_shape(root, data)
         if b"xmlns" in data:  # declared and not used: each part would repeat it, until the CIB is read again
             etree.cleanup_namespaces(root)
     return root
@@ -83,11 +87,13 @@ def _tree(data: bytes, parser: etree.XMLParser) -> etree._Element:
     try:
         return etree.fromstring(data, parser)
     except (etree.XMLSyntaxError, ValueError) as error:
-        line = getattr(error, "lineno", 0) or 0
-        raise Refusal(Rc.DATA, f"not well-formed XML: {getattr(error, 'msg', None) or error}", line=line) from error
+        message, line = getattr(error, "msg", None) or str(error), getattr(error, "lineno", 0) or 0
+        if parser is _metadata_parser:  # it has text, which the search for the wrong character does not expect
+            raise Refusal(Rc.DATA, f"not well-formed XML: {message}", line=line) from error
+        raise syntax_refusal(data, message, line) from error
 
 
-def _check_shape(root: etree._Element) -> None:
+def _check_shape(root: etree._Element, data: bytes) -> None:
     """No namespaces and no text between elements: the CIB has neither, so they are mistakes.
 
     Blanks go. libxml2 keeps those of an empty element, and drops them once it has a child: such a CIB would have
@@ -102,8 +108,7 @@ def _check_shape(root: etree._Element) -> None:
         above = holder.getparent()
         if text.is_tail and above is not None:
             holder = above
-        rule = f"text {text.strip()[:40]!r} between elements"
-        raise Refusal(Rc.DATA, rule, describe(holder), line_of(holder))
+        raise Refusal(Rc.DATA, stray_text_fault(text), describe(holder), line_of_stray_text(data))
     strangers = cast("list[etree._Element]", _namespaced(root))
     if strangers:
         rule = "namespaces are not accepted"
@@ -111,8 +116,9 @@ def _check_shape(root: etree._Element) -> None:
 
 
 def line_of(element: etree._Element) -> int:
+    """Return the element's line, or 0 if it is not known."""
     line = element.sourceline
-    return line if isinstance(line, int) else 0
+    return line if isinstance(line, int) and line < _LAST_COUNTED_LINE else 0
 
 
 def describe(element: etree._Element) -> str:
@@ -120,4 +126,4 @@ def describe(element: etree._Element) -> str:
     if not isinstance(element.tag, str):
         return "comment"
     identity = element.get("id")
-    return f'<{element.tag} id="{identity}">' if identity is not None else f"<{element.tag}>"
+    return f'<{element.tag} id="{printable(identity)}">' if identity is not None else f"<{element.tag}>"

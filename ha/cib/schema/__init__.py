@@ -8,14 +8,15 @@ from functools import lru_cache
 
 from lxml import etree
 
-from ha.cib.model.schema import RNG, Schema
+from ha.cib.language.parse import parse_own
+from ha.cib.model.schema import Schema
+from ha.cib.model.schema_faults import RNG
 
 
 def _grammar(name: str) -> etree._Element:
     data = pkgutil.get_data(__name__, name)
     assert data is not None, name
-    parser = etree.XMLParser(remove_blank_text=True, remove_comments=True, resolve_entities=False, no_network=True)
-    root = etree.fromstring(data, parser)
+    root = parse_own(data)
     for include in root.findall(f"{RNG}include"):
         root.remove(include)
         root.extend(list(_grammar(include.get("href", ""))))
@@ -26,3 +27,13 @@ def _grammar(name: str) -> etree._Element:
 def load() -> Schema:
     """The one schema, read from the package and compiled once in a process."""
     return Schema(_grammar("cib.rng"))
+
+
+@lru_cache(maxsize=1)
+def load_lenient() -> Schema:
+    """Return the schema without our checks of times, booleans and ports, which Pacemaker's schema leaves free."""
+    grammar = _grammar("cib.rng")
+    for define in grammar.iterchildren(f"{RNG}define"):
+        if define.get("name") in ("interval", "boolean", "port"):
+            define[:] = [etree.Element(f"{RNG}text")]
+    return Schema(grammar)

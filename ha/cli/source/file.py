@@ -96,12 +96,16 @@ def _acl_user(name: str = "") -> User:
 
 
 def _visible_part(cib: Element) -> Element:
-    """Return the CIB as far as CIB_user may see it. Raises Refusal (4) if that is nothing."""
+    """Return the CIB as far as CIB_user may see it. Raises SourceError (4) if that is nothing."""
     if not os.environ.get("CIB_user"):
         return cib
-    from ha.cib.model.acl import seen_by
+    from ha.cib.model.acl import Permissions, is_judged
 
-    return seen_by(cib, _acl_user())
+    user = _acl_user()
+    visible = Permissions(cib, user).visible() if is_judged(cib, user) else cib
+    if visible is None:
+        raise SourceError(Exit.NO_PRIVILEGE, f"user {user.name!r} may see nothing of the CIB (ACLs are on)")
+    return visible
 
 
 def overwrite(path: Path, xml: bytes) -> None:

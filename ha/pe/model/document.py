@@ -4,14 +4,12 @@
 from __future__ import annotations
 
 from ha.cib.language.element import Element, children
+from ha.cib.language.references import References
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from lxml.etree import _Element as LxmlElement
 
-MAX_CIB_BYTES = 64 * 1024 * 1024
-"""Largest CIB accepted as bytes: 32 nodes x 1000 resources are 16 MB. Elements nested deeper than 256, and texts over
-10 MB, are refused by libxml2 as long as `huge_tree` is off."""
 SMALL_BYTES = 256 * 1024
 """Up to here it pays not to load lxml, which reads a megabyte 40 ms faster and takes 20 ms to load."""
 
@@ -23,11 +21,11 @@ class CibError(ValueError):
 class Document:
     """One CIB, read only."""
 
-    __slots__ = ("_by_id", "root")
+    __slots__ = ("resolve", "root")
 
     def __init__(self, root: Element) -> None:
         self.root = root
-        self._by_id: dict[tuple[str, str], Element] | None = None
+        self.resolve = References(root).resolve
 
     @classmethod
     def read(cls, cib: bytes | LxmlElement | Document) -> Document:
@@ -47,19 +45,6 @@ class Document:
             return self.root.find("status")
         return self.root.find(f"configuration/{name}")
 
-    def resolve(self, element: Element) -> Element | None:
-        """The element that an id-ref names (the element itself without one); None if it names nothing."""
-        reference = element.get("id-ref")
-        if reference is None:
-            return element
-        if self._by_id is None:
-            self._by_id = {}
-            for candidate in self.root.iter("*"):
-                identity = candidate.get("id")
-                if identity is not None:
-                    self._by_id.setdefault((candidate.tag, identity), candidate)
-        return self._by_id.get((element.tag, reference))
-
     def children(self, parent: Element, tag: str) -> list[Element]:
         """The children with `tag`, references followed."""
         found = []
@@ -71,8 +56,6 @@ class Document:
 
 
 def _parse(text: bytes) -> Element:
-    if len(text) > MAX_CIB_BYTES:
-        raise CibError(f"the CIB has {len(text)} bytes, more than {MAX_CIB_BYTES}")
     if len(text) <= SMALL_BYTES:
         from ha.pe.model import small_cib
 
@@ -83,18 +66,14 @@ def _parse(text: bytes) -> Element:
 
 def lxml_tree(text: bytes) -> LxmlElement:
     """What Document.read reads, for those who want to change it. Raises CibError."""
-    from lxml import etree
+    from ha.cib.language.parse import parse
+    from ha.cib.language.refusal import Refusal
+    from ha.cib.language.saved_xml import to_utf8
 
-    parser = etree.XMLParser(
-        remove_comments=True, remove_pis=True, resolve_entities=False, no_network=True, huge_tree=False
-    )
     try:
-        root = etree.fromstring(text, parser)
-    except etree.XMLSyntaxError as error:
-        raise CibError(f"not well-formed XML: {error}") from error
-    if root.getroottree().docinfo.internalDTD is not None:
-        raise CibError("a CIB has no document type declaration")
-    return root
+        return parse(to_utf8(text), is_own=True, comments=False)
+    except Refusal as refusal:
+        raise CibError(str(refusal)) from refusal
 
 
 def _without_comments(root: LxmlElement) -> LxmlElement:

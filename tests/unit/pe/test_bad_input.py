@@ -37,8 +37,9 @@ def test_what_is_no_cib_is_refused(text: bytes) -> None:
 
 
 def test_a_cib_over_the_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(document, "MAX_CIB_BYTES", 100)
-    with pytest.raises(CibError, match="more than 100"):
+    monkeypatch.setattr(document, "SMALL_BYTES", 0)
+    monkeypatch.setattr("ha.cib.language.saved_xml.MAX_DOCUMENT_BYTES", 100)
+    with pytest.raises(CibError, match="the limit is 100"):
         schedule(GOOD, NOW)
 
 

@@ -44,7 +44,7 @@ def test_the_same_is_decided_on_either_tree() -> None:
         (b"<cib", "not well-formed"),
         (b"<!DOCTYPE cib [<!ENTITY a 'b'>]><cib><configuration/></cib>", "document type"),
         (b"<cib><configuration>" + b"<a>" * 300 + b"</a>" * 300 + b"</configuration></cib>", "not well-formed.*depth"),
-        (b"<?xml version='1.0' encoding='no-such'?><cib/>", "not well-formed"),
+        (b"<?xml version='1.0' encoding='no-such'?><cib a='\xfc'/>", "unknown encoding 'no-such'"),
     ],
 )
 def test_what_the_small_parser_will_not_take_is_judged_by_lxml(text: bytes, complaint: str) -> None:
