@@ -86,6 +86,8 @@ def test_a_file_keeps_its_spelling():
         (("nodes-1", "#health-site"), "nodes-1-.health-site"),
         (("status-1", "master-db:0"), "status-1-master-db.0"),
         (("1", "a b"), "_1-a.b"),
+        (("größe", "状态"), "größe-状态"),
+        (("m²", "\u00a0\udcff"), "m.-.."),
     ],
 )
 def test_a_derived_id_is_valid(parts, expected):
