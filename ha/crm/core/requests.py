@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, TypeAlias
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.cib.language.history import LAST_FAILURE, operation_key
 from ha.cib.language.node_names import node_key
 from ha.crm.core.context import Context
 from ha.crm.core.waits import waits
-from ha.crm.model.history import operation_key
 from ha.crm.msg import (
     AddNode,
     Cleanup,
@@ -150,6 +150,7 @@ class Requests:
             transition_id=self.crmd.transition.number,
             version=self.crmd.ground.version,
             waits=waits(self.crmd),
+            restart_loops=self.crmd.restarts.loops(self.context.now),
         )
 
     def _clean_up(self, request: Cleanup) -> Done:
@@ -180,7 +181,7 @@ class Requests:
     def _has_failed(self, node: str, resource_id: str, request: Cleanup) -> bool:
         operations = self.crmd.status.copy.nodes[node].resources[resource_id].operations
         for number, entry in operations.items():
-            if number.endswith("_last_failure_0") or entry.get("op-status") not in ("0", "-1"):
+            if number.endswith(LAST_FAILURE) or entry.get("op-status") not in ("0", "-1"):
                 if request.operation and entry.get("operation") != request.operation:
                     continue
                 if request.interval_ms and entry.get("interval") != str(request.interval_ms):

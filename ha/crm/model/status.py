@@ -13,6 +13,7 @@ from typing import Literal, NamedTuple
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.language.history import LAST_FAILURE
 from ha.cib.language.parse import parse_own
 from ha.cib.language.values import boolean
 from ha.crm.model.history import call_id, changed_s
@@ -91,7 +92,7 @@ class NodeRecord(Struct):
             for element in history.iterfind("lrm_resources/lrm_resource"):
                 found = self.known[element.get("id", "")] = _read_resource(element)
                 self.newest = max(self.newest, *map(call_id, found.operations.values()), 0)
-                if f"{found.resource.id}_last_failure_0" in found.operations:
+                if f"{found.resource.id}{LAST_FAILURE}" in found.operations:
                     self.failed.add(found.resource.id)
         return self.known
 
@@ -101,7 +102,7 @@ class NodeRecord(Struct):
         resources = self.resources
         for name in sorted(self.failed & resources.keys()):
             operations = resources[name].operations
-            entry = operations.get(f"{name}_last_failure_0")
+            entry = operations.get(f"{name}{LAST_FAILURE}")
             if not entry or (entry.get("interval", "0") == "0" and entry.get("rc-code") in ("0", "8")):
                 continue
             if not any(_recovers(other, entry) for other in operations.values()):
@@ -231,7 +232,7 @@ class Status:
                 mine.operations[number] = attributes
                 if attributes.get("operation") == "migrate_to":
                     self._migrating.add((uname, resource.id))
-                if number.endswith("_last_failure_0"):
+                if number.endswith(LAST_FAILURE):
                     record.failed.add(resource.id)
                 record.newest = max(record.newest, call_id(attributes))
                 self._changed.setdefault(uname, {}).setdefault(resource.id, set()).add(number)
