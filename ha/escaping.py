@@ -22,10 +22,14 @@ def printable(text: str) -> str:
     return "".join(c if _is_harmless(c) else c.encode("unicode_escape").decode("ascii") for c in text)
 
 
+def printable_columns(line: str) -> str:
+    """Like `printable`, but keep tabs: for a line whose columns they separate."""
+    return "\t".join(map(printable, line.split("\t")))
+
+
 def printable_lines(text: str) -> str:
     """Like `printable`, but keep newlines and tabs: for text of several lines, such as an agent's output."""
-    lines = text.replace("\r\n", "\n").split("\n")
-    return "\n".join("\t".join(map(printable, line.split("\t"))) for line in lines)
+    return "\n".join(map(printable_columns, text.replace("\r\n", "\n").split("\n")))
 
 
 def _is_harmless(character: str) -> bool:

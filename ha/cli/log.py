@@ -8,6 +8,7 @@ from typing import get_args
 import click
 
 from ha.cli.exit_codes import Exit
+from ha.cli.output.people import echo
 from ha.ipc.client import Connection, NotConnected, TimedOut
 from ha.ipc.links import WORKERS
 from ha.logd.msg import GetLevels, Levels, Reopen, SetLevel
@@ -27,10 +28,10 @@ def ask(prefix: str | None, request: Message) -> Levels:
         with Connection.open(Root.choose(prefix), "logd", program="ha") as logd:
             answer = logd.ask(request, ASK_TIMEOUT_MS)
     except NotConnected as error:
-        click.echo(f"ha log: {error}", err=True)
+        echo(f"ha log: {error}", err=True)
         raise SystemExit(Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED) from error
     if not isinstance(answer, Levels):
-        click.echo(f"ha log: logd answered {type(answer).__name__}", err=True)
+        echo(f"ha log: logd answered {type(answer).__name__}", err=True)
         raise SystemExit(Exit.PROTOCOL)
     return answer
 
@@ -38,10 +39,10 @@ def ask(prefix: str | None, request: Message) -> Levels:
 def show(levels: Levels) -> None:
     for module, level in sorted(levels.levels.items()):
         dropped = levels.dropped.get(module, 0)
-        click.echo(f"{module or 'all':<12} {level:<9}" + (f" {dropped} lines dropped" if dropped else ""))
+        echo(f"{module or 'all':<12} {level:<9}" + (f" {dropped} lines dropped" if dropped else ""))
     for module, dropped in sorted(levels.dropped.items()):
         if module not in levels.levels and dropped:
-            click.echo(f"{module:<12} {'':<9} {dropped} lines dropped")
+            echo(f"{module:<12} {'':<9} {dropped} lines dropped")
 
 
 @click.group()
@@ -73,5 +74,5 @@ def reopen(prefix: str | None) -> None:
         with Connection.open(Root.choose(prefix), "logd", program="ha") as logd:
             logd.send(Reopen())
     except NotConnected as error:
-        click.echo(f"ha log: {error}", err=True)
+        echo(f"ha log: {error}", err=True)
         raise SystemExit(Exit.NOT_CONNECTED) from error

@@ -14,6 +14,7 @@ import msgspec
 from ha.ccm.msg import GetMembership, GoingOn, GoOnWithout, MembershipEvent
 from ha.cli import node as nodes_of_cluster
 from ha.cli.exit_codes import Exit
+from ha.cli.output.people import echo
 from ha.heartbeat.msg import AccusationLine, Accusations, GetAccusations
 from ha.ipc.client import Connection, NotConnected, TimedOut
 from ha.machine import Message
@@ -43,18 +44,18 @@ def why(node: str, prefix: str | None, output_as: str) -> None:
     """
     answer = _ask(prefix, node.lower())
     if node.lower() not in answer.known:
-        click.echo(f"ha membership: {node} is no node; there are {', '.join(sorted(answer.known))}", err=True)
+        echo(f"ha membership: {node} is no node; there are {', '.join(sorted(answer.known))}", err=True)
         raise SystemExit(Exit.NO_SUCH_OBJECT)
     if output_as == "json":
         click.echo(json.dumps(msgspec.to_builtins(answer), indent=2))
         return
-    click.echo(f"{node} is {answer.known[node.lower()]} now, as this node sees it")
+    echo(f"{node} is {answer.known[node.lower()]} now, as this node sees it")
     if not answer.lines:
         click.echo("nobody who is there has called it dead since their heartbeats started")
     for line in answer.lines:
         _show(line)
     if answer.silent:
-        click.echo(f"no answer from {', '.join(answer.silent)}: their evidence is missing")
+        echo(f"no answer from {', '.join(answer.silent)}: their evidence is missing")
 
 
 @membership.command(name="go-on-without")
@@ -78,13 +79,13 @@ def go_on_without(names: tuple[str, ...], prefix: str | None) -> None:
     _await_quorum(prefix, lost)
     membership = _asked(prefix, "ccm", lambda _: GetMembership())
     view = membership.view if isinstance(membership, MembershipEvent) else None
-    click.echo(f"{', '.join(view.names()) if view else 'this node'}: going on without {named}, with quorum")
+    echo(f"{', '.join(view.names()) if view else 'this node'}: going on without {named}, with quorum")
     deleted = [name for name in lost if view is not None and name not in view.votes]
     for name in deleted:
         _forget(prefix, name)
     if deleted:
-        click.echo(f"deleted: {', '.join(deleted)}; ha node add NAME lets a repaired or new machine in")
-    click.echo(f"what was configured while only {named} had quorum is lost: look the configuration through")
+        echo(f"deleted: {', '.join(deleted)}; ha node add NAME lets a repaired or new machine in")
+    echo(f"what was configured while only {named} had quorum is lost: look the configuration through")
 
 
 def _await_quorum(prefix: str | None, lost: tuple[str, ...]) -> None:
@@ -93,7 +94,7 @@ def _await_quorum(prefix: str | None, lost: tuple[str, ...]) -> None:
     while not _ask_ccm(prefix, GoOnWithout(nodes=lost)).done:
         if time.monotonic() >= deadline:
             reason = "not all nodes that are left have agreed yet (who cannot write its CIB does not): say it again"
-            click.echo(f"ha membership: {reason}", err=True)
+            echo(f"ha membership: {reason}", err=True)
             raise SystemExit(Exit.ERROR)
         time.sleep(AGREE_POLL_S)
 
@@ -102,7 +103,7 @@ def _ask_ccm(prefix: str | None, request: GoOnWithout) -> GoingOn:
     """A refusal ends the command."""
     answer = _asked(prefix, "ccm", lambda _: request)
     if not isinstance(answer, GoingOn) or answer.refused:
-        click.echo(f"ha membership: {getattr(answer, 'refused', 'ccm is of another version')}", err=True)
+        echo(f"ha membership: {getattr(answer, 'refused', 'ccm is of another version')}", err=True)
         raise SystemExit(Exit.ERROR)
     return answer
 
@@ -110,7 +111,7 @@ def _ask_ccm(prefix: str | None, request: GoOnWithout) -> GoingOn:
 def _confirm_down(prefix: str | None, name: str) -> None:
     fenced = _asked(prefix, "stonithd", lambda number: ConfirmFenced(request_id=number, target=name))
     if not isinstance(fenced, Fenced) or not fenced.ok:
-        click.echo(f"ha membership: stonithd does not take your word for it: stonith_admin --confirm {name}", err=True)
+        echo(f"ha membership: stonithd does not take your word for it: stonith_admin --confirm {name}", err=True)
         raise SystemExit(Exit.ERROR)
 
 
@@ -118,17 +119,17 @@ def _forget(prefix: str | None, name: str) -> None:
     """The DC may not have heard yet that the node is down, and refuses until then."""
     done = nodes_of_cluster.change(prefix, name, None, transient=(Exit.NOT_CONNECTED, Exit.ERROR))
     if done.rc not in (Exit.OK, Exit.NO_SUCH_OBJECT):
-        click.echo(f"ha membership: {name} is in the CIB yet ({done.reason}): ha node delete {name}", err=True)
+        echo(f"ha membership: {name} is in the CIB yet ({done.reason}): ha node delete {name}", err=True)
         raise SystemExit(done.rc)
 
 
 def _show(line: AccusationLine) -> None:
     at = datetime.fromtimestamp(line.at_ms / 1000).isoformat(" ", timespec="milliseconds")
-    click.echo(f"{at}  {line.accuser} called {line.node} dead: {line.evidence}")
+    echo(f"{at}  {line.accuser} called {line.node} dead: {line.evidence}")
     for link in line.links:
-        click.echo(f"    link {link}")
+        echo(f"    link {link}")
     if line.links:
-        click.echo(f"    {line.accuser} itself was at most {line.late_ms} ms late")
+        echo(f"    {line.accuser} itself was at most {line.late_ms} ms late")
 
 
 def _asked(prefix: str | None, worker: str, request: Callable[[str], Message]) -> object:
@@ -137,13 +138,13 @@ def _asked(prefix: str | None, worker: str, request: Callable[[str], Message]) -
         with Connection.open(Root.choose(prefix), worker, program="ha") as connection:
             return connection.ask(request(connection.new_request_id()), ASK_TIMEOUT_MS)
     except NotConnected as error:
-        click.echo(f"ha membership: {error}", err=True)
+        echo(f"ha membership: {error}", err=True)
         raise SystemExit(Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED) from error
 
 
 def _ask(prefix: str | None, node: str) -> Accusations:
     answer = _asked(prefix, "heartbeat", lambda _: GetAccusations(node=node))
     if not isinstance(answer, Accusations):
-        click.echo(f"ha membership: heartbeat answered {type(answer).__name__}", err=True)
+        echo(f"ha membership: heartbeat answered {type(answer).__name__}", err=True)
         raise SystemExit(Exit.PROTOCOL)
     return answer

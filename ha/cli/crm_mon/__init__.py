@@ -7,6 +7,8 @@ background      --daemonize
 external_agent  --external-agent
 sections        which parts are shown, and of what
 history         the operation history
+connectivity    what the attributes of ping resources mean
+fences          the fencing history
 bans            constraints that keep resources away
 text_report     for people
 html_report     the same as a page

@@ -7,10 +7,12 @@ import argparse
 import os
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from ha import __version__
-from ha.cli.crm_mon.sections import ALL, DEFAULT, SUMMARY, SectionError, Sections, chosen
+from ha.cib.language.node_names import is_same_node
+from ha.cli.crm_mon.fences import Fences
+from ha.cli.crm_mon.sections import ALL, DEFAULT, FENCING, SectionError, Sections, chosen
 from ha.cli.crm_mon.text_report import counted, report
 from ha.cli.exit_codes import Exit, words
 from ha.cli.fencing import history as fencing_history
@@ -19,6 +21,7 @@ from ha.cli.output.status_text import Style, resource_counts
 from ha.cli.source.cib import SourceError, chosen_file, read_cib
 from ha.cli.source.cluster import is_there, view_of
 from ha.cli.source.durations import DurationError, parse_duration
+from ha.escaping import printable
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError
 from ha.root import Root, RootError
@@ -27,10 +30,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import TextIO
 
-    from lxml.etree import _Element as Element
-
     from ha.cli.crm_mon.external_agent import ExternalAgent
-    from ha.stonith.msg import FenceEvent
 
 PROGRAM = "crm_mon"
 DEFAULT_INTERVAL_S = 5.0
@@ -42,6 +42,8 @@ def parser() -> argparse.ArgumentParser:
     p = argparse.ArgumentParser(prog=PROGRAM, description="Show the state of the cluster.", add_help=False,
                                 formatter_class=Help)  # fmt: skip
     p.add_argument("-?", "--help", "--help-all", action="help", help="show this help and exit")
+    topics = ("display", "additional", "deprecated", "output")
+    p.add_argument(*(f"--help-{topic}" for topic in topics), action="help", help=argparse.SUPPRESS)
     p.add_argument("-$", "--version", action="version", version=f"crm_mon (Heartbeat) {__version__}")
     p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
     mode = p.add_argument_group("mode")
@@ -54,11 +56,15 @@ def parser() -> argparse.ArgumentParser:
         "it finds what happened in its environment as CRM_notify_*",
     )  # fmt: skip
     mode.add_argument("-e", "--external-recipient", metavar="TEXT", default="", help="for it: CRM_notify_recipient")
+    mode.add_argument("-W", "--watch-fencing", action="store_true", help="call it for each fencing that ends, too")
+    mode.add_argument("-x", "--xml-file", metavar="FILE", help="show this CIB once, not the running cluster")
     mode.add_argument("-s", "--simple-status", action="store_true", help="one line and an exit code, for nagios")
     output = p.add_argument_group("output")
     output.add_argument("--output-as", choices=["console", "text", "xml", "html", "none"], default="console")
     output.add_argument("--output-to", metavar="FILE", default="-")
-    output.add_argument("-X", "--as-xml", action="store_true", help="the same as --output-as=xml")
+    output.add_argument("-X", "--as-xml", action="store_true", help="the older XML form: <crm_mon>, without <status>")
+    output.add_argument("--xml-legacy", action="store_true", help=argparse.SUPPRESS)
+    output.add_argument("--xml-simple-list", "--xml-substitute", action="store_true", help=argparse.SUPPRESS)
     output.add_argument("-h", "--as-html", metavar="FILE", help="the same as --output-as=html --output-to=FILE")
     output.add_argument("--html-title", metavar="TEXT", default="Cluster status", help="for --output-as=html")
     output.add_argument("--html-stylesheet", metavar="URI", default="", help="for --output-as=html")
@@ -77,15 +83,23 @@ def parser() -> argparse.ArgumentParser:
     show.add_argument("--node", metavar="NODE", help="this node alone, or those with this tag")
     show.add_argument("--resource", metavar="ID", help="this resource alone, or those with this tag")
     show.add_argument(
-        "-m", "--fence-history", nargs="?", const="2", default="1", choices=fencing_history.LEVELS, metavar="LEVEL",
+        "-m", "--fence-history", nargs="?", const="2", choices=fencing_history.LEVELS, metavar="LEVEL",
         help="fencing history: 0 none, 1 failures and what is under way (default without the option), 2 successes too "
         "(default without LEVEL), 3 everything",
     )  # fmt: skip
     show.add_argument("-V", "--verbose", action="count", default=0)
-    show.add_argument("-Q", "--quiet", action="store_true")
+    show.add_argument("-Q", "--quiet", action="store_true", help="leave out the times in the summary")
     # crmsh's `cluster wait_for_startup` gives a word too many, and Pacemaker's takes no notice.
     p.add_argument("ignored", nargs="*", help=argparse.SUPPRESS)
     return p
+
+
+class _TimingDetails(argparse.Action):
+    """Include the operations at this point of the command line, so that a later --exclude still applies."""
+
+    def __call__(self, parser: object, namespace: argparse.Namespace, values: object, option: object = None) -> None:
+        namespace.timing_details = True
+        namespace.changes = [*namespace.changes, (True, "operations")]
 
 
 def _add_sections(group: argparse._ArgumentGroup) -> None:
@@ -97,12 +111,13 @@ def _add_sections(group: argparse._ArgumentGroup) -> None:
                        type=lambda names: (False, names), help="leave these out")  # fmt: skip
     for short, name, part, text in (
         ("-f", "failcounts", "failcounts", "fail counts"),
-        ("-o", "operations", "operations", "the operation history"),
+        ("-o", "operations", "failcounts,operations", "the operation history"),
         ("-c", "tickets", "tickets", "tickets"),
         ("-A", "show-node-attributes", "attributes", "node attributes"),
     ):
         group.add_argument(short, f"--{name}", dest="changes", action="append_const", const=(True, part), help=text)
-    group.add_argument("-t", "--timing-details", action="store_true", help="the operation history with times")
+    group.add_argument("-t", "--timing-details", action=_TimingDetails, nargs=0, default=False,
+                       help="the operation history with times")  # fmt: skip
     group.add_argument("-D", "--hide-headers", dest="changes", action="append_const", const=(False, "summary"),
                        help="no summary")  # fmt: skip
     group.add_argument("-L", "--neg-locations", dest="changes", action="append", nargs="?", const=(True, "bans"),
@@ -115,9 +130,14 @@ def sections_of(options: argparse.Namespace, form: str) -> Sections:
 
     Raises SectionError.
     """
-    parts, bans = chosen(ALL if form == "xml" else DEFAULT, options.changes)
+    implied = [(False, "times")] if options.quiet else []
+    if options.fence_history == "0" or options.watch_fencing:
+        implied.append((False, "fencing"))
+    elif options.fence_history in ("2", "3"):
+        implied.append((True, "fencing"))
+    parts, bans = chosen(ALL if form == "xml" else DEFAULT, [*implied, *options.changes])
     return Sections(
-        parts=(parts | {"operations"} if options.timing_details else parts) - (SUMMARY if options.quiet else set()),
+        parts=parts,
         style=Style(inactive=options.inactive or form == "xml", detail=options.show_detail),
         group_by_node=options.group_by_node,
         brief=options.brief,
@@ -133,10 +153,12 @@ def narrowed(sections: Sections, options: argparse.Namespace, cluster: Cluster) 
     from copy import copy
 
     nodes = resources = None
-    if options.node is not None:
+    if options.node not in (None, "*"):
         tagged = cluster.tags.get(options.node, ())
-        nodes = frozenset(node.name for node in cluster.nodes if node.name == options.node or node.id in tagged)
-    if options.resource is not None:
+        nodes = frozenset(
+            node.name for node in cluster.nodes if is_same_node(node.name, options.node) or node.id in tagged
+        )
+    if options.resource not in (None, "*"):
         resources = frozenset({options.resource, *cluster.tags.get(options.resource, ())})
     found = copy(sections)
     found.style = copy(sections.style)
@@ -163,18 +185,23 @@ def main(argv: Sequence[str] | None = None) -> int:
     if options.external_agent and not os.access(options.external_agent, os.X_OK):
         print(f"{PROGRAM}: --external-agent: {options.external_agent} is no program", file=sys.stderr)
         return Exit.USAGE
+    if options.xml_file is not None:
+        os.environ["CIB_file"] = options.xml_file
+        os.environ.pop("CIB_shadow", None)
+        options.one_shot = True
     options.caller = _caller(options)
     if options.simple_status:
         return simple_status(root)
     request = list(argv if argv is not None else sys.argv[1:])
     if options.daemonize:
-        if (options.as_html or options.output_to) == "-":
-            print(f"{PROGRAM}: --daemonize needs a file: --as-html=FILE or --output-to=FILE", file=sys.stderr)
+        if (options.as_html or options.output_to) == "-" and not options.external_agent:
+            print(f"{PROGRAM}: --daemonize needs --as-html=FILE, --output-to=FILE or --external-agent", file=sys.stderr)
             return Exit.USAGE
         from ha.cli.crm_mon.background import keep_up_to_date
 
         keep_up_to_date(root, options.pid_file, interval_s, lambda: show_once(root, options, form, request))
-    if form == "console" and not options.one_shot and (chosen_file() is None or sys.stdout.isatty()):
+    is_once = options.one_shot or options.output_to != "-"
+    if form == "console" and not is_once and (chosen_file() is None or sys.stdout.isatty()):
         from contextlib import suppress
 
         with suppress(KeyboardInterrupt):
@@ -191,38 +218,15 @@ def _caller(options: argparse.Namespace) -> ExternalAgent | None:
     return ExternalAgent(os.path.abspath(options.external_agent), options.external_recipient)
 
 
-class Fences:
-    """The fence history to show. `error` says why there is none; a file has none, and no error."""
-
-    __slots__ = ("error", "events", "level")
-
-    def __init__(self, level: int = 0, events: tuple[FenceEvent, ...] = (), error: str = "") -> None:
-        self.level = level
-        self.events = events
-        self.error = error
-
-    @classmethod
-    def ask(cls, root: Root, options: argparse.Namespace, form: str) -> Fences:
-        level = fencing_history.FULL if form == "xml" else int(options.fence_history)
-        if level == 0 or chosen_file() is not None:
-            return cls()
-        try:
-            return cls(level, tuple(fencing_history.ask(root, PROGRAM)))
-        except fencing_history.HistoryError as error:
-            return cls(level, error=str(error))
-
-    def lines(self) -> list[str]:
-        if self.error:
-            return [f"Fencing History: not available ({self.error})"]
-        return list(fencing_history.lines(self.events, self.level))
-
-    def append_to(self, parent: Element) -> None:
-        """Nothing for a file; `status` other than absent when stonithd could not be asked."""
-        from lxml import etree
-
-        if self.level:
-            given = {"status": str(Exit.NOT_CONNECTED)} if self.error else {}
-            fencing_history.append_events(etree.SubElement(parent, "fence_history", given), self.events)
+def fences_of(root: Root, options: argparse.Namespace) -> Fences:
+    """Ask stonithd if its history is to be shown or watched, and pass new events to the external agent."""
+    is_watched = options.watch_fencing and options.caller is not None
+    if chosen_file() is not None or not (is_watched or options.sections.parts & FENCING):
+        return Fences()
+    fences = Fences.ask(root)
+    if is_watched and fences.events is not None:
+        options.caller.look_at_fencing(fences.events)
+    return fences
 
 
 def looked_at(root: Root, options: argparse.Namespace) -> Cluster:
@@ -241,7 +245,7 @@ def show_once(root: Root, options: argparse.Namespace, form: str, request: list[
         code, errors = error.code, [str(error)]
     except CibError as error:
         code, errors = Exit.DATA_ERROR, [str(error)]
-    fences = Fences.ask(root, options, form) if cluster is not None else Fences()
+    fences = fences_of(root, options) if cluster is not None else Fences()
     target = options.as_html or options.output_to
     try:
         if target == "-":
@@ -254,9 +258,9 @@ def show_once(root: Root, options: argparse.Namespace, form: str, request: list[
     except OSError as error:
         print(f"{PROGRAM}: {target}: {error.strerror}", file=sys.stderr)
         return Exit.CANNOT_CREATE
-    if form != "xml":
+    if form != "xml" or _is_legacy(options):
         for text in errors:
-            print(f"{PROGRAM}: {text}", file=sys.stderr)
+            print(f"{PROGRAM}: {printable(text)}", file=sys.stderr)
     return code
 
 
@@ -271,20 +275,28 @@ def print_result(
 
         result = XmlResult([PROGRAM, *request])
         if cluster is not None:
-            xml_report.report(result.root, cluster, sections, fences.append_to)
-        out.write(result.finish(code, words(code), errors))
+            xml_report.report(result.root, cluster, sections, fences)
+        out.write(xml_report.legacy(result.root) if _is_legacy(options) else result.finish(code, words(code), errors))
     elif form == "html" and cluster is not None:
         from ha.cli.crm_mon.html_report import page
 
         if options.html_cgi:
             print("Content-Type: text/html\n", file=out)
         refresh_s = round(parse_duration(options.interval)) if options.daemonize else 0
-        for line in page(report(cluster, sections, fences.lines()), title=options.html_title,
+        for line in page(_text(cluster, sections, options, fences), title=options.html_title,
                          stylesheet=options.html_stylesheet, refresh_s=refresh_s):  # fmt: skip
             print(line, file=out)
     elif form != "none" and cluster is not None:
-        for line in report(cluster, sections, fences.lines()):
+        for line in _text(cluster, sections, options, fences):
             print(line, file=out)
+
+
+def _is_legacy(options: argparse.Namespace) -> bool:
+    return bool(options.as_xml or options.xml_legacy)
+
+
+def _text(cluster: Cluster, sections: Sections, options: argparse.Namespace, fences: Fences) -> Iterator[str]:
+    return report(cluster, sections, fences.lines(sections.parts, is_full=options.fence_history == "3"))
 
 
 def simple_status(root: Root) -> int:
@@ -292,17 +304,20 @@ def simple_status(root: Root) -> int:
     try:
         cluster = view_of(read_cib(root, PROGRAM), int(time.time()))
     except (SourceError, CibError) as error:
-        print(f"CLUSTER CRIT: {error}")
+        print(f"CLUSTER CRIT: {printable(str(error))}")
         return NAGIOS_CRITICAL
-    offline = [node.name for node in cluster.nodes if not is_there(node)]
+    offline = [printable(node.name) for node in cluster.nodes if not is_there(node)]
     standby = [node.name for node in cluster.nodes if node.online and node.standby]
+    maintenance = [node for node in cluster.nodes if node.online and node.maintenance and not node.standby]
     if cluster.dc is None or offline:
         complaints = [" ".join(f"offline node: {name}" for name in offline)] if offline else []
         print(f"CLUSTER WARN: {', '.join(['No DC'] * (cluster.dc is None) + complaints)}")
         return Exit.ERROR if chosen_file() is None else Exit.OK
-    facts = [f"{counted(len(cluster.nodes) - len(standby), 'node')} online"]
+    facts = [f"{counted(len(cluster.nodes) - len(standby) - len(maintenance), 'node')} online"]
     if standby:
         facts.append(counted(len(standby), "standby node"))
+    if maintenance:
+        facts.append(counted(len(maintenance), "maintenance node"))
     facts.append(f"{counted(resource_counts(cluster)[0], 'resource instance')} configured")
     print(f"CLUSTER OK: {', '.join(facts)}")
     return Exit.OK
@@ -323,8 +338,8 @@ def watch(root: Root, options: argparse.Namespace, interval_s: float) -> None:
 def draw(root: Root, options: argparse.Namespace) -> None:
     try:
         cluster = looked_at(root, options)
-        fences = Fences.ask(root, options, "text")
-        text = "\n".join(report(cluster, narrowed(options.sections, options, cluster), fences.lines()))
+        fences = fences_of(root, options)
+        text = "\n".join(_text(cluster, narrowed(options.sections, options, cluster), options, fences))
     except (SourceError, CibError) as error:
-        text = f"{PROGRAM}: {error}"
+        text = printable(f"{PROGRAM}: {error}")
     print(f"{CLEAR_SCREEN}{text}", flush=True)

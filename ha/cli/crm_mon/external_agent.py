@@ -13,18 +13,23 @@ import queue
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from ha.cib.language.element import Element
 from ha.cib.language.values import integer
 from ha.cli.crm_mon.history import states_online
 from ha.cli.crm_mon.text_report import STATUS_WORDS
+from ha.cli.fencing.history import sentence
 from ha.cli.source.cluster import RC_WORDS
+from ha.escaping import printable
 from ha.pe.core.status.history_facts import expected_exit_code
 from ha.pe.model.cluster import Cluster
+from ha.stonith.msg import FenceEvent
 
 TIMEOUT_S = 30
 DONE, PENDING = "0", "-1"
+FENCING_FAILED = "-201"
+"""Pacemaker's generic error."""
 
 Result = tuple[str, str, str, str]
 """Node, operation key, call id and magic: the same in each entry that tells of one result."""
@@ -37,6 +42,7 @@ class ExternalAgent:
         self._path = path
         self._recipient = recipient
         self._seen: set[Result] | None = None
+        self._seen_fencing: set[FenceEvent] | None = None
         self._calls: queue.SimpleQueue[dict[str, str]] = queue.SimpleQueue()
         self._caller: threading.Thread | None = None
 
@@ -46,6 +52,19 @@ class ExternalAgent:
             for result in [result for result in found if result not in self._seen]:
                 self._calls.put({**found[result], "CRM_notify_recipient": self._recipient})
         self._seen = set(found)
+        self._start_calling()
+
+    def look_at_fencing(self, events: Sequence[FenceEvent]) -> None:
+        """Call the program for each fencing that has ended since the last look. `events` are newest first."""
+        ended = [event for event in reversed(events) if event.state != "pending"]
+        if self._seen_fencing is not None:
+            for event in ended:
+                if event not in self._seen_fencing:
+                    self._calls.put({**_fencing_variables(event, events), "CRM_notify_recipient": self._recipient})
+        self._seen_fencing = set(ended)
+        self._start_calling()
+
+    def _start_calling(self) -> None:
         if self._caller is None and not self._calls.empty():
             self._caller = threading.Thread(target=self._call, daemon=True)
             self._caller.start()
@@ -61,6 +80,14 @@ class ExternalAgent:
                 )  # fmt: skip
             except (OSError, subprocess.TimeoutExpired) as error:
                 print(f"crm_mon: --external-agent: {error}", file=sys.stderr)
+
+
+def _fencing_variables(event: FenceEvent, events: Sequence[FenceEvent]) -> dict[str, str]:
+    values = {
+        "node": event.target, "task": "st_notify_fence", "desc": sentence(event, events, full=True),
+        "rc": "0" if event.state == "success" else FENCING_FAILED, "target_rc": "0", "status": DONE,
+    }  # fmt: skip
+    return {f"CRM_notify_{name}": printable(text) for name, text in values.items()}
 
 
 def _results(cluster: Cluster) -> Iterator[tuple[Result, dict[str, str]]]:

@@ -6,14 +6,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.cib.language.element import Element, children
+from ha.cib.language.scores import INFINITY
 from ha.cib.language.values import integer
+from ha.cli.output.status_text import EVERYTHING, Style
 from ha.pe.core.status.failcounts import fail_count
 from ha.pe.core.status.history_facts import masks_probe_failure
 from ha.pe.model.cluster import Cluster, FailedOperation
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
-
-INFINITY = 1_000_000
 
 
 class ResourceHistory:
@@ -51,19 +51,30 @@ def states_online(cluster: Cluster) -> Iterator[tuple[Node, Element]]:
             yield node, state
 
 
-def histories(cluster: Cluster) -> Iterator[tuple[Node, list[ResourceHistory]]]:
-    """Of every node that is online, in the order of the status section; nodes without any are left out."""
+def histories(cluster: Cluster, style: Style = EVERYTHING) -> Iterator[tuple[Node, list[ResourceHistory]]]:
+    """Yield each online node that has a history and passes the style's filters, in the order of the status section."""
     for node, state in states_online(cluster):
-        entries = (_history(cluster, node, entry) for entry in state.iterfind("lrm/lrm_resources/lrm_resource"))
-        if found := [entry for entry in entries if entry.operations or entry.fail_count]:
+        if not style.shows_node(node):
+            continue
+        entries = state.iterfind("lrm/lrm_resources/lrm_resource")
+        wanted = (_history(cluster, node, entry) for entry in entries if _is_named(cluster, entry.get("id"), style))
+        if found := [entry for entry in wanted if entry.operations or entry.fail_count]:
             yield node, found
 
 
-def failed_histories(cluster: Cluster) -> Iterator[tuple[Node, list[ResourceHistory]]]:
-    """Those with a fail count."""
-    for node, found in histories(cluster):
+def failed_histories(cluster: Cluster, style: Style = EVERYTHING) -> Iterator[tuple[Node, list[ResourceHistory]]]:
+    """Like `histories`, for resources with a fail count."""
+    for node, found in histories(cluster, style):
         if failed := [history for history in found if history.fail_count]:
             yield node, failed
+
+
+def _is_named(cluster: Cluster, history_id: str | None, style: Style) -> bool:
+    """Naming any instance of an anonymous clone, or any part of a bundle, selects the history of all of them."""
+    if style.resources is None:
+        return True
+    named = cluster.named(history_id or "")
+    return any(style.is_named(each.outermost if each.outermost.is_bundle else each) for each in named)
 
 
 def _history(cluster: Cluster, node: Node, entry: Element) -> ResourceHistory:
@@ -94,7 +105,13 @@ def task_of(operation: Element) -> str:
     return "probe" if is_probe(operation) else str(operation.get("operation"))
 
 
-def shown_failures(cluster: Cluster) -> list[FailedOperation]:
+def shown_failures(cluster: Cluster, style: Style = EVERYTHING) -> list[FailedOperation]:
     """A probe that found the agent unable to work on a node is no failure: the resource is shown as stopped there, with
     the reason."""
-    return [failure for failure in cluster.failed if not masks_probe_failure(failure.element)]
+    return [
+        failure
+        for failure in cluster.failed
+        if style.shows_node(failure.node)
+        and _is_named(cluster, failure.resource_id, style)
+        and not masks_probe_failure(failure.element)
+    ]

@@ -13,8 +13,6 @@ ALL = SUMMARY | FENCING | {
     "options", "nodes", "resources", "attributes", "operations", "failcounts", "failures", "tickets", "bans",
 }  # fmt: skip
 DEFAULT = SUMMARY | {"nodes", "resources", "failures", "fencing-failed", "fencing-pending"}
-GROUPS = {"all": ALL, "none": frozenset[str](), "default": DEFAULT, "summary": SUMMARY, "fencing": FENCING}
-"""Words for several."""
 
 
 class SectionError(ValueError):
@@ -38,22 +36,25 @@ class Sections:
         self.bans = bans
 
 
-def chosen(begin: frozenset[str], changes: Iterable[tuple[bool, str]]) -> tuple[frozenset[str], str]:
-    """The parts that are left of `begin`, and the prefix of bans.
+def chosen(default: frozenset[str], changes: Iterable[tuple[bool, str]]) -> tuple[frozenset[str], str]:
+    """Apply `changes` to the default parts. Return the resulting parts and the prefix of bans.
 
     `changes` are (is included, names separated by commas), in the order of the command line. Raises SectionError.
     """
-    parts, prefix = begin, ""
+    groups = {"all": ALL, "default": default, "defaults": default, "summary": SUMMARY, "fencing": FENCING}
+    parts, prefix = default, ""
     for is_included, names in changes:
         for name in filter(None, names.split(",")):
             word, _, rest = name.partition(":")
-            if word not in ALL and word not in GROUPS:
-                raise SectionError(f"{name!r} is none of {', '.join(sorted([*ALL, *GROUPS]))}, bans:PREFIX")
+            word = word.lower()
+            if word == "none":
+                parts = frozenset() if is_included else ALL
+                continue
+            if word not in ALL and word not in groups:
+                known = ", ".join(sorted([*ALL, *groups, "none", "bans:PREFIX"]))
+                raise SectionError(f"invalid section {name!r}: expected one of {known}")
             if word == "bans":
                 prefix = rest
-            found = GROUPS.get(word, frozenset({word}))
-            if word in ("none", "default") and is_included:
-                parts = found
-            else:
-                parts = parts | found if is_included else parts - found
+            found = groups.get(word, frozenset({word}))
+            parts = parts | found if is_included else parts - found
     return parts, prefix

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Iterator
 from ha.cib.language.element import Element
 from ha.cib.language.values import integer
 from ha.cli.crm_mon.bans import bans_of
+from ha.cli.crm_mon.connectivity import connectivity_warning, expected_values
 from ha.cli.crm_mon.history import ResourceHistory, failed_histories, histories, shown_failures, states_online, task_of
 from ha.cli.crm_mon.sections import Sections
 from ha.cli.output.status_text import (
@@ -25,6 +26,7 @@ from ha.cli.output.status_text import (
     resource_lines,
 )
 from ha.cli.source.cluster import RC_WORDS, is_shown, moment
+from ha.escaping import printable, printable_columns
 from ha.pe.model.action import split_key
 from ha.pe.model.cluster import Cluster, FailedOperation
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
@@ -50,7 +52,7 @@ def report(cluster: Cluster, sections: Sections, fences: Iterable[str] = ()) -> 
             if not first:
                 yield ""
             first = False
-            yield from lines
+            yield from map(printable_columns, lines)
 
 
 # Summary -------------------------------------------------------------------------------------------------------------
@@ -202,10 +204,17 @@ def attribute_lines(cluster: Cluster, sections: Sections | None = None) -> Itera
         shown = {name: value for name, value in sorted(node.attributes.items()) if is_shown(name)}
         if node.online and shown:
             lines.append(f"  * Node: {node_label(node, detail=style.detail)}:")
-            lines += [f"    * {name:<32}\t: {value:<10}" for name, value in shown.items()]
+            expected = expected_values(node)
+            lines += [_attribute_line(name, value, expected.get(name.lower())) for name, value in shown.items()]
     if lines:
         yield "Node Attributes:"
         yield from lines
+
+
+def _attribute_line(name: str, value: str, expected: int | None) -> str:
+    line = f"    * {printable(name):<32}\t: {printable(value):<10}"
+    warning = None if expected is None else connectivity_warning(value, expected)
+    return line if warning is None else f"{line}\t: {warning}"
 
 
 # History -------------------------------------------------------------------------------------------------------------
@@ -214,21 +223,14 @@ def attribute_lines(cluster: Cluster, sections: Sections | None = None) -> Itera
 def _operations(cluster: Cluster, sections: Sections) -> Iterator[str]:
     if any(True for _ in states_online(cluster)):
         yield "Operations:"
-    for node, found in histories(cluster):
-        wanted = [each for each in found if _is_wanted(each, sections)]
-        if not wanted or not sections.style.shows_node(node):
-            continue
+    for node, found in histories(cluster, sections.style):
         yield f"  * Node: {node_label(node, detail=sections.style.detail)}:"
-        for history in wanted:
+        for history in found:
             yield f"    * {_threshold(history)}:"
             for operation in history.operations:
                 words = _operation_words(operation, sections.timing)
                 line = f"      * ({operation.get('call-id')}) {task_of(operation)}"
                 yield f"{line}: {' '.join(words)}" if words else line
-
-
-def _is_wanted(history: ResourceHistory, sections: Sections) -> bool:
-    return history.resource is None or sections.style.is_named(history.resource)
 
 
 def _operation_words(operation: Element, timing: bool) -> list[str]:
@@ -250,7 +252,7 @@ def _threshold(history: ResourceHistory) -> str:
         words += f" fail-count={history.fail_count}"
     if history.last_failure:
         words += f" last-failure='{moment(history.last_failure)}'"
-    return words
+    return printable(words)
 
 
 def failcount_lines(cluster: Cluster, sections: Sections | None = None) -> Iterator[str]:
@@ -258,25 +260,18 @@ def failcount_lines(cluster: Cluster, sections: Sections | None = None) -> Itera
     if "operations" in shown.parts:
         return  # they have it
     yield "Migration Summary:"
-    for node, failed in failed_histories(cluster):
-        if shown.style.shows_node(node):
-            yield f"  * Node: {node_label(node, detail=shown.style.detail)}:"
-            for history in failed:
-                if _is_wanted(history, shown):
-                    yield f"    * {_threshold(history)}"
+    for node, failed in failed_histories(cluster, shown.style):
+        yield f"  * Node: {node_label(node, detail=shown.style.detail)}:"
+        for history in failed:
+            yield f"    * {_threshold(history)}"
 
 
 def _failures(cluster: Cluster, sections: Sections) -> Iterator[str]:
-    failures = [failure for failure in shown_failures(cluster) if _is_failure_wanted(cluster, failure, sections)]
+    failures = shown_failures(cluster, sections.style)
     if failures:
         yield "Failed Resource Actions:"
         for failure in failures:
             yield f"  * {failure_detail(failure) if sections.style.detail else _failure_words(failure)}"
-
-
-def _is_failure_wanted(cluster: Cluster, failure: FailedOperation, sections: Sections) -> bool:
-    resource = cluster.find(failure.resource_id)
-    return sections.style.shows_node(failure.node) and (resource is None or sections.style.is_named(resource))
 
 
 def _failure_words(failure: FailedOperation) -> str:
@@ -296,7 +291,7 @@ def _failure_words(failure: FailedOperation) -> str:
         words += f" at {moment(operation.get('last-rc-change'))}"
         if exec_ms := integer(operation.get("exec-time")):
             words += f" after {_elapsed(exec_ms)}"
-    return words
+    return printable(words)
 
 
 def _interval(ms: int) -> str:
@@ -325,7 +320,7 @@ def failure_detail(failure: FailedOperation) -> str:
     if when := moment(operation.get("last-rc-change")):
         words += f", last-rc-change='{when}', queued={integer(operation.get('queue-time')) or 0}ms"
         words += f", exec={integer(operation.get('exec-time')) or 0}ms"
-    return words
+    return printable(words)
 
 
 STATUS_WORDS = {

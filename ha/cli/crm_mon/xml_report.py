@@ -8,13 +8,26 @@ from collections.abc import Callable
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha import __version__
 from ha.cib.language.element import Element as CibElement
 from ha.cib.language.values import integer, interval_ms
 from ha.cli.crm_mon.bans import bans_of
+from ha.cli.crm_mon.connectivity import expected_values
+from ha.cli.crm_mon.fences import Fences
 from ha.cli.crm_mon.history import ResourceHistory, failed_histories, histories, shown_failures, task_of
 from ha.cli.crm_mon.sections import SUMMARY, Sections
 from ha.cli.crm_mon.text_report import STATUS_WORDS, has_mixed_versions
-from ha.cli.output.status_text import EVERYTHING, Style, displayed_role, feature_set, is_listed, resource_counts
+from ha.cli.output.instances_text import shown_replicas
+from ha.cli.output.status_text import (
+    EVERYTHING,
+    Style,
+    displayed_role,
+    feature_set,
+    is_in_maintenance,
+    is_listed,
+    is_pending_recovery,
+    resource_counts,
+)
 from ha.cli.output.xml_text import yes_no
 from ha.cli.source.cluster import RC_WORDS, agent_name, disabled, is_shown, is_there, iso_moment, moment
 from ha.pe.core.kinds.bundle import Bundle
@@ -24,24 +37,32 @@ from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 
 
-def report(parent: Element, cluster: Cluster, sections: Sections, fences: Callable[[Element], None]) -> None:
-    """Append the parts that are wanted to `parent`; `fences` appends the fencing history."""
+def report(parent: Element, cluster: Cluster, sections: Sections, fences: Fences) -> None:
+    """Append the parts that are wanted to `parent`."""
+    style, by_node = sections.style, sections.group_by_node
     parts: dict[str, Callable[[], None]] = {
-        "nodes": lambda: append_nodes(parent, cluster, sections.style),
-        "resources": lambda: append_resources(parent, cluster, sections.style),
-        "attributes": lambda: append_node_attributes(parent, cluster, sections.style),
-        "operations": lambda: _history(parent, cluster, sections.style),
-        "failcounts": lambda: None if "operations" in sections.parts else append_failcounts(parent, cluster),
-        "failures": lambda: append_failures(parent, cluster),
-        "fencing-failed": lambda: fences(parent),
+        "nodes": lambda: append_nodes(parent, cluster, style, with_resources=by_node),
+        "resources": lambda: append_resources(parent, cluster, style, only_inactive=by_node),
+        "attributes": lambda: append_node_attributes(parent, cluster, style),
+        "operations": lambda: _history(parent, cluster, style),
+        "failcounts": lambda: None if "operations" in sections.parts else append_failcounts(parent, cluster, style),
+        "failures": lambda: append_failures(parent, cluster, style),
+        "fencing": lambda: fences.append_to(parent, sections.parts),
         "tickets": lambda: _tickets(parent, cluster),
         "bans": lambda: _bans(parent, cluster, sections),
     }
-    if sections.parts & (SUMMARY | {"options"}):
+    if sections.parts & (SUMMARY - {"maint-mode"} | {"options"}):
         _summary(parent, cluster, sections.parts)
     for name, append in parts.items():
-        if name in sections.parts:
+        if name in sections.parts or name == "fencing":
             append()
+
+
+def legacy(result: Element) -> str:
+    """Return the document of --as-xml: the children of `result` under <crm_mon>."""
+    root = etree.Element("crm_mon", version=__version__)
+    root.extend(list(result))
+    return etree.tostring(root, encoding="unicode", pretty_print=True)
 
 
 # Summary -------------------------------------------------------------------------------------------------------------
@@ -94,10 +115,12 @@ def _options(cluster: Cluster) -> dict[str, str]:
 # Nodes ---------------------------------------------------------------------------------------------------------------
 
 
-def append_nodes(parent: Element, cluster: Cluster, style: Style = EVERYTHING) -> None:
+def append_nodes(parent: Element, cluster: Cluster, style: Style = EVERYTHING, *, with_resources: bool = False) -> None:
     listed = etree.SubElement(parent, "nodes")
     for node in filter(style.shows_node, cluster.nodes):
-        _node(listed, cluster, node)
+        element = _node(listed, cluster, node)
+        for resource in filter(style.is_named, node.running if with_resources else ()):
+            _primitive(element, resource)
 
 
 def _health_word(cluster: Cluster, node: Node) -> str:
@@ -105,7 +128,7 @@ def _health_word(cluster: Cluster, node: Node) -> str:
     return "red" if grade < 0 else "yellow" if grade == 0 else "green"
 
 
-def _node(parent: Element, cluster: Cluster, node: Node) -> None:
+def _node(parent: Element, cluster: Cluster, node: Node) -> Element:
     has_features = node.online and not node.is_remote_kind
     attributes = {
         "name": node.name,
@@ -113,7 +136,7 @@ def _node(parent: Element, cluster: Cluster, node: Node) -> None:
         "online": yes_no(is_there(node)),
         "standby": yes_no(node.standby),
         "standby_onfail": yes_no(node.fail_standby),
-        "maintenance": yes_no(node.maintenance),
+        "maintenance": yes_no(is_in_maintenance(node)),
         "pending": yes_no(node.pending),
         "unclean": yes_no(node.unclean),
         "health": _health_word(cluster, node),
@@ -126,7 +149,7 @@ def _node(parent: Element, cluster: Cluster, node: Node) -> None:
     }
     if node.is_guest and node.remote is not None and node.remote.launcher is not None:
         attributes["id_as_resource"] = node.remote.launcher.id
-    etree.SubElement(parent, "node", attributes)
+    return etree.SubElement(parent, "node", attributes)
 
 
 def append_node_attributes(parent: Element, cluster: Cluster, style: Style = EVERYTHING) -> None:
@@ -135,8 +158,11 @@ def append_node_attributes(parent: Element, cluster: Cluster, style: Style = EVE
         shown = {k: v for k, v in sorted(node.attributes.items()) if is_shown(k)}
         if node.online and shown:
             element = etree.SubElement(listed, "node", {"name": node.name})
+            expected = expected_values(node)
             for name, value in shown.items():
-                etree.SubElement(element, "attribute", {"name": name, "value": value})
+                attribute = etree.SubElement(element, "attribute", {"name": name, "value": value})
+                if name.lower() in expected:
+                    attribute.set("expected", str(expected[name.lower()]))
     if len(listed):
         parent.append(listed)
 
@@ -144,10 +170,12 @@ def append_node_attributes(parent: Element, cluster: Cluster, style: Style = EVE
 # Resources -----------------------------------------------------------------------------------------------------------
 
 
-def append_resources(parent: Element, cluster: Cluster, style: Style = EVERYTHING) -> None:
+def append_resources(
+    parent: Element, cluster: Cluster, style: Style = EVERYTHING, *, only_inactive: bool = False
+) -> None:
     listed = etree.Element("resources")
     for resource in cluster.resources:
-        if is_listed(resource, style):
+        if is_listed(resource, style) and not (only_inactive and resource.is_active(True)):
             append_resource(listed, resource, style)
     _append_unless_elsewhere(parent, listed, style)
 
@@ -214,11 +242,10 @@ def _bundle(parent: Element, bundle: Bundle, style: Style) -> None:
         "failed": yes_no(bundle.failed),
     }
     element = etree.SubElement(parent, "bundle", attributes)
-    for replica in bundle.replicas:
+    for replica, parts in shown_replicas(bundle, style):
         listed = etree.SubElement(element, "replica", {"id": str(replica.number)})
-        for part in (replica.ip, replica.child, replica.container, replica.connection):
-            if part is not None:
-                append_resource(listed, part, style)
+        for part in parts:
+            append_resource(listed, part)
 
 
 def role_text(resource: Resource) -> str:
@@ -239,7 +266,7 @@ def _primitive(parent: Element, resource: Resource) -> None:
         "active": yes_no(resource.is_active(True)),
         "orphaned": yes_no(resource.removed),
         "blocked": yes_no(resource.blocked),
-        "managed": yes_no(resource.managed),
+        "managed": yes_no(resource.managed or is_pending_recovery(resource)),
         "failed": yes_no(resource.failed),
         "failure_ignored": yes_no(resource.ignore_failure),
         "nodes_running_on": str(len(resource.active)),
@@ -259,19 +286,17 @@ def _primitive(parent: Element, resource: Resource) -> None:
 
 def _history(parent: Element, cluster: Cluster, style: Style) -> None:
     listed = etree.Element("node_history")
-    for node, found in histories(cluster):
-        wanted = [history for history in found if history.resource is None or style.is_named(history.resource)]
-        if style.shows_node(node) and (wanted or style.resources is None):
-            element = etree.SubElement(listed, "node", {"name": node.name})
-            for history in wanted:
-                _resource_history(element, history)
+    for node, found in histories(cluster, style):
+        element = etree.SubElement(listed, "node", {"name": node.name})
+        for history in found:
+            _resource_history(element, history)
     _append_unless_elsewhere(parent, listed, style)
 
 
-def append_failcounts(parent: Element, cluster: Cluster) -> None:
+def append_failcounts(parent: Element, cluster: Cluster, style: Style = EVERYTHING) -> None:
     """The history of failed resources, without its operations."""
     listed = etree.SubElement(parent, "node_history")
-    for node, found in failed_histories(cluster):
+    for node, found in failed_histories(cluster, style):
         element = etree.SubElement(listed, "node", {"name": node.name})
         for history in found:
             etree.SubElement(element, "resource_history", _history_attributes(history))
@@ -315,8 +340,8 @@ def _operation(parent: Element, operation: CibElement) -> None:
     etree.SubElement(parent, "operation_history", attributes)
 
 
-def append_failures(parent: Element, cluster: Cluster) -> None:
-    failures = shown_failures(cluster)
+def append_failures(parent: Element, cluster: Cluster, style: Style = EVERYTHING) -> None:
+    failures = shown_failures(cluster, style)
     if not failures:
         return
     listed = etree.SubElement(parent, "failures")

@@ -5,6 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from ha.escaping import printable
+
 
 def told_findings(findings: Sequence[tuple[str, str]]) -> Iterator[str]:
     """Each finding is what is wrong and its remedy."""
@@ -14,5 +16,5 @@ def told_findings(findings: Sequence[tuple[str, str]]) -> Iterator[str]:
         return
     yield "To look at:"
     for what, remedy in findings:
-        yield f"  - {what}"
-        yield f"      {remedy}"
+        yield f"  - {printable(what)}"
+        yield f"      {printable(remedy)}"

@@ -17,6 +17,7 @@ from ha.cli.output.status_text import (
     resource_lines,
     titled,
 )
+from ha.escaping import printable
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.kinds.bundle import Bundle, Replica
 from ha.pe.core.kinds.clone import Clone
@@ -31,8 +32,16 @@ def lines_of_instances(resource: Resource, style: Style) -> Iterator[str]:
         yield from _clone_lines(resource, style)
     elif isinstance(resource, Bundle):
         yield f"* {_bundle_title(resource)}:"
-        for replica in resource.replicas:
-            yield f"  * {_replica(replica, style)}"
+        for replica, parts in shown_replicas(resource, style):
+            if not style.detail and (style.resources is None or resource.id in style.resources):
+                yield f"  * {_replica(replica, style)}"
+                continue
+            is_numbered = len(resource.replicas) > 1
+            if is_numbered:
+                yield f"  * Replica[{replica.number}]"
+            for part in parts:
+                text = primitive_text(part, part.printable_id, part.current_node, style)
+                yield f"    * {text}" if is_numbered else f"  * {text}"
 
 
 # Bundles -------------------------------------------------------------------------------------------------------------
@@ -41,9 +50,20 @@ def lines_of_instances(resource: Resource, style: Style) -> Iterator[str]:
 def parts_of_replicas(bundle: Resource) -> Iterator[Resource]:
     assert isinstance(bundle, Bundle)
     for replica in bundle.replicas:
-        for part in (replica.ip, replica.child, replica.container, replica.connection):
-            if part is not None:
-                yield part
+        yield from _parts(replica)
+
+
+def _parts(replica: Replica) -> list[Resource]:
+    return [part for part in (replica.ip, replica.child, replica.container, replica.connection) if part is not None]
+
+
+def shown_replicas(bundle: Bundle, style: Style) -> Iterator[tuple[Replica, list[Resource]]]:
+    """Yield the replicas that pass the style's filters, each with those of its parts that pass."""
+    for replica in bundle.replicas:
+        assert replica.container is not None
+        parts = [part for part in _parts(replica) if style.is_named(part)]
+        if parts and style.is_placed(replica.container):
+            yield replica, parts
 
 
 def _bundle_title(bundle: Bundle) -> str:
@@ -51,7 +71,7 @@ def _bundle_title(bundle: Bundle) -> str:
     unique = " (unique)" if bundle.unique else ""
     special = management(bundle)
     remark = f" ({special[0]})" if special else ""
-    return f"Container bundle{several}: {bundle.id} [{bundle.definition.image}]{unique}{remark}"
+    return printable(f"Container bundle{several}: {bundle.id} [{bundle.definition.image}]{unique}{remark}")
 
 
 def _replica(replica: Replica, style: Style) -> str:
@@ -112,7 +132,7 @@ def _clone_lines(clone: Clone, style: Style) -> Iterator[str]:
     for name, state in stopped.items():
         by_state.setdefault(state, []).append(name)
     for state in sorted(by_state):
-        lines.append(f"* {state}: [ {' '.join(sorted(by_state[state], key=cmp_to_key(compare_names)))} ]")
+        lines.append(printable(f"* {state}: [ {' '.join(sorted(by_state[state], key=cmp_to_key(compare_names)))} ]"))
     if lines or style.inactive:
         yield f"* {_clone_title(clone)}:"
     for line in lines:
@@ -135,7 +155,7 @@ def _needs_lines(clone: Clone, child: Resource, pending: bool) -> bool:
 
 
 def _names(nodes: list[Node]) -> str:
-    return " ".join(node.name for node in sorted(nodes, key=by_name))
+    return printable(" ".join(node.name for node in sorted(nodes, key=by_name)))
 
 
 def _configured_role(clone: Clone) -> Role:

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 
 from ha import __version__
 from ha.cli.exit_codes import Exit, words
+from ha.escaping import printable_lines
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -53,7 +54,7 @@ def emit(
         text = result.finish(code, words(code), errors)
     else:
         for error in errors:
-            print(f"{request[0]}: {error}", file=sys.stderr)
+            print(f"{request[0]}: {printable_lines(error)}", file=sys.stderr)
         text = "".join(f"{line}\n" for line in lines)
     return _deliver(text, options.output_to, request[0]) or code
 

@@ -6,11 +6,13 @@ Every line begins with its bullet; a nested list is indented by two blanks.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
-from ha.cib.language.values import integer
+from ha.cib.language.node_names import is_same_node
+from ha.cib.language.values import integer, is_true
 from ha.cli.exit_codes import words
 from ha.cli.source.cluster import is_there
+from ha.escaping import printable
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.placement.health import health_grade
 from ha.pe.core.status.history_facts import masks_probe_failure
@@ -55,7 +57,7 @@ class Style:
 
     def shows(self, resource: Resource) -> bool:
         """Whether anything of it is to be seen."""
-        return self.is_named(resource) and self._is_placed(resource)
+        return self.is_named(resource) and self.is_placed(resource)
 
     def shows_node(self, node: Node) -> bool:
         return self.nodes is None or node.name in self.nodes
@@ -69,13 +71,14 @@ class Style:
             if self.resources & {above.id, above.id.partition(":")[0]}:
                 return True
             above = above.parent
-        return any(self.is_named(child) for child in resource.children)
+        return any(self.is_named(part) for part in _parts(resource))
 
-    def _is_placed(self, resource: Resource) -> bool:
+    def is_placed(self, resource: Resource) -> bool:
+        """Return True if the resource is stopped or runs on a node that is shown."""
         if self.nodes is None or not resource.is_active(False):
             return True
         if resource.children:
-            return any(self._is_placed(child) for child in resource.children if child.is_active(False))
+            return any(self.is_placed(child) for child in resource.children if child.is_active(False))
         return any(node.name in self.nodes for node in resource.active)
 
 
@@ -127,19 +130,19 @@ def node_lines(cluster: Cluster, style: Style = EVERYTHING) -> Iterator[str]:
             plain[title].append(node.name)
     for title, names in plain.items():
         if title and names:
-            yield f"* {title}: [ {' '.join(names)} ]"
+            yield printable(f"* {title}: [ {' '.join(names)} ]")
 
 
 def node_text(cluster: Cluster, node: Node, *, detail: bool = False) -> str:
     """One node with its state."""
     features = ""
     if detail and node.online and not node.is_remote_kind:
-        features = f", feature set {feature_set(node)}"
+        features = f", feature set {printable(feature_set(node))}"
     return f"{_node_kind(node)} {node_label(node, detail=detail)}: {node_state(node)}{features}{_health(cluster, node)}"
 
 
 def node_label(node: Node, *, detail: bool = False) -> str:
-    return f"{node.name} ({node.id})" if detail and node.id != node.name else node.name
+    return printable(f"{node.name} ({node.id})" if detail and node.id != node.name else node.name)
 
 
 def feature_set(node: Node) -> str:
@@ -149,7 +152,9 @@ def feature_set(node: Node) -> str:
 def node_state(node: Node) -> str:
     """The state in words."""
     if node.out_of_reach:
-        return "OFFLINE (maintenance)" if node.awaited else "OFFLINE"
+        if is_in_maintenance(node):
+            return "OFFLINE (maintenance)"
+        return "OFFLINE (pending recovery)" if node.awaited else "OFFLINE"
     if node.unclean:
         return f"UNCLEAN ({'online' if node.online else 'pending' if node.pending else 'offline'})"
     if node.pending:
@@ -163,6 +168,11 @@ def node_state(node: Node) -> str:
     if node.maintenance:
         return "maintenance" if node.online else "OFFLINE (maintenance)"
     return "online" if node.online else "OFFLINE"
+
+
+def is_in_maintenance(node: Node) -> bool:
+    """The scheduler treats an unreachable node as if it were in maintenance; only the operator's setting is shown."""
+    return is_true(node.attributes.get("maintenance")) if node.out_of_reach else node.maintenance
 
 
 def _is_remarkable(cluster: Cluster, node: Node) -> bool:
@@ -222,7 +232,7 @@ def primitive_text(resource: Resource, name: str, node: Node | None, style: Styl
     if several:
         node = None
     orphaned = " ORPHANED" if resource.removed else ""
-    text = f"{name}\t({agent_of(resource)}):\t{orphaned} {_role_words(resource, style.pending)}"
+    text = f"{orphaned} {_role_words(resource, style.pending)}"
     if node is not None:
         text += f" {node.name}"
     if displayed_role(resource) is Role.STOPPED:
@@ -236,7 +246,7 @@ def primitive_text(resource: Resource, name: str, node: Node | None, style: Styl
         text += f" ({description})"
     if several and style.places:
         text += f" [ {' '.join(node.name for node in resource.active)} ]"
-    return text
+    return "\t".join(map(printable, (name, f"({agent_of(resource)}):", text)))
 
 
 def agent_of(resource: Resource) -> str:
@@ -268,17 +278,30 @@ def _flag_words(resource: Resource, node: Node | None, pending: bool) -> Iterato
         yield f"target-role:{target}"
     if resource.blocked:
         yield "blocked"
+    elif is_pending_recovery(resource):
+        yield "pending recovery"
     elif resource.maintenance:
-        yield "maintenance"
+        yield "unmanaged" if _is_held_by_lost_node(resource) else "maintenance"
     elif not resource.managed:
         yield "unmanaged"
     if resource.ignore_failure:
         yield "failure ignored"
 
 
+def is_pending_recovery(resource: Resource) -> bool:
+    """Return True if the scheduler leaves a managed resource alone only because its node is unreachable."""
+    managed = resource.meta.get("is-managed", "default")
+    return _is_held_by_lost_node(resource) and (managed.lower() == "default" or is_true(managed))
+
+
+def _is_held_by_lost_node(resource: Resource) -> bool:
+    if resource.cluster.in_maintenance or is_true(resource.meta.get("maintenance")):
+        return False
+    return any(node.awaited for node in resource.active) and not any(map(is_in_maintenance, resource.active))
+
+
 def failed_probe(resource: Resource, node_name: str | None) -> int | None:
     """The exit code of a probe that says that the resource cannot run on a node (None: on some node) at all."""
-    wanted = None if node_name is None else node_name.lower()
     id = resource.id
     if resource.top.is_clone:
         from ha.cli.output.instances_text import cloned_id
@@ -287,7 +310,8 @@ def failed_probe(resource: Resource, node_name: str | None) -> int | None:
     for failure in resource.cluster.failed:
         element = failure.element
         probed_on = element.get("on_node")
-        if probed_on is not None and wanted in (None, probed_on.lower()) and masks_probe_failure(element):
+        is_wanted = probed_on is not None and (node_name is None or is_same_node(node_name, probed_on))
+        if is_wanted and masks_probe_failure(element):
             parts = split_key(failure.key)
             if parts is not None and parts[0] == id:
                 return integer(element.get("rc-code")) or 0
@@ -303,7 +327,7 @@ def code_words(code: int) -> str:
 
 
 def titled(title: str, remarks: list[str]) -> str:
-    return f"{title} ({', '.join(remarks)})" if remarks else title
+    return printable(f"{title} ({', '.join(remarks)})" if remarks else title)
 
 
 def management(resource: Resource) -> list[str]:
@@ -337,13 +361,16 @@ def resource_counts(cluster: Cluster) -> tuple[int, int, int]:
 
 
 def _instances(resource: Resource) -> Iterator[Resource]:
+    if resource.is_bundle or resource.children:
+        for part in _parts(resource):
+            yield from _instances(part)
+    else:
+        yield resource
+
+
+def _parts(resource: Resource) -> Iterable[Resource]:
     if resource.is_bundle:
         from ha.cli.output.instances_text import parts_of_replicas
 
-        for part in parts_of_replicas(resource):
-            yield from _instances(part)
-    elif resource.children:
-        for child in resource.children:
-            yield from _instances(child)
-    else:
-        yield resource
+        return parts_of_replicas(resource)
+    return resource.children

@@ -11,6 +11,7 @@ from typing import NoReturn
 import click
 
 from ha.cli.exit_codes import Exit
+from ha.cli.output.people import echo
 from ha.cli.source.durations import MAX_SECONDS, DurationError, parse_duration
 from ha.cli.timeline.incidents import Incident, incidents_in
 from ha.cli.timeline.log_lines import LogFile, lines_of, own_logs, read_log
@@ -56,7 +57,7 @@ def timeline(
         return
     _show(found, logs)
     for each in unasked:
-        click.echo(f"  {each}")
+        echo(f"  {each}")
 
 
 def _since_ms(since: str | None) -> float:
@@ -122,7 +123,7 @@ def _read(paths: list[Path]) -> list[LogFile]:
         try:
             found.append(read_log(path))
         except OSError as error:
-            click.echo(f"ha timeline: {path}: {error.strerror or error}", err=True)
+            echo(f"ha timeline: {path}: {error.strerror or error}", err=True)
     if not found:
         raise SystemExit(Exit.NO_INPUT)
     return found
@@ -131,17 +132,17 @@ def _read(paths: list[Path]) -> list[LogFile]:
 def _show(found: list[Incident], logs: list[LogFile]) -> None:
     for incident in found:
         for line in told(incident):
-            click.echo(line)
+            echo(line)
         click.echo()
     begins = [log.begins_ms for log in logs if log.begins_ms is not None]
     nodes = sorted({line.node for log in logs for line in log.lines})
     what = "No incident" if not found else "1 incident" if len(found) == 1 else f"{len(found)} incidents"
     whence = f"in the logs of {', '.join(nodes)}, which begin at {stamp(min(begins))}" if begins else "in empty logs"
-    click.echo(f"{what} {whence}")
+    echo(f"{what} {whence}")
     for log in logs:
         if log.unreadable or log.is_cut:
             cut = "; only its end was read" if log.is_cut else ""
-            click.echo(f"  {log.name}: {log.unreadable} lines are none of logd's{cut}")
+            echo(f"  {log.name}: {log.unreadable} lines are none of logd's{cut}")
 
 
 def _document(found: list[Incident], logs: list[LogFile], unasked: list[str]) -> dict[str, object]:
@@ -162,5 +163,5 @@ def _document(found: list[Incident], logs: list[LogFile], unasked: list[str]) ->
 
 
 def _fail(text: str, status: int) -> NoReturn:
-    click.echo(f"ha timeline: {text}", err=True)
+    echo(f"ha timeline: {text}", err=True)
     raise SystemExit(status)

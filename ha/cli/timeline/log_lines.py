@@ -10,7 +10,7 @@ from pathlib import Path
 
 import msgspec
 
-from ha.logd.model import printable
+from ha.escaping import printable
 from ha.root import Root
 
 MAX_LOG_BYTES = 32 * 1024 * 1024

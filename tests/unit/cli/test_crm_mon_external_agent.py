@@ -10,6 +10,7 @@ import pytest
 from ha.cli.crm_mon import main
 from ha.cli.crm_mon.external_agent import ExternalAgent
 from ha.pe.core.reading import read
+from ha.stonith.msg import FenceEvent
 from tests.real.waiting import wait_for
 from tests.unit.pe.small_cib import NOW, cib, operation, primitive
 
@@ -47,3 +48,20 @@ def test_it_hears_of_a_failure_and_not_of_what_was_there(tmp_path: Path) -> None
 def test_what_is_no_program_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["-1", "--external-agent", str(tmp_path / "absent")]) == 64
     assert "is no program" in capsys.readouterr().err
+
+
+def test_watch_fencing_reports_a_fencing_that_ended_since_the_last_look(tmp_path: Path) -> None:
+    program = tmp_path / "agent"
+    program.write_text(AGENT)
+    program.chmod(0o755)
+    told = tmp_path / "told"
+    agent = ExternalAgent(str(program), str(told))
+    old = FenceEvent("n3", "off", "crmd", "n1", "ipmi", "n1", "failed", NOW - 60)
+    pending = FenceEvent("n2", "reboot", "crmd", "n1", "ipmi", "n1", "pending", NOW)
+    done = FenceEvent("n2", "reboot", "crmd", "n1", "ipmi", "n1", "success", NOW)
+    for events in ([old], [pending, old], [done, old]):
+        agent.look_at_fencing(events)
+    wait_for(told.exists, "the agent was called")
+    assert {"CRM_notify_node=n2", "CRM_notify_rc=0", "CRM_notify_task=st_notify_fence"} < set(
+        told.read_text().splitlines()
+    )

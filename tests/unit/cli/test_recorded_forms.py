@@ -65,5 +65,5 @@ def test_sections_are_added_and_left_out_in_the_order_of_the_command_line() -> N
     assert chosen(DEFAULT, [(True, "none,nodes"), (True, "bans:x")]) == ({"nodes", "bans"}, "x")
     assert chosen(DEFAULT, [(False, "all"), (True, "default")])[0] == DEFAULT
     assert chosen(frozenset(), [(True, "all"), (False, "summary,fencing")])[0] < ALL
-    with pytest.raises(SectionError, match="'weather' is none of"):
+    with pytest.raises(SectionError, match="invalid section 'weather'"):
         chosen(DEFAULT, [(True, "weather")])
