@@ -11,8 +11,8 @@ parameters   instance attributes, meta-attributes, utilization
 orders       cleanup, refresh, delete, fail, wait
 restart      stop and start again
 agents       classes, providers, agents, meta-data
-manual       --force-start and its like: the agent is run here and now
-validation   an agent checks parameters
+manual       --validate, --force-start and its like: the agent is run here and now
+agent_run    one run of an agent, and its report
 digests      by which a changed definition is noticed
 why          why a resource is where it is
 """

@@ -75,7 +75,7 @@ def metadata(session: Session) -> str:
     """What --show-metadata CLASS[:PROVIDER]:TYPE asks for."""
     parts = session.options.show_metadata.split(":")
     if len(parts) not in (2, 3):
-        raise OrderError(Exit.USAGE, "name the agent as CLASS:TYPE or CLASS:PROVIDER:TYPE")
+        raise OrderError(Exit.NO_SUCH_OBJECT, "name the agent as CLASS:TYPE or CLASS:PROVIDER:TYPE")
     agent_class, agent_type, provider = parts[0], parts[-1], parts[1] if len(parts) == 3 else ""
     path = agent_path(session, agent_class, provider, agent_type, code=Exit.NO_SUCH_OBJECT)
     match agent_class:

@@ -8,16 +8,19 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from lxml import etree
 
 from ha.cib.language import scores
-from ha.cib.language.element import children
 from ha.cli.crm_resource import agents
-from ha.cli.crm_resource.listing import definition_text, entries_of, execution_words
+from ha.cli.crm_resource.listing import definition_text, entries_of, execution_words, operations_of, places
 from ha.cli.crm_resource.parameters import definition, value_of
-from ha.cli.crm_resource.relations import outermost, ties_of
+from ha.cli.crm_resource.relations import subject
 from ha.cli.crm_resource.session import OrderError, Session
 from ha.cli.exit_codes import Exit
+from ha.cli.output.status_text import is_pending_recovery
 from ha.cli.output.xml_text import yes_no
-from ha.cli.source.cluster import agent_name, moment, primitives, promoted_nodes, running_nodes
+from ha.cli.source.cluster import moment, primitives, running_nodes
 from ha.pe.core.configuration.resources import target_role
+from ha.pe.core.placement.health import health_grade
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
 
@@ -57,11 +60,9 @@ def _names(session: Session) -> etree._Element:
 
 
 def _places(session: Session) -> etree._Element:
-    resource = session.resource()
-    promoted = promoted_nodes(resource)
     element = etree.Element("nodes", resource=str(session.options.resource))
-    for node in running_nodes(resource):
-        etree.SubElement(element, "node", {"state": "promoted"} if node in promoted else {}).text = node
+    for node, is_promoted in places(session):
+        etree.SubElement(element, "node", {"state": "promoted"} if is_promoted else {}).text = node
     return element
 
 
@@ -83,20 +84,25 @@ def _operations(session: Session) -> etree._Element:
 def _each_operation(session: Session) -> Iterator[etree._Element]:
     for node, entry in entries_of(session):
         known = session.cluster.find(str(entry.get("id")))
-        for done in children(entry, "lrm_rsc_op"):
+        for done in operations_of(session, entry):
             attributes = {
                 "op": done.get("operation_key"), "node": node, "call": done.get("call-id"), "rc": done.get("rc-code"),
                 "status": execution_words(done.get("op-status")), "rsc": entry.get("id"),
-                "agent": agent_name(known) if known is not None else None,
+                "agent": _agent(known) if known is not None else None,
                 "last-rc-change": moment(done.get("last-rc-change")) or None, "exec-time": done.get("exec-time"),
             }  # fmt: skip
             yield _element("operation", {name: str(value) for name, value in attributes.items() if value is not None})
 
 
+def _agent(resource: Resource) -> str:
+    """Here the provider has its place even when there is none: `lsb::exim`."""
+    return ":".join(resource.xml.get(name) or "" for name in ("class", "provider", "type"))
+
+
 def _constraints(session: Session) -> etree._Element:
     from ha.pe.core.constraints.section import read_constraints
 
-    resource = outermost(session.resource())
+    resource = subject(session)
     read_constraints(session.cluster)
     recursive = session.options.recursive or session.options.stack
     found = [*_locations(resource)]
@@ -115,8 +121,9 @@ def _locations(resource: Resource) -> Iterator[etree._Element]:
 def _tied(
     resource: Resource, *, followers: bool, recursive: bool, above: tuple[Resource, ...]
 ) -> Iterator[etree._Element]:
-    """As the text has it (`relations`), without its levels."""
-    for tie, other in ties_of(resource, followers=followers):
+    """Yield the resource's own colocations; unlike the text, not those of its members."""
+    for tie in resource.with_this if followers else resource.this_with:
+        other = tie.dependent if followers else tie.primary
         ends = {"id": tie.id, "rsc": tie.dependent.id, "with-rsc": tie.primary.id}
         roles = {"rsc-role": tie.dependent_role, "with-rsc-role": tie.primary_role}
         named = {name: role.text for name, role in roles.items() if role is not Role.UNKNOWN}
@@ -129,35 +136,41 @@ def _tied(
 
 def _reason(session: Session) -> etree._Element:
     """What keeps resources from where they would otherwise be; the text of --why tells more."""
-    node = session.require_node(session.options.node) if session.options.node else None
+    node = session.cluster.node(session.require_node(session.options.node)) if session.options.node else None
     if session.options.resource:
         resource = session.resource()
-        places = running_nodes(resource)
+        here = running_nodes(resource)
         if node is None:
-            return _element("reason", {"running": yes_no(bool(places))}, [_check(resource)])
-        return _element("reason", {"running_on": node} if node in places else {}, [_check(resource)])
+            return _element("reason", {"running": yes_no(bool(here))}, [_check(resource, node)])
+        return _element("reason", {"running_on": node.name} if node.name in here else {}, [_check(resource, node)])
     listed = []
-    for resource in session.cluster.resources:
-        places = running_nodes(resource)
-        if node is None or node in places:
-            given = {"id": resource.id, "running": yes_no(bool(places)), **({"host": node} if node else {})}
-            listed.append(_element("resource", given, [_check(resource)]))
+    for resource in session.cluster.resources if node is None else node.running:
+        given = {"id": resource.id, "running": yes_no(bool(running_nodes(resource)))}
+        listed.append(_element("resource", given | ({"host": node.name} if node else {}), [_check(resource, node)]))
     return _element("reason", {}, [_element("resources", {}, listed)])
 
 
-def _check(resource: Resource) -> etree._Element:
-    resource = outermost(resource)
+def _check(resource: Resource, node: Node | None) -> etree._Element:
     role = target_role(resource)
-    given = {"id": resource.id}
+    given = {"id": resource.top.id}
     if role is Role.STOPPED:
         given["remain_stopped"] = "true"
     elif role is Role.UNPROMOTED:
         given["promotable"] = "false"
-    if not resource.managed:
+    if not resource.managed and not is_pending_recovery(resource):
         given["unmanaged"] = "true"
     if resource.lock_node is not None:
         given["locked-to"] = resource.lock_node.name
+    nodes = [node] if node is not None else [each.node for each in resource.allowed.values()]
+    if nodes and all(_is_unhealthy(resource.cluster, each) for each in nodes):
+        given["unhealthy"] = "true"
     return _element("check", given)
+
+
+def _is_unhealthy(cluster: Cluster, node: Node) -> bool:
+    """Return True if the node's health alone keeps resources away from it."""
+    lowest_allowed = {"migrate-on-red": 0, "only-green": 1}.get(cluster.option("node-health-strategy").lower())
+    return lowest_allowed is not None and health_grade(cluster, node) < lowest_allowed
 
 
 def _standards(session: Session) -> etree._Element:

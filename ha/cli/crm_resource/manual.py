@@ -1,22 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""--force-start, --force-stop, --force-check ...: the agent is run here and now, past the cluster."""
+"""--validate, --force-start, --force-check and their like: run an agent on this node, bypassing the cluster."""
 
 from __future__ import annotations
 
-import os
-import signal
-import subprocess
-import tempfile
-from pathlib import Path
+from msgspec.structs import replace
 
-from ha.cib.language.values import boolean
+from ha.cli.crm_resource.agent_run import COMPLETE, Outcome, execute, report_element, report_lines
 from ha.cli.crm_resource.agents import agent_path
-from ha.cli.crm_resource.session import OrderError, Session, tell
+from ha.cli.crm_resource.digests import pair
+from ha.cli.crm_resource.session import OrderError, Session
 from ha.cli.exit_codes import Exit, words
-from ha.cli.source.cluster import RC_WORDS, agent_name, running_nodes
+from ha.cli.output.result import emit
+from ha.cli.source.cluster import running_nodes
 from ha.cli.source.durations import DurationError, parse_duration
 from ha.crm.model import FEATURE_SET
-from ha.lrm.model.classes import Call, CallError, Surroundings, call, ocf_code
+from ha.lrm.model.classes import CallError, Surroundings, call, ocf_code
 from ha.lrm.msg import Resource as Agent
 from ha.pe.core.configuration.operations import find_operation, parameters
 from ha.pe.model.node import Candidate
@@ -25,62 +23,105 @@ from ha.runner.places import agent_environment
 from ha.runner.secrets import SecretError, substitute
 
 DEFAULT_TIMEOUT_S = 20.0
+OPERATIONS = {
+    "validate": "validate-all", "force_start": "start", "force_stop": "stop", "force_check": "monitor",
+    "force_promote": "promote", "force_demote": "demote",
+}  # fmt: skip
 ACTIVATES = ("start", "promote")
-MAX_OUTPUT_BYTES = 1_000_000
 
 
-def force_start(session: Session) -> int:
-    return force(session, "force-start", "start")
+def run(session: Session) -> int:
+    """Run the agent of --resource, or the one that --class, --provider and --agent name. Returns its exit code."""
+    options = session.options
+    operation = OPERATIONS[options.order]
+    overrides = dict(map(pair, options.overrides))
+    given = dict(map(pair, options.option)) | overrides | _check_level(session)
+    resource = _primitive(session, operation) if options.resource else None
+    agent = _named_agent(session) if resource is None else _agent_of(resource)
+    if operation == "validate-all" and agent.agent_class != "ocf":
+        hint = "; stonith_admin --validate does it for fence devices" if agent.agent_class == "stonith" else ""
+        raise OrderError(Exit.UNIMPLEMENTED, f"agents of class {agent.agent_class} cannot validate: only ocf can{hint}")
+    outcome = _call(session, resource, agent, operation, given)
+    action = options.order.replace("_", "-")
+    lines = [] if options.quiet else report_lines(action, options.resource, agent, outcome)
+    element = report_element(action, options.resource, agent, overrides, outcome)
+    errors = [f"Error performing operation: {words(outcome.code)}"] if outcome.code else []
+    return emit(options, session.request, lines, [element], code=outcome.code, errors=errors)
 
 
-def force_stop(session: Session) -> int:
-    return force(session, "force-stop", "stop")
+def _check_level(session: Session) -> dict[str, str]:
+    level = session.options.validate or session.options.force_check
+    if level and not (level.isascii() and level.isdecimal()):
+        raise OrderError(Exit.USAGE, f"invalid check level {level!r}: expected a number such as 0, 10 or 20")
+    return {"OCF_CHECK_LEVEL": level} if level else {}
 
 
-def force_check(session: Session) -> int:
-    return force(session, "force-check", "monitor")
-
-
-def force_promote(session: Session) -> int:
-    return force(session, "force-promote", "promote")
-
-
-def force_demote(session: Session) -> int:
-    return force(session, "force-demote", "demote")
-
-
-def force(session: Session, option: str, operation: str) -> int:
-    """Run `operation` of --resource's agent on this node and tell what came of it. Returns the agent's exit code."""
-    resource = session.resource()
-    name = session.options.resource
+def _primitive(session: Session, operation: str) -> Resource:
+    """Return --resource, or the primitive that it is a clone of. Refuse to activate a resource that runs."""
+    resource, name = session.resource(), session.options.resource
     if operation in ACTIVATES and not session.options.force and (here := running_nodes(resource)):
         raise OrderError(
             Exit.UNSAFE,
             f"the cluster runs {name} on {', '.join(here)}: another start could be a second copy. Stop it first "
             f"(crm_resource -r {name} --meta --set-parameter target-role --parameter-value Stopped), or say --force",
         )
+    if resource.is_clone and resource.children:
+        resource = resource.children[0]
     if not resource.is_primitive:
-        raise OrderError(Exit.UNIMPLEMENTED, f"{name} is no primitive: only an agent can be run")
-    agent = Agent(
-        id=resource.id if boolean(resource.meta.get("globally-unique")) else str(resource.xml.get("id")),
+        raise OrderError(Exit.UNIMPLEMENTED, f"{name} has no agent of its own: name one of its primitives")
+    return resource
+
+
+def _agent_of(resource: Resource) -> Agent:
+    return Agent(
+        id=resource.id if resource.unique else str(resource.xml.get("id")),
         agent_class=str(resource.xml.get("class")),
         agent_type=str(resource.xml.get("type")),
         provider=resource.xml.get("provider") or "",
     )
+
+
+def _named_agent(session: Session) -> Agent:
+    options = session.options
+    if not options.agent_class or not options.agent:
+        raise OrderError(Exit.USAGE, "name the resource with --resource, or an agent with --class, --provider, --agent")
+    return Agent(id="test", agent_class=options.agent_class, agent_type=options.agent, provider=options.provider)
+
+
+def _call(session: Session, resource: Resource | None, agent: Agent, operation: str, given: dict[str, str]) -> Outcome:
+    """Run the operation with the configured parameters, overridden by those `given`."""
+    missing = Exit.USAGE if resource is None else Exit.NOT_INSTALLED
+    path = agent_path(session, agent.agent_class, agent.provider, agent.agent_type, code=missing)
+    node = session.root.node_name()
     timeout_s = _timeout_s(session, resource, operation)
-    path, invocation = _invocation(session, resource, agent, operation, timeout_s)
-    code, output = _run(path, invocation, timeout_s)
-    code = ocf_code(agent.agent_class, operation, code, output)
-    print(f"Operation {option} for {name} ({agent_name(resource)}) returned {code} ({RC_WORDS.get(code, 'unknown')})")
-    print(output, end="")
-    if code:
-        tell(f"crm_resource: Error performing operation: {words(code)}")
-    return code
+    meta = {"timeout": str(int(timeout_s * 1000)), "interval": "0", "name": operation, "on_node": node,
+            "crm_feature_set": FEATURE_SET}  # fmt: skip
+    if resource is not None:
+        known = session.cluster.node(node)
+        given = parameters(resource, None if known is None else Candidate(known, 0)) | given
+        meta = resource.meta | meta
+    around = Surroundings(agent_environment(session.root, node))
+    try:
+        made = call(agent, operation, substitute(session.root, agent.id, given), meta, around)
+    except (CallError, SecretError) as error:
+        raise OrderError(Exit.NOT_CONFIGURED, str(error)) from error
+    environment = {**made.environment, **_debug_variables(session.options.verbose)}
+    outcome = execute([str(path), *made.arguments], environment, timeout_s)
+    if outcome.execution != COMPLETE:
+        return outcome
+    return replace(outcome, code=ocf_code(agent.agent_class, operation, outcome.code, outcome.stdout + outcome.stderr))
 
 
-def _timeout_s(session: Session, resource: Resource, operation: str) -> float:
-    """--timeout, else the configured one."""
-    config = find_operation(resource, operation, 0)
+def _debug_variables(verbosity: int) -> dict[str, str]:
+    """-V makes an agent log its debug messages, -VV trace its commands (`pcs resource debug-start --full`)."""
+    if verbosity > 1:
+        return {"HA_debug": "1", "OCF_TRACE_RA": "1", "OCF_TRACE_FILE": "/dev/stderr"}
+    return {"HA_debug": "1"} if verbosity else {}
+
+
+def _timeout_s(session: Session, resource: Resource | None, operation: str) -> float:
+    """Return --timeout, else the configured timeout, else the default."""
+    config = None if resource is None else find_operation(resource, operation, 0)
     given = session.options.timeout or (config.get("timeout") if config is not None else None)
     if given is None:
         return DEFAULT_TIMEOUT_S
@@ -88,47 +129,3 @@ def _timeout_s(session: Session, resource: Resource, operation: str) -> float:
         return parse_duration(given)
     except DurationError as error:
         raise OrderError(Exit.INVALID_PARAMETER, f"--timeout {given!r}: {error}") from error
-
-
-def _invocation(
-    session: Session, resource: Resource, agent: Agent, operation: str, timeout_s: float
-) -> tuple[Path, Call]:
-    node = session.root.node_name()
-    known = session.cluster.node(node)
-    values = parameters(resource, Candidate(known, 0) if known is not None else None)
-    meta = {
-        **resource.meta,
-        "timeout": str(int(timeout_s * 1000)), "interval": "0", "name": operation, "on_node": node,
-        "crm_feature_set": FEATURE_SET,
-    }  # fmt: skip
-    around = Surroundings(agent_environment(session.root, node))
-    try:
-        values = substitute(session.root, agent.id, values)
-        return agent_path(session, agent.agent_class, agent.provider, agent.agent_type), call(
-            agent, operation, values, meta, around
-        )
-    except (CallError, SecretError) as error:
-        raise OrderError(Exit.NOT_CONFIGURED, str(error)) from error
-
-
-def _run(path: Path, invocation: Call, timeout_s: float) -> tuple[int, str]:
-    """Exit code and output. That goes to a file: nobody waits for a service that keeps the agent's output open."""
-    with tempfile.TemporaryFile() as output:
-        try:
-            agent = subprocess.Popen(
-                [str(path), *invocation.arguments], env=dict(invocation.environment), stdin=subprocess.DEVNULL,
-                stdout=output, stderr=output, start_new_session=True,
-            )  # fmt: skip
-        except OSError as error:
-            raise OrderError(Exit.NOT_INSTALLED, f"{path} cannot be run: {error.strerror}") from error
-        try:
-            code = agent.wait(timeout_s)
-        except subprocess.TimeoutExpired:
-            os.killpg(agent.pid, signal.SIGKILL)
-            agent.wait()
-            raise OrderError(Exit.TIMEOUT, f"{path} was not done after {timeout_s:g} s and was killed") from None
-        output.seek(0)
-        said = output.read(MAX_OUTPUT_BYTES).decode(errors="replace")
-    if code < 0:
-        raise OrderError(Exit.ERROR, f"{path} was ended by signal {-code}\n{said}")
-    return code, said

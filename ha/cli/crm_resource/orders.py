@@ -5,7 +5,8 @@ from __future__ import annotations
 
 import time
 
-from ha.cli.crm_resource.session import OrderError, Session, tell
+from ha.cib.language.node_names import node_key
+from ha.cli.crm_resource.session import OrderError, Session
 from ha.cli.exit_codes import Exit
 from ha.cli.idle import await_idle
 from ha.cli.output.xml_text import quoteattr
@@ -18,7 +19,6 @@ from ha.ipc.plain import plain
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ha.crm.msg import Cleanup, Done, FailResource
-    from ha.pe.model.resource import Resource
 else:
     Cleanup, Done, FailResource = plain("crm", "Cleanup", "Done", "FailResource")
 
@@ -38,8 +38,10 @@ def refresh(session: Session) -> int:
 def delete(session: Session) -> int:
     """--delete: take --resource out of the configuration; one that is not there is no error."""
     options = session.options
-    if not options.resource or not options.resource_type:
-        raise OrderError(Exit.USAGE, "--delete needs --resource and --resource-type (primitive, group, clone ...)")
+    if not options.resource:
+        raise OrderError(Exit.USAGE, "--delete needs --resource")
+    if not options.resource_type:
+        raise OrderError(Exit.NO_SUCH_OBJECT, "--delete needs --resource-type (primitive, group, clone ...)")
     if not options.resource_type.isalnum():
         raise OrderError(Exit.USAGE, f"{options.resource_type!r} is no kind of resource")
     session.write("delete", f"<{options.resource_type} id={quoteattr(options.resource)}/>", scope="resources")
@@ -48,8 +50,8 @@ def delete(session: Session) -> int:
 
 def _forget(session: Session, *, only_failed: bool) -> int:
     options = session.options
-    node = session.require_node(options.node) if options.node else ""
-    for resource_id in _with_history(session.resource(), options.resource) if options.resource else [""]:
+    node = _daemon_name(session) if options.node else ""
+    for resource_id in _with_history(session) if options.resource else [""]:
         request = Cleanup(
             request_id=session.new_request_id(),
             resource_id=resource_id,
@@ -61,15 +63,23 @@ def _forget(session: Session, *, only_failed: bool) -> int:
         _expect_done(session, request)
     where = f" on {options.node}" if options.node else ""
     verb = "Cleaned up" if only_failed else "Refreshed"
-    tell(f"{verb} {options.resource or 'all resources'}{where}")
+    session.inform(f"{verb} {options.resource or 'all resources'}{where}", err=True)
     return Exit.OK
 
 
-def _with_history(resource: Resource, name: str) -> list[str]:
-    """Groups and clones have no history of their own: their members have."""
-    return (
-        list(dict.fromkeys(str(each.xml.get("id")) for each in primitives([resource]))) if resource.children else [name]
-    )
+def _daemon_name(session: Session) -> str:
+    """Return --node as the daemons spell it."""
+    return node_key(session.require_node(session.options.node))
+
+
+def _with_history(session: Session) -> list[str]:
+    """Return the primitives to clean up: without --force, all of the group or clone that --resource belongs to."""
+    resource = session.resource()
+    if not session.options.force and ":" not in session.options.resource:
+        resource = resource.top
+    if not resource.children:
+        return [session.options.resource]
+    return list(dict.fromkeys(str(each.xml.get("id")) for each in primitives([resource])))
 
 
 def fail(session: Session) -> int:
@@ -80,7 +90,7 @@ def fail(session: Session) -> int:
     request = FailResource(
         request_id=session.new_request_id(),
         resource_id=session.options.resource,
-        node=session.require_node(session.options.node),
+        node=_daemon_name(session),
     )
     _expect_done(session, request)
     return Exit.OK

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from ha.cib.language import scores
 from ha.cli.crm_resource.session import Session
 from ha.cli.exit_codes import Exit
+from ha.cli.output.people import echo
 from ha.pe.core.constraints.section import read_constraints
 from ha.pe.model.constraint import Colocation
 from ha.pe.model.resource import Resource
@@ -25,22 +26,20 @@ def chained(session: Session) -> int:
 
 
 def _constraints(session: Session, *, recursive: bool) -> int:
-    resource = outermost(session.resource())
+    resource = subject(session)
     read_constraints(session.cluster)
     for line in (
         *_locations(resource),
         *_tied(resource, followers=True, recursive=recursive, above=(resource,)),
         *_tied(resource, followers=False, recursive=recursive, above=(resource,)),
     ):
-        print(line)
+        echo(line)
     return Exit.OK
 
 
-def outermost(resource: Resource) -> Resource:
-    """Constraints of a member are shown as those of its group, clone or bundle."""
-    while resource.parent is not None:
-        resource = resource.parent
-    return resource
+def subject(session: Session) -> Resource:
+    """Return the group, clone or bundle that --resource belongs to; with --force, --resource itself."""
+    return session.resource() if session.options.force else session.resource().outermost
 
 
 def _locations(resource: Resource) -> Iterator[str]:
@@ -59,8 +58,8 @@ def ties_of(resource: Resource, *, followers: bool) -> list[tuple[Colocation, Re
     found = []
     for tie in resource.cluster.colocations:
         near, far = (tie.primary, tie.dependent) if followers else (tie.dependent, tie.primary)
-        if tie.explicit and outermost(near) is resource and outermost(far) is not resource:
-            found.append((tie, outermost(far)))
+        if tie.explicit and resource in (near, near.outermost) and far.outermost is not resource:
+            found.append((tie, far.outermost))
     return found
 
 

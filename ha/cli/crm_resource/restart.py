@@ -23,7 +23,7 @@ META = "meta_attributes"
 
 def restart(session: Session) -> int:
     """With --node, only a clone's instance there."""
-    resource, name = session.resource(), session.options.resource
+    resource, name = session.whole_resource(), session.options.resource
     node = session.require_node(session.options.node) if session.options.node else None
     where = f" on {node}" if node else ""
     if not _runs(session, node):
@@ -69,7 +69,8 @@ def _unwound_by_signals() -> Iterator[None]:
 
 @contextlib.contextmanager
 def _banned(session: Session, clone: str, node: str) -> Iterator[None]:
-    ban = constraints.location(session, constraints.ban_of(clone, node), clone, node, "-INFINITY")
+    identity = constraints.ban_id(session, clone, node)
+    ban = constraints.location(session, identity, clone, node, "-INFINITY", constraints.end_of_lifetime(session))
     try:
         constraints.write(session, ban)  # it may be carried out though it ends by an exception
         yield
@@ -83,7 +84,7 @@ def _disabled(session: Session) -> Iterator[None]:
     before = find_pair(element, META, "target-role")
     former = before.get("value") if before is not None else None
     try:
-        set_value(session, element, META, "target-role", "Stopped", quiet=True)
+        set_value(session, element, META, "target-role", "Stopped")
         element = definition(session.renewed())  # read while the service stops, not while it is away
         yield
     finally:
@@ -93,6 +94,6 @@ def _disabled(session: Session) -> Iterator[None]:
 def _restore(session: Session, element: Element, former: str | None) -> None:
     """Give target-role back its former value. `element` may be from before it was changed."""
     if former is not None:
-        set_value(session, element, META, "target-role", former, quiet=True)
+        set_value(session, element, META, "target-role", former)
     elif not delete_value(session, element, META, "target-role"):
         delete_value(session, definition(session.renewed()), META, "target-role")

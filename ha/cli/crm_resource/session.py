@@ -3,18 +3,21 @@
 
 from __future__ import annotations
 
-import sys
 import time
 from argparse import Namespace
 from collections.abc import Iterable, Iterator
 from functools import cached_property
+from itertools import chain, count
 
+from ha.cib.language.ids import derive_id
 from ha.cli.exit_codes import Exit
+from ha.cli.output.people import echo
 from ha.cli.source.cib import CibSource, SourceError, chosen_file, open_cib
 from ha.ipc.plain import connect
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from ha.cib.language.element import Element
     from ha.cib.msg import Operation
     from ha.machine import Message
     from ha.pe.model.cluster import Cluster
@@ -75,6 +78,28 @@ class Session:
             raise OrderError(Exit.NO_SUCH_OBJECT, f"resource {name!r} is not configured; see crm_resource --list")
         return found
 
+    def whole_resource(self) -> Resource:
+        """Like `resource`, but refuse a single instance of a clone, such as `db:0`: no constraint can name one."""
+        resource = self.resource()
+        if ":" in self.options.resource and resource.top.is_clone:
+            raise OrderError(
+                Exit.INVALID_PARAMETER, f"{self.options.resource} is an instance of a clone: name {resource.top.id}"
+            )
+        return resource
+
+    def inform(self, line: str, *, err: bool = False) -> None:
+        """Report what was done, unless --quiet is given or the line would be mixed with XML."""
+        if not self.options.quiet and (err or self.options.output_as != "xml"):
+            echo(line, err=err)
+
+    def unused_id(self, *parts: str) -> str:
+        """Derive a valid id that the configuration does not have yet: different names can derive the same one."""
+        configuration = self.cluster.document.root.find("configuration")
+        used = set(_ids(configuration)) if configuration is not None else set()
+        base = derive_id(*parts)
+        candidates = chain([base], (f"{base}-{number}" for number in count(1)))
+        return next(each for each in candidates if each not in used)
+
     def require_node(self, name: str) -> str:
         """The node's name as configured. Raises OrderError for one that is not there."""
         node = self.cluster.node(name)
@@ -107,6 +132,12 @@ class Session:
         return f"{PROGRAM}-{time.time_ns():x}"
 
 
+def _ids(element: Element) -> Iterator[str | None]:
+    yield element.get("id")
+    for child in element:
+        yield from _ids(child)
+
+
 def _all(resources: Iterable[Resource]) -> Iterator[Resource]:
     for resource in resources:
         yield resource
@@ -115,7 +146,7 @@ def _all(resources: Iterable[Resource]) -> Iterator[Resource]:
 
 def tell(text: str) -> None:
     """A remark that is not the answer: standard error, so that scripts read the answer alone."""
-    print(text, file=sys.stderr)
+    echo(text, err=True)
 
 
 __all__ = ["OrderError", "Session", "SourceError", "tell"]

@@ -10,6 +10,7 @@ from ha.cli.crm_resource.session import Session
 from ha.cli.exit_codes import Exit
 from ha.cli.explain.account import circumstances, planned, promotions, verdict, whereabouts
 from ha.cli.explain.trial import Judgement, judge, reaches
+from ha.cli.output.people import echo
 from ha.cli.source.waits import told_waits
 from ha.pe.model.resource import Resource
 
@@ -21,13 +22,13 @@ def why(session: Session) -> int:
     judged = judge(session.cib.read(), int(time.time()))
     for resource in judged.cluster.resources if name is None else [judged.cluster.find(name)]:
         assert resource is not None, name
-        print(f"Resource {whereabouts(judged, resource)}")
+        echo(f"Resource {whereabouts(judged, resource)}")
         for line in reasons(judged, resource, node):
-            print(f"  * {line}" if not line.startswith(" ") else f"    {line}")
+            echo(f"  * {line}" if not line.startswith(" ") else f"    {line}")
     if name is not None:
-        print(f"What would bring it elsewhere: ha explain {name}")
+        echo(f"What would bring it elsewhere: ha explain {name}")
     for line in told_waits(session.root):
-        print(line)
+        echo(line)
     return Exit.OK
 
 

@@ -58,7 +58,7 @@ def test_digests_are_pacemakers(file: Path, capsys: pytest.CaptureFixture[str]) 
     (("--digests", "--resource", "d"), 64), (("--digests", "--resource", "d", "--node", "n9"), 105),
     (("--digests", "--resource", "d", "--node", "n1", "nonsense"), 64), (("--list", "nonsense=1"), 64),
     (("--validate",), 64), (("--validate", "--class", "stonith", "--agent", "x"), 3),
-    (("--validate", "--class", "ocf", "--provider", "test", "--agent", "absent"), 5),
+    (("--validate", "--class", "ocf", "--provider", "test", "--agent", "absent"), 64),
 ])  # fmt: skip
 def test_what_cannot_be_is_refused(file: Path, arguments: tuple[str, ...], code: int) -> None:
     assert crm_resource.main(list(arguments)) == code
@@ -84,7 +84,7 @@ def test_only_what_is_over_is_cleared(file: Path, capsys: pytest.CaptureFixture[
 def test_a_resource_is_deleted(file: Path) -> None:
     file.write_text(CIB.replace("<constraints>", "<x>").replace("</constraints>", "</x>").split("<x>")[0]
                     + "<constraints/></configuration><status/></cib>")  # fmt: skip
-    assert crm_resource.main(["--delete", "--resource", "d"]) == 64
+    assert crm_resource.main(["--delete", "--resource", "d"]) == 105
     assert crm_resource.main(["--delete", "--resource", "d", "--resource-type", "primitive"]) == 0
     assert 'id="d"' not in file.read_text()
 
@@ -110,4 +110,7 @@ def test_a_group_or_clone_is_cleaned_up_member_by_member(
     )
     for name in ("many", "both", "two"):
         assert crm_resource.main([order, "--resource", name]) == 0
-    assert asked == ["one", "two", "one", "two", "two"]
+    assert asked == ["one", "two"] * 3
+    asked.clear()
+    assert crm_resource.main([order, "--resource", "two", "--force"]) == 0
+    assert asked == ["two"]
