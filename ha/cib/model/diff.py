@@ -76,17 +76,9 @@ def _place_children(
     common = [(known[key_of(child)], position) for position, child in enumerate(new_children) if key_of(child) in known]
     staying = _longest_rising([ranks[child] for child, _ in common])
     moving = [place for index, place in enumerate(common) if index not in staying]
-    # New and moved ones go in by rising position, so each finds everything before it in place. Moved ones must be
-    # out of the way by then: they are told first, at the end of the list, and then at their place.
-    arrivals = [(position, child) for position, child in enumerate(new_children) if key_of(child) not in known]
-    if moving:
-        transaction.rearrange([(child, len(old) - len(moving) + index) for index, (child, _) in enumerate(moving)])
-    waiting = sorted([*((p, c, True) for c, p in moving), *((p, c, False) for p, c in arrivals)], key=lambda w: w[0])
-    for position, child, is_known in waiting:
-        if is_known:
-            transaction.rearrange([(child, position)])
-        else:
-            transaction.insert(old, position, child)
+    arrivals = [(child, position) for position, child in enumerate(new_children) if key_of(child) not in known]
+    places = [(position, child) for child, position in (*moving, *arrivals)]
+    transaction.place(old, sorted(places, key=lambda place: place[0]))
 
 
 def _longest_rising(ranks: list[int]) -> set[int]:
@@ -138,7 +130,7 @@ def apply_diff(transaction: Transaction, diff: etree._Element) -> None:
         if operation == "delete":
             if target is transaction.document.root:
                 raise Refusal(Rc.DIGEST, "the root cannot be deleted", describe(change), line_of(change))
-            finder.gone(target)
+            finder.gone()
             transaction.remove(target)
         elif operation == "modify":
             result = _result(change, target)
@@ -164,26 +156,17 @@ def _apply_places(
     is_lost = any(target is not root and root not in target.iterancestors() for _, target, _, _ in places)
     if is_lost or root in moved or len(set(moved)) != len(moved):
         raise Refusal(Rc.DIGEST, "an element is moved twice, or was deleted", line=line_of(places[0][3]))
-    parents = {element: element.getparent() for element in moved}
-    transaction.rearrange([(element, _end(element, moved)) for element in moved])
+    by_parent: dict[etree._Element, list[tuple[int, etree._Element]]] = {}
+    sizes: dict[etree._Element, int] = {}
     for position, target, operand, change in places:
-        parent = target if operand is not None else parents[target]
+        parent = target if operand is not None else target.getparent()
         assert parent is not None, "checked above"
-        size = len(parent) - (operand is None)
-        if position > size:
-            raise Refusal(Rc.DIGEST, f"position {position} of {size}", describe(change), line_of(change))
-        if operand is not None:
-            transaction.insert(parent, position, operand)
-        else:
-            transaction.rearrange([(target, position)])
-
-
-def _end(element: etree._Element, moved: list[etree._Element]) -> int:
-    """Where to park an element that is moved: behind all that stay, in order."""
-    parent = element.getparent()
-    assert parent is not None, "checked by the caller"
-    siblings = [other for other in moved if other.getparent() is parent]
-    return len(parent) - len(siblings) + siblings.index(element)
+        size = sizes[parent] = (sizes[parent] if parent in sizes else len(parent)) + (operand is not None)
+        if position >= size:
+            raise Refusal(Rc.DIGEST, f"position {position} of {size - 1}", describe(change), line_of(change))
+        by_parent.setdefault(parent, []).append((position, target if operand is None else operand))
+    for parent, children in by_parent.items():
+        transaction.place(parent, children)
 
 
 def _target(finder: Finder, change: etree._Element) -> etree._Element:

@@ -14,18 +14,20 @@ how to undo each, and from what was touched it writes
 
 Deletions come first; then modifications; then creations and moves by rising position, which is that of the finished
 document. Source: patch sets as Pacemaker 2.1's crm_diff prints them.
+
+lxml keeps children in a linked list: len(), index() and insert() walk it, so none of them is called once per child.
 """
 
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Container, Mapping, Sequence
 
 from lxml import etree
 
 from ha.cib.language.parse import line_of
 from ha.cib.model.document import Document, attributes_of
-from ha.cib.model.path import Paths, path_of
+from ha.cib.model.path import FEW, Paths
 from ha.cib.model.version import COUNTERS, counters
 
 TYPE_CHECKING = False
@@ -59,6 +61,7 @@ class Transaction:
         self._moved: dict[etree._Element, None] = {}
         self._coarse: dict[etree._Element, str] = {}
         self._lines: dict[etree._Element, int] = {}
+        self._paths = Paths()
 
     # Primitives ----------------------------------------------------------------------------------------------------
 
@@ -74,19 +77,25 @@ class Transaction:
             self._lines[element] = line
         self._altered[element] = None
         self._undo.append(lambda: _set(element, old))
+        self._paths.count(element, -1)
         _set(element, attributes)
+        self._paths.count(element, +1)
 
     def insert(self, parent: etree._Element, index: int, element: etree._Element) -> None:
         """Put a copy of `element`, with all in it, before the child at `index`."""
+        self._add(parent, _child_at(parent, index), element)
+
+    def append(self, parent: etree._Element, element: etree._Element) -> None:
+        self._add(parent, None, element)
+
+    def _add(self, parent: etree._Element, following: etree._Element | None, element: etree._Element) -> etree._Element:
         new = copy.deepcopy(element)
         self._lines[new] = line_of(element)
-        self._attach(parent, index, new)
+        self._attach(parent, following, new)
         if not self.is_new(parent):
             self._added[new] = None
         self._touch(new)
-
-    def append(self, parent: etree._Element, element: etree._Element) -> None:
-        self.insert(parent, len(parent), element)
+        return new
 
     def remove(self, element: etree._Element) -> None:
         self._touch(element)
@@ -96,7 +105,7 @@ class Transaction:
         if element in self._added:
             del self._added[element]
         elif not self.is_new(parent):
-            path = path_of(element)
+            path = self._paths.of(element)
             if path is None:
                 self._coarsen(parent)
             else:
@@ -104,31 +113,43 @@ class Transaction:
             self._moved.pop(element, None)
         self._detach(element)
 
-    def rearrange(self, moves: Iterable[tuple[etree._Element, int]]) -> None:
-        """Take the elements out, then put each at its index among its parent's children, by rising index."""
-        ordered = sorted(moves, key=lambda move: move[1])
-        parents = [element.getparent() for element, _ in ordered]
-        for element, _ in ordered:
+    def place(self, parent: etree._Element, places: Sequence[tuple[int, etree._Element]]) -> None:
+        """Put each element at its index among the children of `parent`. The indices must not fall.
+
+        A child of `parent` is moved; any other element is copied.
+        """
+        moved = dict.fromkeys(element for _, element in places if element.getparent() is parent)
+        for element in moved:
             self._touch(element)
             self._detach(element)
-        for (element, index), parent in zip(ordered, parents, strict=True):
-            assert parent is not None, "the root cannot be moved"
-            self._attach(parent, index, element)
-            if not self.is_new(element):
-                self._moved[element] = None
-            self._touch(element)
+        following = _child_at(parent, places[0][0]) if places else None
+        at = places[0][0] if places else 0
+        for index, element in places:
+            assert index >= at, "places are sorted"
+            while at < index and following is not None:
+                at, following = at + 1, following.getnext()
+            at = index
+            if element in moved:
+                self._attach(parent, following, element)
+                if not self.is_new(element):
+                    self._moved[element] = None
+                self._touch(element)
+                following = element
+            else:
+                following = self._add(parent, following, element)
 
-    def _attach(self, parent: etree._Element, index: int, element: etree._Element) -> None:
+    def _attach(self, parent: etree._Element, following: etree._Element | None, element: etree._Element) -> None:
         self._altered[parent] = None
         self._undo.append(lambda: parent.remove(element))
-        parent.insert(index, element)
+        _link(parent, following, element)
+        self._paths.count(element, +1)
 
     def _detach(self, element: etree._Element) -> None:
-        parent = element.getparent()
+        parent, following = element.getparent(), element.getnext()
         assert parent is not None, "the root stays where it is"
-        index = parent.index(element)
         self._altered[parent] = None
-        self._undo.append(lambda: parent.insert(index, element))
+        self._undo.append(lambda: _link(parent, following, element))
+        self._paths.count(element, -1)
         parent.remove(element)
 
     # Bookkeeping ---------------------------------------------------------------------------------------------------
@@ -145,20 +166,20 @@ class Transaction:
 
     def _forget_within(self, element: etree._Element) -> None:
         """What happened inside an element that goes is of no interest any more."""
-        records: tuple[dict[etree._Element, dict[str, str]] | dict[etree._Element, None], ...]
-        records = (self._changed, self._added, self._moved)
-        for record in records:
-            for known in [known for known in record if known is element or element in known.iterancestors()]:
-                if not (record is self._added and known is element):
-                    record.pop(known)
-        for known in [known for known in self._coarse if known is element or element in known.iterancestors()]:
-            del self._coarse[known]
+        if not (self._changed or self._added or self._moved or self._coarse):
+            return
+        for known in element.iter():
+            self._changed.pop(known, None)
+            self._moved.pop(known, None)
+            self._coarse.pop(known, None)
+            if known is not element:
+                self._added.pop(known, None)
 
     def _coarsen(self, element: etree._Element) -> None:
         """Tell the change of `element` by replacing it, or the nearest one above that has a path."""
         node: etree._Element | None = element
         while node is not None:
-            path = path_of(node)
+            path = self._paths.of(node)
             if path is not None:
                 self._coarse[node] = path
                 return
@@ -215,6 +236,7 @@ class Transaction:
             undo()
         self.document.forget(self._parts)
         self._undo.clear()
+        self._paths = Paths()
 
     # Telling it ----------------------------------------------------------------------------------------------------
 
@@ -229,40 +251,44 @@ class Transaction:
             if any(node.getparent() is None for node in self._coarse):
                 return None
             nameless = self._tell(diff)
-            if nameless is None:
+            if not nameless:
                 return diff
-            self._coarsen(nameless)
+            for element in nameless:
+                self._coarsen(element)
 
-    def _tell(self, diff: etree._Element) -> etree._Element | None:
-        """Fill `diff`; return an element that has no path, if one is met."""
-        coarse, paths = self._outermost_coarse(), Paths()
-        gone = [path for path in self._removed if not _below(path, coarse.values())]
+    def _tell(self, diff: etree._Element) -> list[etree._Element]:
+        """Fill `diff`, and return the elements that have no path. If there are any, the diff is incomplete."""
+        coarse, nameless = self._outermost_coarse(), []
+        replaced = set(coarse.values())
+        gone = [path for path in self._removed if not (replaced and _below(path, replaced))]
         for path in [*gone, *coarse.values()]:
             etree.SubElement(diff, "change", {"operation": "delete", "path": path})
         for element, old in self._changed.items():
             if _inside(element, coarse):
                 continue
-            changed_path = paths.of(element)
+            changed_path = self._paths.of(element)
             if changed_path is None:
-                return element
-            _tell_modify(diff, element, changed_path, old)
-        return self._tell_places(diff, coarse, paths)
+                nameless.append(element)
+            else:
+                _tell_modify(diff, element, changed_path, old)
+        return nameless or self._tell_places(diff, coarse)
 
-    def _tell_places(
-        self, diff: etree._Element, coarse: Mapping[etree._Element, str], paths: Paths
-    ) -> etree._Element | None:
+    def _tell_places(self, diff: etree._Element, coarse: Mapping[etree._Element, str]) -> list[etree._Element]:
         places: list[tuple[int, etree._Element, etree._Element]] = []
+        nameless: list[etree._Element] = []
+        positions = _Positions()
         for element in {**coarse, **self._added, **self._moved}:
             parent = element.getparent()
             assert parent is not None, "an element that was added or moved has a parent"
             if _inside(parent, coarse):
                 continue
             named = element if element in self._moved and element not in coarse else parent
-            path = paths.of(named)
+            path = self._paths.of(named)
             if path is None:
-                return parent
+                nameless.append(parent)
+                continue
             operation = "move" if named is element else "create"
-            position = parent.index(element)
+            position = positions.of(parent, element)
             attributes = {"operation": operation, "path": path, "position": str(position)}
             change = etree.Element("change", attributes)
             if operation == "create":
@@ -270,7 +296,7 @@ class Transaction:
             places.append((position, element, change))
         for _, _, change in sorted(places, key=lambda place: place[0]):
             diff.append(change)
-        return None
+        return nameless
 
     def _outermost_coarse(self) -> dict[etree._Element, str]:
         """Without those that lie in another or in something new."""
@@ -279,6 +305,34 @@ class Transaction:
             for node, path in self._coarse.items()
             if not self.is_new(node) and not any(above in self._coarse for above in node.iterancestors())
         }
+
+
+class _Positions:
+    """Finds the indices of children in a document that does not change meanwhile."""
+
+    def __init__(self) -> None:
+        self._searches: dict[etree._Element, int] = {}
+        self._known: dict[etree._Element, int] = {}
+
+    def of(self, parent: etree._Element, child: etree._Element) -> int:
+        searches = self._searches[parent] = self._searches.get(parent, 0) + 1
+        if searches <= FEW:
+            return parent.index(child)
+        if child not in self._known:
+            self._known.update((each, index) for index, each in enumerate(parent))
+        return self._known[child]
+
+
+def _child_at(parent: etree._Element, index: int) -> etree._Element | None:
+    return parent[index] if index < len(parent) else None
+
+
+def _link(parent: etree._Element, following: etree._Element | None, element: etree._Element) -> None:
+    """Put `element` before `following`, or at the end of `parent` if that is None."""
+    if following is None:
+        parent.append(element)
+    else:
+        following.addprevious(element)
 
 
 def _set(element: etree._Element, attributes: Mapping[str, str]) -> None:
@@ -291,8 +345,10 @@ def _set(element: etree._Element, attributes: Mapping[str, str]) -> None:
             element.set(name, value)
 
 
-def _below(path: str, coarse: Iterable[str]) -> bool:
-    return any(path == above or path.startswith(above + "/") for above in coarse)
+def _below(path: str, coarse: Container[str]) -> bool:
+    while path and path not in coarse:
+        path = path.rpartition("/")[0]
+    return bool(path)
 
 
 def _inside(element: etree._Element, coarse: Mapping[etree._Element, str]) -> bool:

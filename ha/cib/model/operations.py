@@ -13,7 +13,7 @@ delete    removes the first match (tag, id, and all attributes given); without a
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from datetime import UTC, datetime
 
 from lxml import etree
@@ -24,6 +24,7 @@ from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.diff import apply_diff, reconcile
 from ha.cib.model.document import SCHEMA_DEFAULT, Document, attributes_of
 from ha.cib.model.edit import Transaction
+from ha.cib.model.matching import Matcher
 from ha.cib.model.path import FEW, child_of, key_of
 from ha.cib.model.query import container_of, section, select
 from ha.cib.model.sections import SECTIONS
@@ -151,14 +152,12 @@ def _create(transaction: Transaction, write: Write, operand: etree._Element | No
         _modify(transaction, write, operand)
         return
     place = _scope(transaction, write, operand)
+    taken = {key_of(other) for other in place}
     for child in [*operand] if operand.tag == place.tag else [operand]:
-        _create_child(transaction, place, child)
-
-
-def _create_child(transaction: Transaction, place: etree._Element, child: etree._Element) -> None:
-    if any(key_of(other) == key_of(child) for other in place):
-        raise Refusal(Rc.EXISTS, f"is already in <{place.tag}>", describe(child), line_of(child))
-    transaction.append(place, child)
+        if key_of(child) in taken:
+            raise Refusal(Rc.EXISTS, f"is already in <{place.tag}>", describe(child), line_of(child))
+        taken.add(key_of(child))
+        transaction.append(place, child)
 
 
 def _modify(transaction: Transaction, write: Write, operand: etree._Element | None) -> None:
@@ -290,25 +289,12 @@ def _delete(transaction: Transaction, write: Write, operand: etree._Element | No
     place = section(transaction.document.root, write.scope)
     if place is None:
         return
+    matcher = Matcher(place, transaction.may_see)
     for wanted in [*operand] if operand.tag == place.tag and len(operand) else [operand]:
-        matches = list(_matches(place, wanted, transaction.may_see))
-        for match in matches if write.operation == "delete-all" else matches[:1]:
-            if any(above is transaction.document.root for above in match.iterancestors()):
-                transaction.remove(match)  # else it went with one that held it
-
-
-def _matches(
-    place: etree._Element, wanted: etree._Element, may_see: Callable[[etree._Element], bool]
-) -> Iterator[etree._Element]:
-    """Elements below `place` with the tag and every attribute that `wanted` has. What may not be seen is found by its
-    id alone: whether it has some value is not told."""
-    attributes = attributes_of(wanted)
-    for element in place.iterdescendants(wanted.tag):
-        if not isinstance(wanted.tag, str) and element.text != wanted.text:
-            continue  # another comment
-        compared = attributes if may_see(element) else {"id": attributes.get("id")}
-        if all(element.get(name) == value for name, value in compared.items()):
-            yield element
+        while (match := matcher.first(wanted)) is not None:
+            transaction.remove(match)
+            if write.operation != "delete-all":
+                break
 
 
 def _erase(transaction: Transaction, write: Write, operand: etree._Element | None) -> None:

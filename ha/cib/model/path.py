@@ -36,28 +36,16 @@ def _step(element: etree._Element, twins: int) -> str | None:
 
 def path_of(element: etree._Element) -> str | None:
     """The path of `element`, or None when it or an element above cannot be told from its siblings."""
-    steps: list[str] = []
-    node: etree._Element | None = element
-    while node is not None:
-        identity, parent = node.get("id"), node.getparent()
-        siblings = (node,) if parent is None else parent.iterchildren(node.tag)
-        step = _step(node, sum(identity is None or sibling.get("id") == identity for sibling in siblings))
-        if step is None:
-            return None
-        steps.append(step)
-        node = parent
-    return _if_readable("".join(reversed(steps)))
-
-
-def _if_readable(path: str) -> str | None:
-    return path if len(path) <= MAX_PATH_LENGTH else None
+    return Paths().of(element)
 
 
 class Paths:
-    """Of many elements of a document that stays as it is meanwhile: what they have in common is found once."""
+    """Computes the paths of many elements of one document, counting the children of each parent only once.
+
+    Whoever changes the document meanwhile calls `count` for every child that comes, goes or changes its id.
+    """
 
     def __init__(self) -> None:
-        self._known: dict[etree._Element, str | None] = {}
         self._twins: dict[etree._Element, Counter[tuple[object, str | None]]] = {}
 
     def of(self, element: etree._Element) -> str | None:
@@ -65,12 +53,20 @@ class Paths:
         parent = element.getparent()
         if parent is None:
             return _step(element, 1)
-        if parent not in self._known:
-            self._known[parent] = self.of(parent)
+        if parent not in self._twins:
             self._twins[parent] = _count(parent)
-        above = self._known[parent]
+        above = self.of(parent)
         step = _step(element, self._twins[parent][element.tag, element.get("id")])
-        return None if above is None or step is None else _if_readable(above + step)
+        if above is None or step is None or len(above) + len(step) > MAX_PATH_LENGTH:
+            return None
+        return above + step
+
+    def count(self, child: etree._Element, change: int) -> None:
+        """Record that `child` has just been added to its parent (+1), or is about to leave it (-1)."""
+        parent = child.getparent()
+        if parent is not None and parent in self._twins:
+            for identity in {child.get("id"), None}:
+                self._twins[parent][child.tag, identity] += change
 
 
 def _count(parent: etree._Element) -> Counter[tuple[object, str | None]]:
@@ -95,7 +91,8 @@ class Finder:
 
     def __init__(self, root: etree._Element) -> None:
         self._root = root
-        self._indices: dict[etree._Element, dict[tuple[str, str | None], etree._Element]] = {}
+        self._indices: dict[etree._Element, dict[tuple[str, str | None], list[etree._Element]]] = {}
+        """The children of a parent by tag and id, the first of several twins last."""
         self._searched: dict[etree._Element, int] = {}
         self._latest: tuple[str, etree._Element | None] | None = None
 
@@ -127,17 +124,17 @@ class Finder:
             searched = self._searched[parent] = self._searched.get(parent, 0) + 1
             if searched <= FEW:
                 return child_of(parent, step.group(1), identity)
-            index = self._indices[parent] = {key_of(child): child for child in reversed(parent)}
-        if len(index) < len(parent):  # twins: the first of them is meant, whichever that is by now
-            return child_of(parent, step.group(1), identity)
-        return index.get((step.group(1), identity))
+            index = self._indices[parent] = {}
+            for child in reversed(parent):
+                index.setdefault(key_of(child), []).append(child)
+        twins = index.get((step.group(1), identity), [])
+        while twins and twins[-1].getparent() is not parent:
+            twins.pop()
+        return twins[-1] if twins else None
 
-    def gone(self, element: etree._Element) -> None:
-        """`element` is about to be taken out."""
+    def gone(self) -> None:
+        """An element is about to be taken out."""
         self._latest = None
-        parent = element.getparent()
-        if parent is not None and parent in self._indices:
-            self._indices[parent].pop(key_of(element), None)
 
 
 def resolve(root: etree._Element, path: str) -> etree._Element | None:

@@ -17,17 +17,15 @@ from ha.cib.language.refusal import Rc, Refusal
 
 _POINTERS = ("resource_ref", "obj_ref", "role", "role_ref")
 """Elements whose `id` names another element."""
-_RESOURCES = ("primitive", "group", "clone", "master", "bundle", "template", "tag")
+_RESOURCES = ("primitive", "group", "clone", "master", "bundle", "template")
 
 _with_id = etree.XPath("configuration//*[@id][" + " and ".join(f"not(self::{tag})" for tag in _POINTERS) + "]")
-_resources = etree.XPath(
-    "configuration/resources//*[self::primitive or self::group or self::clone or self::master or self::bundle"
-    " or self::template]/@id | configuration/tags/tag/@id"
-)
-_pointing = etree.XPath(
-    "configuration/constraints/* | configuration/constraints//resource_ref | configuration//*[@id-ref]"
-    " | configuration/resources//primitive[@template] | configuration/acls//role | configuration/acls//role_ref"
-)
+_pointing = [
+    etree.XPath(f"configuration/{path}")
+    for path in ("resources//primitive[@template]", "constraints/*", "constraints//resource_ref", "/*[@id-ref]",
+                 "acls//*[self::role or self::role_ref]")
+]  # fmt: skip
+"""Not one XPath with `|`: libxml2 takes quadratic time to unite node sets."""
 _RSC_ATTRIBUTES = ("rsc", "with-rsc", "first", "then")
 
 
@@ -52,10 +50,12 @@ def duplicates(root: etree._Element, line: Callable[[etree._Element], int] = lin
 
 def dangling(root: etree._Element, line: Callable[[etree._Element], int] = line_of) -> dict[tuple[str, str], Refusal]:
     """References that lead nowhere, by (element, what it wants)."""
-    resources = {str(name) for name in cast("list[str]", _resources(root))}
+    sections = root.iterfind("configuration/resources")
+    resources = {resource.get("id") for section in sections for resource in section.iter(*_RESOURCES)}
+    resources.update(tag.get("id") for tag in root.iterfind("configuration/tags/tag"))
     identities = {str(element.get("id")) for element in cast("list[etree._Element]", _with_id(root))}
     found: dict[tuple[str, str], Refusal] = {}
-    for element in cast("list[etree._Element]", _pointing(root)):
+    for element in (each for find in _pointing for each in cast("list[etree._Element]", find(root))):
         for wanted, kind in _references(element):
             if wanted not in (resources if kind == "resource" else identities):
                 rule = f"refers to {kind} {wanted!r}, which does not exist"

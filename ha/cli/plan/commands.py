@@ -43,15 +43,19 @@ def plan(
       ha plan crm_standby --node n1 --update on
       ha plan --save move.json -- crm_resource --move -r web -N n2
       ha plan -- crm configure property no-quorum-policy=freeze
+      ha plan -- pcs resource disable web
+
+    COMMAND has no access to the running cluster. It can write files only in the temporary, home and current folders.
 
     'ha apply FILE' then has the cluster do just that, and refuses when it has moved on since.
     """
     if sum((edit, file is not None, bool(command))) != 1:
         raise click.UsageError("say how the change is made: by a COMMAND, --edit, or --cib FILE")
     try:
-        cib = open_cib(Root.choose(prefix), PROGRAM).read()
+        root = Root.choose(prefix)
+        cib = open_cib(root, PROGRAM).read()
         if command:
-            changed = edits.by_command(cib, command)
+            changed = edits.by_command(cib, command, root)
         else:
             changed = edits.from_file(file) if file is not None else edits.by_editor(cib)
         made = make_plan(cib, changed, int(time.time()))

@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A change, made on a copy of the CIB by whatever command the operator would have used on the cluster.
-
-Every tool of Pacemaker's, ours, crmsh and pcs work on a file when CIB_file names one.
-"""
+"""A change, made on a copy of the CIB by an editor, or by the command that the operator would use on the cluster."""
 
 from __future__ import annotations
 
@@ -10,9 +7,8 @@ import contextlib
 import os
 import shlex
 import subprocess
-import sys
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from lxml import etree
@@ -26,17 +22,19 @@ from ha.cib.model.judge import apply_write
 from ha.cib.msg import Write
 from ha.cib.schema import load as load_schema
 from ha.cli.exit_codes import Exit
+from ha.cli.plan.isolation import run_on_copy
 from ha.cli.plan.model import PlanError
 from ha.cli.source.cib import SourceError, read_file
-from ha.ipc.client import ONLY_ASKS
+from ha.root import Root
 
 REQUEST_ID = "ha-plan"
 
 
-def by_command(cib: bytes, command: Sequence[str]) -> bytes:
-    """The copy after `command` was at it. Raises PlanError when it cannot be run, or fails."""
+def by_command(cib: bytes, command: Sequence[str], root: Root | None = None) -> bytes:
+    """Return the copy as `command` leaves it. Raises PlanError if the command is refused, cannot be run, or fails."""
+    limit = ". Only changes of the CIB can be planned: the command has no access to the running cluster"
     with _copy_of(cib) as copy:
-        _run(list(command), _environment(copy), shlex.join(command))
+        _run(lambda: run_on_copy(command, copy, root or Root.choose()), shlex.join(command), limit)
         return from_file(copy)
 
 
@@ -51,7 +49,7 @@ def by_editor(cib: bytes) -> bytes:
             command = [*shlex.split(editor), str(copy)]
         except ValueError as error:
             raise PlanError(Exit.NOT_INSTALLED, f"{name} cannot be run: {error}") from error
-        _run(command, None, name)
+        _run(lambda: subprocess.run(command, check=False).returncode, name)
         return from_file(copy)
 
 
@@ -63,14 +61,14 @@ def _copy_of(cib: bytes) -> Iterator[Path]:
         yield copy
 
 
-def _run(command: Sequence[str], environment: dict[str, str] | None, name: str) -> None:
-    """`name` is what the operator calls it."""
+def _run(run: Callable[[], int], name: str, hint: str = "") -> None:
+    """Call `run`, which returns the exit code of the program `name`. Raises PlanError unless that is 0."""
     try:
-        status = subprocess.run(command, env=environment, check=False).returncode
+        status = run()
     except OSError as error:
         raise PlanError(Exit.NOT_INSTALLED, f"{name} cannot be run: {error.strerror}") from error
     if status:
-        raise PlanError(Exit.ERROR, f"{name} ended with exit code {status}: nothing to plan")
+        raise PlanError(Exit.ERROR, f"{name} ended with exit code {status}: nothing to plan{hint}")
 
 
 def from_file(path: Path) -> bytes:
@@ -79,16 +77,6 @@ def from_file(path: Path) -> bytes:
         return read_file(path)
     except SourceError as error:
         raise PlanError(error.code, str(error)) from error
-
-
-def _environment(copy: Path) -> dict[str, str]:
-    """The tools that lie beside this program are found first; nothing names the live CIB or a shadow of it, and what is
-    asked of the running cluster itself may change nothing."""
-    given = {name: value for name, value in os.environ.items() if not name.startswith("CIB_")}
-    own = os.path.dirname(os.path.abspath(sys.argv[0]))
-    beside = os.path.dirname(sys.executable)
-    path = os.pathsep.join([own, beside, os.environ.get("PATH", os.defpath)])
-    return {**given, "CIB_file": str(copy), "PATH": path, ONLY_ASKS: "1"}
 
 
 class Edit(Struct, frozen=True):
