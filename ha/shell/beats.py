@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The worker's beat: sent by the loop after it has dealt with events, and by nothing else. The first, which says that
-the worker is ready, is a datagram to apphbd; those after it are words in shared memory, for which nobody wakes up."""
+"""The worker's beat: sent by the loop after it has dealt with events, and during long steps by `long_work`.
+
+The first, which reports that the worker is ready, is a datagram to apphbd. Later ones are words in shared memory, for
+which nobody wakes up.
+"""
 
 from __future__ import annotations
 
@@ -91,6 +94,11 @@ class Beater:
         else:
             self.due = self.welcome = min(self.due, now + self._retry_ms)
             self._retry_ms *= 2
+
+    def beat_within_step(self, now: Instant) -> None:
+        """Write only the word in shared memory, which is safe in a signal handler."""
+        if self._pulse is not None and self._is_ready:
+            self._pulse.beat(now)
 
     def goodbye(self) -> None:
         self._send(Goodbye(module=self._worker, pid=os.getpid()))

@@ -6,7 +6,7 @@ Rules of this file
 * One thread steps the machine. I/O threads only run what Persist and `in_thread` give them.
 * Effects are carried out in order; a Persist holds back all later ones, of later steps too, until it is durable.
 * The beat is sent by the loop itself, between events that have come and after the queue is drained: a wedged machine
-  does not beat.
+  does not beat. A step that computes on much data does (`long_work`).
 * An unforeseen exception ends the process with a trace: rmd starts it again.
 """
 
@@ -68,6 +68,7 @@ from ha.shell import durable
 from ha.shell.adapters import Adapter, MediumAdapter
 from ha.shell.beats import Beater, BeatTimes
 from ha.shell.links import Switchboard
+from ha.shell.long_work import WORKERS, LongWork
 from ha.shell.recorder import Recorder
 from ha.shell.threads import Threads
 
@@ -150,6 +151,7 @@ class Loop:
         self._journal = Journal(worker, self.node, root)
         self._beater = Beater(worker, inherited_line(), beat, inherited_page())
         self._progress = self._beater.progress
+        self._long_work = LongWork(lambda: self._beater.beat_within_step(boot_time_ms()))
         self._recorder = Recorder.if_wanted(worker, self.node, settings)
         self._programs_lines = Moderation("what programs' requests led to", MAX_LINES_FOR_PROGRAMS)
         self._board = Switchboard(worker, self.incarnation, root, self)
@@ -243,8 +245,9 @@ class Loop:
         wakeup = signal.set_wakeup_fd(self._wake_write, warn_on_full_buffer=False)
         try:
             self._open()
-            while not self._stopping:
-                self._turn()
+            with self._long_work.ticking() if self.worker in WORKERS else contextlib.nullcontext():
+                while not self._stopping:
+                    self._turn()
             self._say_last_words()
         finally:
             signal.set_wakeup_fd(wakeup)
@@ -291,6 +294,7 @@ class Loop:
     def _beat(self, now: Instant) -> None:
         if now >= self._beater.welcome:
             self._beater.beat(now)
+            self._long_work.on_loop_beat()
 
     def _patience_s(self) -> float:
         if self._events:

@@ -18,7 +18,7 @@ from datetime import UTC, datetime
 
 from lxml import etree
 
-from ha.cib.language.option_sets import INFINITY
+from ha.cib.language import scores
 from ha.cib.language.parse import describe, line_of, parse
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.diff import apply_diff, reconcile
@@ -209,8 +209,7 @@ def _incremented(old: str, name: str, value: str) -> str:
     step = _INCREMENT.match(value)
     if step is None or step.group(1) != name:
         return value
-    result = _score(old) + (1 if step.group(2) else int(step.group(3)))
-    return "INFINITY" if result >= INFINITY else str(result)
+    return scores.readable(scores.add(scores.parse_or(old), 1 if step.group(2) else int(step.group(3))))
 
 
 def _find(place: etree._Element, operand: etree._Element) -> etree._Element | None:
@@ -269,13 +268,6 @@ def reconcile_whole(transaction: Transaction, operand: etree._Element) -> None:
     for name, value in counters(transaction.document.version).items():
         operand.set(name, value)
     reconcile(transaction, transaction.document.root, operand)
-
-
-def _score(text: str) -> int:
-    """0 for what is none. Its first digits tell whether it is infinite."""
-    if text in ("INFINITY", "+INFINITY"):
-        return INFINITY
-    return int(text.lstrip("0")[:9] or "0") if text.isascii() and text.isdigit() else 0
 
 
 def _delete(transaction: Transaction, write: Write, operand: etree._Element | None) -> None:

@@ -9,6 +9,8 @@ from collections.abc import Callable
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.node_names import is_same_node
+from ha.cib.language.parse import parse_own
 from ha.cib.language.values import integer
 from ha.pe.core.configuration.digests import digest, operation_parameters_of
 from ha.pe.model.action import notify_key, operation_key
@@ -27,7 +29,7 @@ class EditedCib:
     """Indexes the node states, so that playing a long transition stays fast."""
 
     def __init__(self, cib: bytes) -> None:
-        self.root = etree.fromstring(cib, etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True))
+        self.root = parse_own(cib, comments=True)
         self.status = _child(self.root, "status")
         self._histories: dict[str, dict[str, Element]] = {}
 
@@ -40,7 +42,7 @@ class EditedCib:
         """The node's state, created if it is missing."""
         by_id = None
         for state in self.status.iterchildren("node_state"):
-            if state.get("uname") == name:
+            if is_same_node(state.get("uname"), name):
                 return state
             if id is not None and state.get("id") == id:
                 by_id = state
@@ -54,7 +56,7 @@ class EditedCib:
 
     def _configured_id(self, name: str) -> str:
         for node in self.root.iterfind("configuration/nodes/node"):
-            if node.get("uname") == name:
+            if is_same_node(node.get("uname"), name):
                 return str(node.get("id"))
         return name
 
@@ -93,15 +95,18 @@ class EditedCib:
 
     # History ---------------------------------------------------------------------------------------------------
 
+    def histories(self, state: Element) -> dict[str, Element]:
+        """Return the node's resource histories by id."""
+        node_id = str(state.get("id"))
+        if node_id not in self._histories:
+            self._histories[node_id] = {str(e.get("id")): e for e in state.iterfind("lrm/lrm_resources/lrm_resource")}
+        return self._histories[node_id]
+
     def history(
         self, state: Element, names: tuple[str, ...], agent: dict[str, str | None], known: Callable[[str], bool]
     ) -> Element:
         """The history of a resource on a node: under the first of `names` that has one, else a new one."""
-        node_id = str(state.get("id"))
-        entries = self._histories.get(node_id)
-        if entries is None:
-            entries = {str(e.get("id")): e for e in state.iterfind("lrm/lrm_resources/lrm_resource")}
-            self._histories[node_id] = entries
+        entries = self.histories(state)
         for name in names:
             if name in entries:
                 return entries[name]
@@ -119,7 +124,7 @@ class EditedCib:
     def forget_history(self, node: str, history: Element) -> None:
         """Takes away what is known of a resource on a node."""
         state = self.node_state(node)
-        self._histories.pop(str(state.get("id")), None)
+        self.histories(state).pop(str(history.get("id")), None)
         container = history.getparent()
         assert container is not None
         container.remove(history)

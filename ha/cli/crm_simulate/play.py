@@ -3,12 +3,13 @@
 
 from __future__ import annotations
 
+import heapq
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.parse import parse_own
 from ha.cib.language.scores import INFINITY
 from ha.cib.language.values import integer
 from ha.cli.crm_simulate.edited_cib import EditedCib, EditError, Result
@@ -37,7 +38,7 @@ class Player:
         warn: Callable[[str], None],
     ) -> None:
         self.cib = cib
-        self.graph = etree.fromstring(graph)
+        self.graph = parse_own(graph)
         self.failures = failures
         self.is_known = is_known
         self.say = say
@@ -56,24 +57,34 @@ class Player:
 
     def play(self) -> bool:
         """Whether the graph came to an end as it should."""
-        while self._pass():
-            pass
+        self._fire_all()
         if self.left and self.abort_priority <= 0:
             self.warn("Transition failed: terminated")
             self.warn("An invalid transition was produced")
             return False
         return True
 
-    def _pass(self) -> bool:
-        """Fires what is ready; whether anything was."""
-        steps, self.left = self.left, []
-        for step in steps:
-            if self._is_ready(step):
-                for action in step.actions:
-                    self._do(action)
-            else:
-                self.left.append(step)
-        return len(self.left) < len(steps)
+    def _fire_all(self) -> None:
+        """Fire the steps in the order of repeated passes over the graph, visiting each only when its inputs are done."""
+        waiting: dict[str, list[int]] = {}
+        for index, step in enumerate(self.left):
+            for id in step.inputs:
+                waiting.setdefault(id, []).append(index)
+        missing = [len(step.inputs) for step in self.left]
+        due = [(0, index) for index, count in enumerate(missing) if not count]
+        fired: set[int] = set()
+        while due:
+            turn, index = heapq.heappop(due)
+            if not self._is_ready(self.left[index]):
+                continue  # after a failure, which is final
+            fired.add(index)
+            for action in self.left[index].actions:
+                self._do(action)
+                for other in waiting.pop(str(action.get("id")), ()):
+                    missing[other] -= 1
+                    if not missing[other]:
+                        heapq.heappush(due, (turn + (other < index), other))
+        self.left = [step for index, step in enumerate(self.left) if index not in fired]
 
     def _is_ready(self, step: Step) -> bool:
         for id in step.inputs:

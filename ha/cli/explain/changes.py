@@ -15,6 +15,7 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.language import scores
+from ha.cib.language.node_names import is_same_node
 from ha.cib.language.scores import readable
 from ha.cib.language.values import is_true
 from ha.cli.crm_simulate.edited_cib import EditedCib
@@ -136,7 +137,7 @@ class Candidates:
         for element in self._constraints("rsc_location"):
             id, of = str(element.get("id")), str(element.get("rsc"))
             if of in self.ids and id == f"cli-ban-{of}-on-{element.get('node')}":
-                if element.get("node") == self.node.name:
+                if is_same_node(element.get("node"), self.node.name):
                     bans.append((of, element))
             elif of in self.ids and id == f"cli-prefer-{of}":
                 prefers.append((of, element))
@@ -321,13 +322,13 @@ class Candidates:
 
     def _state(self) -> Element | None:
         for state in self.root.iterfind("status/node_state"):
-            if state.get("uname") == self.node.name or state.get("id") == self.node.id:
+            if is_same_node(state.get("uname"), self.node.name) or state.get("id") == self.node.id:
                 return state
         return None
 
     def _node_attributes(self) -> Iterator[tuple[Element, str]]:
         for node in self.root.iterfind("configuration/nodes/node"):
-            if node.get("uname") == self.node.name:
+            if is_same_node(node.get("uname"), self.node.name):
                 for pair in node.iterfind("instance_attributes/nvpair"):
                     yield pair, "forever"
         state = self._state()

@@ -15,6 +15,7 @@ from ha.cli.explain.search import LIMIT_S, Found, OutOfTime, Search
 from ha.cli.explain.trial import judge, reaches
 from ha.cli.source.cib import SourceError, read_cib
 from ha.cli.source.waits import told_waits
+from ha.escaping import printable
 from ha.pe.model.document import CibError, lxml_tree
 from ha.root import Root
 
@@ -35,7 +36,7 @@ def explain(resource: str, node: str | None, prefix: str | None) -> None:
         root = Root.choose(prefix)
         cib, waits = read_cib(root, "ha"), told_waits(root)
         for line in chain(explanation(cib, resource, node, int(time.time()), time.monotonic), waits):
-            click.echo(line)
+            click.echo(printable(line))
     except SourceError as error:
         _give_up(str(error), error.code)
     except UnknownName as error:
@@ -45,7 +46,7 @@ def explain(resource: str, node: str | None, prefix: str | None) -> None:
 
 
 def _give_up(text: str, code: int) -> None:
-    click.echo(f"ha explain: {text}", err=True)
+    click.echo(f"ha explain: {printable(text)}", err=True)
     raise SystemExit(code)
 
 
@@ -74,11 +75,12 @@ def explanation(
     for lines in (circumstances(judged, resource), planned(judged, resource), promotions(judged, resource)):
         for line in lines:
             yield f"  {line}"
+    root = lxml_tree(cib)
     for node in sorted(nodes, key=lambda node: not reaches(resource, node)):
         yield ""
         yield from verdict(judged, resource, node)
         if not reaches(resource, node) and len(nodes) <= FEW_NODES:
-            yield from _remedy(Search(lxml_tree(cib), judged, resource, node, now_s, clock))
+            yield from _remedy(Search(root, judged, resource, node, now_s, clock))
     if len(nodes) > FEW_NODES:
         yield ""
         yield f"For what would bring it to one of the others: ha explain {resource_id} --node NODE"

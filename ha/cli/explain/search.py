@@ -4,15 +4,18 @@
 from __future__ import annotations
 
 import copy
+import gc
 from collections.abc import Callable, Iterator
-from itertools import combinations
+from itertools import chain, combinations
 from typing import NamedTuple
 
 from lxml.etree import _Element as Element
 
 from ha.cib.language.scores import INFINITY
 from ha.cli.explain.changes import Candidates, Change, Number
-from ha.cli.explain.trial import Judgement, homes, judge, reaches, subject
+from ha.cli.explain.trial import Judgement, homes, reaches, subject
+from ha.pe.core.engine import schedule
+from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 
@@ -61,9 +64,9 @@ class Search:
         """For when no single change does it: two together, a move as the second or both enabling. Raises OutOfTime."""
         move = self.candidates.move()
         enabling = list(self.candidates.enabling())
-        pairs = [first.and_then(second) for first, second in combinations(enabling, 2)]
-        pairs += [first.and_then(move) for first in (*enabling, *self.candidates.harsh())]
-        return next(self._working(iter(pairs)), None)
+        both_enabling = (first.and_then(second) for first, second in combinations(enabling, 2))
+        with_move = (first.and_then(move) for first in chain(enabling, self.candidates.harsh()))
+        return next(self._working(chain(both_enabling, with_move)), None)
 
     def _working(self, changes: Iterator[Change]) -> Iterator[Found]:
         for change in changes:
@@ -75,20 +78,21 @@ class Search:
         """What comes of a change, None if the resource would not get to the node."""
         if self.clock() > self.ends:
             raise OutOfTime
+        gc.collect()  # the previous trial is full of cycles, and holds a copy of the CIB
         root = copy.deepcopy(self.root)
         change.apply(root)
-        after = judge(root, self.now_s)
-        resource, node = after.cluster.find(self.resource.id), after.cluster.node(self.node.name)
+        after = schedule(root, self.now_s).cluster
+        resource, node = after.find(self.resource.id), after.node(self.node.name)
         if resource is None or node is None or not reaches(resource, node):
             return None
         return Found(change, list(self._elsewhere(after)))
 
-    def _elsewhere(self, after: Judgement) -> Iterator[str]:
+    def _elsewhere(self, after: Cluster) -> Iterator[str]:
         for resource in self.judged.cluster.resources:
-            changed = after.cluster.find(resource.id)
+            changed = after.find(resource.id)
             if changed is None or resource is self.resource.outermost:
                 continue
-            one, other = homes(self.judged.cluster, resource), homes(after.cluster, changed)
+            one, other = homes(self.judged.cluster, resource), homes(after, changed)
             if one != other:
                 yield f"{resource.id} goes from {', '.join(one) or 'nowhere'} to {', '.join(other) or 'nowhere'}"
 

@@ -7,6 +7,8 @@ what comes after a transition could never come to rest.
 
 from __future__ import annotations
 
+from functools import cached_property
+
 from lxml.etree import _Element as Element
 
 from ha.cli.crm_simulate.play import Player
@@ -14,6 +16,11 @@ from ha.cli.crm_simulate.play import Player
 
 class ClusterPlayer(Player):
     """Every action succeeds, and leaves in the status what it leaves there in a cluster."""
+
+    @cached_property
+    def _failure_attributes(self) -> dict[Element, dict[str, list[Element]]]:
+        """By node state and resource. No action fails, so playing adds none."""
+        return {}
 
     def _do(self, action: Element) -> None:
         if action.get("operation") == "cancel" and action.tag == "rsc_op":
@@ -68,8 +75,8 @@ class ClusterPlayer(Player):
         primitive = action.find("primitive")
         assert primitive is not None
         state = self.cib.node_state(node, action.get("on_node_uuid"))
-        names = (primitive.get("id"), primitive.get("long-id"))
-        return [e for e in state.iterfind("lrm/lrm_resources/lrm_resource") if e.get("id") in names]
+        known = self.cib.histories(state)
+        return [known[name] for name in {primitive.get("id"), primitive.get("long-id")} if name in known]
 
     def _forget(self, action: Element, node: str) -> None:
         for history in self._histories(action, node):
@@ -88,11 +95,10 @@ class ClusterPlayer(Player):
         primitive = action.find("primitive")
         assert primitive is not None
         state = self.cib.node_state(node, action.get("on_node_uuid"))
-        names = {str(primitive.get("id")), str(primitive.get("long-id"))}
-        for pair in list(state.iterfind("transient_attributes/instance_attributes/nvpair")):
-            kind, _, rest = str(pair.get("name")).partition("-")
-            about = str(pair.get("name")).removeprefix("fail-count-").removeprefix("last-failure-").partition("#")[0]
-            if kind in ("fail", "last") and rest and about in names:
+        if state not in self._failure_attributes:
+            self._failure_attributes[state] = _failure_attributes(state)
+        for name in (primitive.get("id"), primitive.get("long-id")):
+            for pair in self._failure_attributes[state].pop(str(name), ()):
                 parent = pair.getparent()
                 assert parent is not None
                 parent.remove(pair)
@@ -100,3 +106,13 @@ class ClusterPlayer(Player):
             for op in history.findall("lrm_rsc_op"):
                 if str(op.get("id")).endswith("_last_failure_0"):
                     history.remove(op)
+
+
+def _failure_attributes(state: Element) -> dict[str, list[Element]]:
+    found: dict[str, list[Element]] = {}
+    for pair in state.iterfind("transient_attributes/instance_attributes/nvpair"):
+        name = str(pair.get("name"))
+        for prefix in ("fail-count-", "last-failure-"):
+            if name.startswith(prefix):
+                found.setdefault(name.removeprefix(prefix).partition("#")[0], []).append(pair)
+    return found

@@ -16,6 +16,7 @@ from ha.cli.plan.foresight import foresee
 from ha.cli.plan.model import Plan, PlanError, Step, load
 from ha.cli.source.cib import SourceError, connect, open_cib
 from ha.cli.source.durations import DurationError, parse_duration
+from ha.escaping import printable
 from ha.ipc.client import NotConnected
 from ha.pe.model.document import CibError
 from ha.root import Root
@@ -60,7 +61,7 @@ def plan(
             changed = edits.from_file(file) if file is not None else edits.by_editor(cib)
         made = make_plan(cib, changed, int(time.time()))
         for line in describe(made, everything=everything):
-            click.echo(line)
+            click.echo(printable(line))
         if save is not None:
             made.save(save)
             click.echo(f"\nTo have it done: ha apply {save}")
@@ -152,5 +153,5 @@ def _await(root: Root, patience_s: float, tell: Callable[[str], None]) -> None:
 
 
 def _give_up(command: str, text: str, code: int) -> None:
-    click.echo(f"ha {command}: {text}", err=True)
+    click.echo(f"ha {command}: {printable(text)}", err=True)
     raise SystemExit(code)

@@ -14,6 +14,7 @@ from pathlib import Path
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.language.parse import parse_own
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.diff import diff_of
 from ha.cib.model.document import Document
@@ -42,7 +43,7 @@ def by_editor(cib: bytes) -> bytes:
     """The copy as the operator leaves it. Raises PlanError."""
     editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or "vi"
     name = f"the editor {editor!r}"
-    root = etree.fromstring(cib)
+    root = parse_own(cib, comments=True)
     etree.indent(root)
     with _copy_of(etree.tostring(root, pretty_print=True)) as copy:
         try:

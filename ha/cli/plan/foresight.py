@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import gc
+
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
@@ -65,13 +67,20 @@ def foresee(cib: bytes, now_s: int) -> Foresight:
     summary: tuple[str, ...] = ()
     steps: list[Step] = []
     for transition in range(1, MAX_TRANSITIONS + 1):
-        cluster = read(edited.text(), now_s)
-        graph = decide_on(cluster).graph_xml
-        if transition == 1:
-            summary = tuple(item.text for item in TransitionSummary(cluster).items())
-        recorder = _Recorder(edited, graph, cluster, transition)
-        finished = recorder.play()
-        steps.extend(recorder.recorded)
-        if not recorder.recorded or not finished:
+        lines, recorded, finished = _play_transition(edited, transition, now_s)
+        summary = summary or lines
+        steps.extend(recorded)
+        if not recorded or not finished:
             return Foresight(summary, tuple(steps), finished)
+        gc.collect()  # a decision is full of cycles, and holds as much memory as the next one needs
     return Foresight(summary, tuple(steps), False)
+
+
+def _play_transition(edited: EditedCib, transition: int, now_s: int) -> tuple[tuple[str, ...], list[Step], bool]:
+    """Decide and play one transition. Return its summary (of the first only), its steps, and whether it finished."""
+    cluster = read(edited.text(), now_s)
+    graph = decide_on(cluster).graph_xml
+    summary = tuple(item.text for item in TransitionSummary(cluster).items()) if transition == 1 else ()
+    recorder = _Recorder(edited, graph, cluster, transition)
+    finished = recorder.play()
+    return summary, recorder.recorded, finished

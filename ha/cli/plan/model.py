@@ -9,6 +9,8 @@ from typing import Literal
 import msgspec
 
 from ha.cli.exit_codes import Exit
+from ha.directives import ConfigError
+from ha.whole_file import read_text
 
 MAX_PLAN_BYTES = 64 * 1024 * 1024
 """Of a plan's file: a CIB may be as large, and a change may replace it all."""
@@ -68,13 +70,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 def load(path: Path) -> Plan:
     """Raises PlanError for a file that is missing, too large, or no plan."""
     try:
-        with path.open("rb") as file:
-            data = file.read(MAX_PLAN_BYTES + 1)
+        return msgspec.json.decode(read_text(path, MAX_PLAN_BYTES, comment=None), type=Plan)
     except OSError as error:
         raise PlanError(Exit.NO_INPUT, f"{path} cannot be read: {error.strerror}") from error
-    if len(data) > MAX_PLAN_BYTES:
-        raise PlanError(Exit.DATA_ERROR, f"{path} is no plan: it is larger than {MAX_PLAN_BYTES} bytes")
-    try:
-        return msgspec.json.decode(data, type=Plan)
-    except (msgspec.DecodeError, UnicodeDecodeError) as error:
+    except (msgspec.DecodeError, ConfigError) as error:
         raise PlanError(Exit.DATA_ERROR, f"{path} is no plan of 'ha plan --save': {error}") from error

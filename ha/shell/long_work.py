@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Heartbeats during long steps of a worker.
+
+Problem. One step on a CIB with thousands of resources computes for longer than the hang deadline. A worker that is
+killed for it is replaced by one that must do the same work, and is killed too.
+
+Rule. A timer that counts only CPU time interrupts the step and sends the heartbeat, for a time in proportion to the
+data that the worker holds. A worker that is blocked or stopped uses no CPU time, so it is found at its deadline. One in
+an endless loop is found when its allowance is spent, and a worker with little data has no allowance.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import resource
+import signal
+from collections.abc import Callable, Iterator
+
+WORKERS = ("attrd", "cib", "crmd", "lrmd", "pengine", "stonithd", "tengine")
+"""The workers whose steps grow with the configuration. The deadlines of the cluster layer are never extended."""
+TICK_MS = 40
+FREE_MB = 8
+"""Growth of a worker's memory that earns no allowance."""
+MS_PER_MB = 200
+"""About ten times what a CIB write takes."""
+MAX_ALLOWANCE_MS = 60_000
+
+
+def peak_memory_mb() -> int:
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // 1024
+
+
+class LongWork:
+    """`beat` is called from a signal handler. `memory_mb` returns the size of the process."""
+
+    def __init__(self, beat: Callable[[], None], memory_mb: Callable[[], int] = peak_memory_mb) -> None:
+        self._beat = beat
+        self._memory_mb = memory_mb
+        self._initial_mb = memory_mb()
+        self._worked_ms = 0
+
+    def on_loop_beat(self) -> None:
+        """Renew the allowance: the loop has come round."""
+        self._worked_ms = 0
+
+    def on_tick(self) -> None:
+        """Count TICK_MS of CPU time, and beat if the allowance covers it."""
+        self._worked_ms += TICK_MS
+        allowance_ms = (self._memory_mb() - self._initial_mb - FREE_MB) * MS_PER_MB
+        if self._worked_ms <= min(allowance_ms, MAX_ALLOWANCE_MS):
+            self._beat()
+
+    @contextlib.contextmanager
+    def ticking(self) -> Iterator[None]:
+        """Run the timer. Child processes do not inherit it (setitimer(2))."""
+        previous = signal.signal(signal.SIGVTALRM, lambda number, frame: self.on_tick())
+        signal.setitimer(signal.ITIMER_VIRTUAL, TICK_MS / 1000, TICK_MS / 1000)
+        try:
+            yield
+        finally:
+            signal.setitimer(signal.ITIMER_VIRTUAL, 0)
+            signal.signal(signal.SIGVTALRM, previous)
