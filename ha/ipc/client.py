@@ -128,6 +128,8 @@ class Connection:
             raise kind(f"the cluster is not running on this node: no {worker} at {path}") from error
         except PermissionError as error:
             stream.close()
+            if ONLY_ASKS in os.environ:
+                raise NotConnected(f"the {worker} of the running cluster is not available under 'ha plan'") from error
             raise NotConnected(f"no permission to speak to {worker} ({path}): be root or in group haclient") from error
         except OSError as error:
             stream.close()

@@ -9,11 +9,11 @@ from collections.abc import Callable
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.digests import digested_attributes, operation_digest
+from ha.cib.language.history import Execution, TransitionKey, notify_key, operation_key, transition_magic
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.parse import parse_own
 from ha.cib.language.values import integer
-from ha.pe.core.configuration.digests import digest, operation_parameters_of
-from ha.pe.model.action import notify_key, operation_key
 from ha.pe.model.cluster import FEATURE_SET
 
 PROGRAM = "crm_simulate"
@@ -189,7 +189,7 @@ class Result:
         return [operation_key(self.resource_id, self.task, self.interval_ms)] if self.interval_ms else [last]
 
     def attributes(self, call_id: int) -> dict[str, str]:
-        key = f"{call_id}:-1:{self.wanted}:{_NOBODY}"
+        key = str(TransitionKey(call_id, -1, self.wanted, _NOBODY))
         failed = self.exit_code != self.wanted
         found = {
             "operation_key": operation_key(self.resource_id, self.task, self.interval_ms),
@@ -197,7 +197,7 @@ class Result:
             "crm-debug-origin": PROGRAM,
             "crm_feature_set": FEATURE_SET,
             "transition-key": key,
-            "transition-magic": f"0:{self.exit_code};{key}",
+            "transition-magic": transition_magic(Execution.DONE, self.exit_code, key),
             "exit-reason": "Simulated action result" if failed else "",
             "on_node": self.node,
             "call-id": str(call_id),
@@ -214,7 +214,7 @@ class Result:
                 for name in ("migrate_source", "migrate_target"):
                     if f"CRM_meta_{name}" in given:
                         found[name] = given[f"CRM_meta_{name}"]
-            found["op-digest"] = digest(operation_parameters_of(given))
+            found["op-digest"] = operation_digest(digested_attributes(given))
         return found
 
 

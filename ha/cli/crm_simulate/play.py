@@ -65,7 +65,7 @@ class Player:
         return True
 
     def _fire_all(self) -> None:
-        """Fire the steps in the order of repeated passes over the graph, visiting each only when its inputs are done."""
+        """Fire the steps in the order of repeated passes over the graph, but visit each only once."""
         waiting: dict[str, list[int]] = {}
         for index, step in enumerate(self.left):
             for id in step.inputs:

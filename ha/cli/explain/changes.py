@@ -15,6 +15,7 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.language import scores
+from ha.cib.language.history import parse_transition_key
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.scores import readable
 from ha.cib.language.values import is_true
@@ -103,8 +104,10 @@ def _valuer(path: str, value: str) -> Callable[[Element], None]:
 
 def _has_failed(operation: Element) -> bool:
     """Whether an entry of a history is a failure: its exit code is not the one that its transition key wanted."""
-    wanted = str(operation.get("transition-key")).split(":")
-    return len(wanted) > 2 and operation.get("rc-code") not in (wanted[2], None) and operation.get("op-status") != "-1"
+    key = parse_transition_key(operation.get("transition-key"))
+    if key is None or operation.get("op-status") == "-1":
+        return False
+    return operation.get("rc-code") not in (str(key.target_rc), None)
 
 
 class Candidates:

@@ -11,6 +11,7 @@ from functools import cached_property
 
 from lxml.etree import _Element as Element
 
+from ha.cib.language.history import LAST_FAILURE
 from ha.cli.crm_simulate.play import Player
 
 
@@ -104,7 +105,7 @@ class ClusterPlayer(Player):
                 parent.remove(pair)
         for history in self._histories(action, node):
             for op in history.findall("lrm_rsc_op"):
-                if str(op.get("id")).endswith("_last_failure_0"):
+                if str(op.get("id")).endswith(LAST_FAILURE):
                     history.remove(op)
 
 
