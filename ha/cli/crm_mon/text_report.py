@@ -187,7 +187,8 @@ def _brief_lines(resources: list[Resource], *, with_total: bool) -> Iterator[str
     totals = Counter(map(agent_of, resources))
     active: dict[str, Counter[str]] = defaultdict(Counter)
     for resource in resources:
-        active[agent_of(resource)].update(node.name for node in resource.active if node.online or node.unclean)
+        nodes = (node for node in resource.active if node.online or node.unclean or not resource.managed)
+        active[agent_of(resource)].update(node.name for node in nodes)
     for agent, total in sorted(totals.items()):
         of_total = f"/{total}" if with_total else ""
         if not active[agent]:

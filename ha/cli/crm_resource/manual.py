@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import os
+
 from msgspec.structs import replace
 
 from ha.cli.crm_resource.agent_run import COMPLETE, Outcome, execute, report_element, report_lines
@@ -89,7 +91,10 @@ def _named_agent(session: Session) -> Agent:
 
 
 def _call(session: Session, resource: Resource | None, agent: Agent, operation: str, given: dict[str, str]) -> Outcome:
-    """Run the operation with the configured parameters, overridden by those `given`."""
+    """Run the operation with the configured parameters, overridden by those `given`.
+
+    OCF_* variables that the caller exported reach the agent too, where nothing else sets them.
+    """
     missing = Exit.USAGE if resource is None else Exit.NOT_INSTALLED
     path = agent_path(session, agent.agent_class, agent.provider, agent.agent_type, code=missing)
     node = session.root.node_name()
@@ -105,7 +110,8 @@ def _call(session: Session, resource: Resource | None, agent: Agent, operation: 
         made = call(agent, operation, substitute(session.root, agent.id, given), meta, around)
     except (CallError, SecretError) as error:
         raise OrderError(Exit.NOT_CONFIGURED, str(error)) from error
-    environment = {**made.environment, **_debug_variables(session.options.verbose)}
+    exported = {name: value for name, value in os.environ.items() if name.startswith("OCF_")}
+    environment = {**exported, **made.environment, **_debug_variables(session.options.verbose)}
     outcome = execute([str(path), *made.arguments], environment, timeout_s)
     if outcome.execution != COMPLETE:
         return outcome

@@ -106,6 +106,12 @@ def test_fencing_sections_select_events(parts, targets):
     assert root.xpath("//fence_event/@target") == targets
 
 
+def test_brief_counts_an_unmanaged_resource_on_an_offline_node(show):
+    text = cib(primitive("web", meta={"is-managed": "false"}), on_n2=history("web", "start"))
+    offline = text.replace('"n2" in_ccm="true" crmd="online"', '"n2" in_ccm="false" crmd="offline"')
+    assert "1\t(ocf:test:Dummy):\tActive n2" in show(offline, "--brief")
+
+
 def test_a_node_pending_recovery_is_not_in_maintenance(show):
     text = cib(primitive("web"), on_n2=history("web", "start"), n2_state='awaited="true"')
     lines = show(text)

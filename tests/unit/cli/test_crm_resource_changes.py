@@ -147,6 +147,12 @@ def test_force_check_takes_a_level_and_overrides(tool, which):
     assert action.xpath("string(command/output[@source='stderr'])") == "oops\n"
 
 
+def test_exported_parameters_reach_the_agent_unless_overridden(tool, monkeypatch):
+    monkeypatch.setenv("OCF_RESKEY_a", "exported")
+    assert "validate-all exported" in tool("--validate -r app", 7)
+    assert "validate-all given" in tool("--validate -r app a=given", 7)
+
+
 def test_xml_file_and_output_to(tool, monkeypatch, short_path):
     monkeypatch.setenv("CIB_file", "overridden by --xml-file")
     assert tool(f"-W -Q -r web -x {tool.path} --output-to {short_path}/out") == ""
