@@ -15,7 +15,7 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.cib.language.parse import parse
-from ha.cib.language.values import boolean, integer, milliseconds
+from ha.cib.language.values import boolean, integer, interval_ms
 from ha.cib.model.resource_tree import CONTAINERS, homes, outermost, spell_out, templates
 
 DEFAULT_STOP_TIMEOUT_MS = 20_000  # Pacemaker's default-action-timeout
@@ -70,22 +70,31 @@ class _Timeouts:
     """Of operations, as templates and defaults make them."""
 
     def __init__(self, configuration: etree._Element) -> None:
-        self.default_ms = _set_timeout_ms(configuration.find("op_defaults"), DEFAULT_STOP_TIMEOUT_MS)
+        defaults = configuration.find("op_defaults")
+        self.default_ms = _longest_ms(defaults, "timeout", DEFAULT_STOP_TIMEOUT_MS)
+        self._default_delay_ms = _longest_ms(defaults, "start-delay", 0)
         self._templates = templates(configuration)
 
     def of_ms(self, primitive: etree._Element, task: str) -> int:
+        return self._setting_ms(primitive, task, "timeout", self.default_ms)
+
+    def with_delay_ms(self, primitive: etree._Element, task: str) -> int:
+        """Return the timeout plus the start-delay, which may have begun just before the node was partitioned."""
+        return self.of_ms(primitive, task) + self._setting_ms(primitive, task, "start-delay", self._default_delay_ms)
+
+    def _setting_ms(self, primitive: etree._Element, task: str, name: str, default_ms: int) -> int:
         """The longest that may hold: there may be an operation for each role."""
         for source in (primitive, self._templates.get(primitive.get("template", ""))):
             operations = source.findall(f"operations/op[@name='{task}']") if source is not None else []
             if operations:
-                return max(milliseconds(op.get("timeout")) or _set_timeout_ms(op, self.default_ms) for op in operations)
-        return self.default_ms
+                return max(interval_ms(op.get(name)) or _longest_ms(op, name, default_ms) for op in operations)
+        return default_ms
 
 
-def _set_timeout_ms(holder: etree._Element | None, otherwise_ms: int) -> int:
+def _longest_ms(holder: etree._Element | None, name: str, otherwise_ms: int) -> int:
     """The longest that the holder's sets of attributes may give: one with a rule may not apply."""
-    pairs = holder.findall("*/nvpair[@name='timeout']") if holder is not None else []
-    found = [milliseconds(pair.get("value")) or otherwise_ms for pair in pairs]
+    pairs = holder.findall(f"*/nvpair[@name='{name}']") if holder is not None else []
+    found = [interval_ms(pair.get("value")) or otherwise_ms for pair in pairs]
     if all(pair.xpath("../rule") for pair in pairs):
         found.append(otherwise_ms)
     return max(found)
@@ -93,7 +102,7 @@ def _set_timeout_ms(holder: etree._Element | None, otherwise_ms: int) -> int:
 
 def _weight_ms(resource: etree._Element, timeouts: _Timeouts) -> int:
     if resource.tag == "primitive":
-        return timeouts.of_ms(resource, "stop")
+        return timeouts.with_delay_ms(resource, "stop")
     if resource.tag == "bundle":  # its container and, inside, its primitive
         return timeouts.default_ms + sum(_weight_ms(p, timeouts) for p in resource.iterfind("primitive"))
     total = sum(_weight_ms(p, timeouts) for p in resource if p.tag in ("primitive", *CONTAINERS))
@@ -101,7 +110,7 @@ def _weight_ms(resource: etree._Element, timeouts: _Timeouts) -> int:
     tasks = ["demote"] if demotes else []
     if _may_be_on(resource, "notify"):
         tasks += ["notify"] * (4 if demotes else 2)  # before and after each step
-    total += sum(timeouts.of_ms(p, task) for p in resource.iter("primitive") for task in tasks)
+    total += sum(timeouts.with_delay_ms(p, task) for p in resource.iter("primitive") for task in tasks)
     return total
 
 

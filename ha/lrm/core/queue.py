@@ -62,6 +62,7 @@ class Task(Struct, eq=False):
     `job` is "" until it begins; an adopted task has one from the start. `recurring` is None for a one-shot order.
     `attempt`, `victims` and `evidence` are the stop ladder's (`ha.lrm.core.ladder`).
     `discard`: nobody wants the result any more, the queue only waits for the end. `cut`: killed for an urgent stop.
+    `delayed`: its start-delay has not passed yet; it keeps its place in the queue and takes no slot.
     """
 
     order: RunOperation
@@ -73,6 +74,7 @@ class Task(Struct, eq=False):
     begun_ms: int = 0
     discard: bool = False
     cut: bool = False
+    delayed: bool = False
     killed: bool = False
     attempt: int = 1
     victims: int = 0

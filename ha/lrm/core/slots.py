@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """All queues together: which waiting task gets a slot, and what follows from its end.
 
-A task is eligible when it heads its queue and nothing of its resource runs. The eligible begin by age, as far as there
-are slots of their kind:
+A task is eligible when it heads its queue, nothing of its resource runs and its start-delay has passed. The eligible
+begin by age, as far as there are slots of their kind:
 
     stops      stop and demote: many, so that they run at the same time as docs/timing.md counts on (P1)
     monitors   recurring operations
@@ -132,8 +132,21 @@ class Slots:
                 effects += self._end_recurring(queue)
             if order.urgent:
                 effects += self.make_way(queue)
-            self.enqueue(queue, order, call_id, now)
+            task = self.enqueue(queue, order, call_id, now)
+            if order.start_delay_ms > 0 and not order.urgent:
+                task.delayed = True
+                effects.append(Arm(f"delay {task.serial} {queue.resource.id}", now + order.start_delay_ms))
         return effects + self.pump(now)
+
+    def _on_delay_passed(self, serial: int, resource_id: str, now: Instant) -> list[Effect]:
+        """Make a delayed task eligible. It may have been given back or cancelled in the meantime."""
+        queue = self.queues.get(resource_id)
+        task = None if queue is None else next((each for each in queue.waiting if each.serial == serial), None)
+        if queue is None or task is None:
+            return []
+        task.delayed, task.queued_ms = False, now
+        self._reconsider(queue)
+        return self.pump(now)
 
     def refuse_all(self, reason: str) -> list[Effect]:
         """Take no order from now on, and give back those that wait. What runs, runs on; nothing is repeated."""
@@ -157,6 +170,8 @@ class Slots:
 
     def make_way(self, queue: ResourceQueue) -> list[Effect]:
         """For a stop that cannot wait: what runs is killed, as at its timeout; what waits is given back."""
+        for each in queue.waiting:
+            each.delayed = False
         waiting = [task for task in queue.waiting if task.job == "" and task.order.operation not in STOPS]
         effects = self._give_back(queue, waiting, IN_THE_WAY)
         task = queue.running
@@ -273,6 +288,9 @@ class Slots:
         kind, _, name = timer.partition(" ")
         if kind == "guard":
             return self._overdue(name, now)
+        if kind == "delay":
+            serial, resource_id = name.split(" ", 1)
+            return self._on_delay_passed(int(serial), resource_id, now)
         assert kind == "recur", timer
         operation, interval, resource_id = name.split(" ", 2)
         queue = self.queues.get(resource_id)
@@ -349,7 +367,7 @@ class Slots:
             queue = self.queues.get(resource_id)
             if queue is not None and queue.running is None and queue.waiting:
                 first = queue.waiting[0]
-                if (first.serial, _slot(first)) == (serial, kind):
+                if (first.serial, _slot(first)) == (serial, kind) and not first.delayed:
                     return True
             heapq.heappop(heap)
         return False
