@@ -42,12 +42,15 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("-d", "--date", metavar="DATE", help="at that date instead of now")
     p.add_argument("-X", "--xml-text", metavar="XML", help='of this configuration ("-": on standard input)')
     p.add_argument("-V", "--verbose", action="count", default=0)
-    add_output_options(p, "text", "xml")
+    add_output_options(p, "text", "xml", "none")
     return p
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """One rule: 0 in effect, 110 expired, 111 not yet, 105 unknown, 3 not to be judged by date. Several: 0."""
+    """Return 0 in effect, 110 expired, 111 not yet in effect, 105 unknown or 3 not to be judged by date.
+
+    Of several rules the last decides, as in Pacemaker.
+    """
     request = list(sys.argv[1:] if argv is None else argv)
     try:
         options = parser().parse_args(request)
@@ -56,43 +59,40 @@ def main(argv: Sequence[str] | None = None) -> int:
     if not options.check or not options.rule:
         mistake = "--check requires use of --rule=" if options.check else "No mode operation given"
         return emit(options, [PROGRAM, *request], [], code=Exit.USAGE, errors=[mistake])
-    from lxml import etree
-
     from ha.cib.language.dates import parse_moment
+    from ha.cib.language.parse import parse
+    from ha.cib.language.refusal import Refusal
     from ha.cli.source.cib import SourceError
     from ha.root import RootError
 
-    now = parse_moment(options.date) if options.date is not None else int(time.time())
+    now = parse_moment(options.date, int(time.time())) if options.date is not None else int(time.time())
     if now is None:
         mistake = f"Invalid date specified: '{options.date}'"
         return emit(options, [PROGRAM, *request], [], code=Exit.DATA_ERROR, errors=[mistake])
     try:
-        root = etree.fromstring(_configuration(options), etree.XMLParser(resolve_entities=False, huge_tree=True))
+        root = parse(_configuration(options), comments=False)
     except (SourceError, RootError) as error:
         return emit(options, [PROGRAM, *request], [], code=getattr(error, "code", Exit.USAGE), errors=[str(error)])
-    except etree.XMLSyntaxError as error:
-        mistake = f"the configuration is no XML: {error}"
-        return emit(options, [PROGRAM, *request], [], code=Exit.DATA_ERROR, errors=[mistake])
+    except Refusal as refusal:
+        return emit(options, [PROGRAM, *request], [], code=Exit.DATA_ERROR, errors=[str(refusal)])
     return check(root, now, options, [PROGRAM, *request])
 
 
 def _configuration(options: argparse.Namespace) -> bytes:
-    from ha.cli.source.cib import MAX_FILE_BYTES, SourceError, read_cib
+    from ha.cli.source.cib import read_argument, read_cib, read_file
     from ha.root import Root
 
     if options.xml_text == STANDARD_INPUT:
-        data = sys.stdin.buffer.read(MAX_FILE_BYTES + 1)
-        if len(data) > MAX_FILE_BYTES:
-            raise SourceError(Exit.DATA_ERROR, f"more than {MAX_FILE_BYTES} bytes on standard input")
-        return data
+        return read_file(STANDARD_INPUT)
     if options.xml_text is not None:
-        return str(options.xml_text).encode()
+        return read_argument(options.xml_text)
     return read_cib(Root.choose(options.root), PROGRAM)
 
 
 def check(root: etree._Element, now: int, options: argparse.Namespace, request: Sequence[str]) -> int:
     rules = {str(rule.get("id")): rule for rule in root.iter("rule") if rule.get("id")}
-    lines, items, errors, code = [], [], [], Exit.OK
+    lines, items, errors = [], [], []
+    code: int = Exit.OK
     for wanted in options.rule:
         try:
             if wanted not in rules:
@@ -104,7 +104,7 @@ def check(root: etree._Element, now: int, options: argparse.Namespace, request: 
             code = undecided.code
             errors.append(f"Could not determine whether rule {wanted} is in effect: {undecided}")
         items.append(("rule-check", {"rule-id": wanted, "rc": str(int(code))}))
-    return emit(options, request, lines, items, code=code if len(options.rule) == 1 else Exit.OK, errors=errors)
+    return emit(options, request, [] if options.output_as == "none" else lines, items, code=code, errors=errors)
 
 
 def judge(rule: etree._Element, now: int) -> int:
@@ -119,7 +119,7 @@ def judge(rule: etree._Element, now: int) -> int:
     date = dates[0]
     if (date.get("operation") or "in_range").lower() == "date_spec":
         return _specified(date.find("date_spec"), now)
-    start, end = _limits(date)
+    start, end = _limits(date, now)
     if start is not None and now < start:
         return Exit.NOT_YET_IN_EFFECT
     if end is not None and now > end:
@@ -162,21 +162,18 @@ def _alone(date: etree._Element) -> etree._Element:
     return rule
 
 
-def _limits(date: etree._Element) -> tuple[int | None, int | None]:
+def _limits(date: etree._Element, now: int) -> tuple[int | None, int | None]:
     """First and last second at which the condition can hold, None for open. Raises Undecided."""
-    from ha.cib.language.dates import add_components, parse_moment
+    from ha.cib.language.date_rules import end_of_duration
+    from ha.cib.language.dates import parse_moment
 
     operation = (date.get("operation") or "in_range").lower()
-    start, end = parse_moment(date.get("start")), parse_moment(date.get("end"))
+    start, end = parse_moment(date.get("start"), now), parse_moment(date.get("end"), now)
     for name, parsed in (("start", start), ("end", end)):
         if date.get(name) is not None and parsed is None:
             raise Undecided(Exit.INDETERMINATE, f"its {name} {date.get(name)!r} is no date")
-    duration = date.find("duration")
     if operation == "gt":
         return (None, None) if start is None else (start + 1, None)
     if operation == "lt":
         return (None, None) if end is None else (None, end - 1)
-    if end is None and duration is not None and start is not None:
-        parts = {name: int(text) for name, text in duration.attrib.items() if str(text).isdecimal() and name != "id"}
-        end = add_components(start, {str(name): number for name, number in parts.items()})
-    return start, end
+    return start, end_of_duration(date, now) if end is None else end

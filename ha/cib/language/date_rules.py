@@ -3,12 +3,10 @@
 
 from __future__ import annotations
 
-from ha.cib.language.dates import add_components, calendar_parts, parse_moment
+from ha.cib.language.dates import UNIT_S, add_components, calendar_parts, parse_date, parse_moment
 from ha.cib.language.element import Element
 from ha.cib.language.rules import RuleInput
 from ha.cib.language.values import integer, integer_range
-
-_DURATION_PARTS = ("years", "months", "weeks", "days", "hours", "minutes", "seconds")
 
 
 def passes(expression: Element, given: RuleInput) -> bool:
@@ -22,7 +20,7 @@ def passes(expression: Element, given: RuleInput) -> bool:
         specification = expression.find("date_spec")
         return specification is not None and _date_specification(specification, given.now)
     if operation == "gt":
-        start = parse_moment(expression.get("start"))
+        start = parse_moment(expression.get("start"), given.now)
         if start is None:
             return False
         if given.now > start:
@@ -30,7 +28,7 @@ def passes(expression: Element, given: RuleInput) -> bool:
         given.changes_at(start + 1)
         return False
     if operation == "lt":
-        end = parse_moment(expression.get("end"))
+        end = parse_moment(expression.get("end"), given.now)
         if end is None or given.now >= end:
             return False
         given.changes_at(end)
@@ -39,16 +37,15 @@ def passes(expression: Element, given: RuleInput) -> bool:
 
 
 def _in_range(expression: Element, given: RuleInput) -> bool:
-    start = parse_moment(expression.get("start"))
-    end = parse_moment(expression.get("end"))
+    start = parse_moment(expression.get("start"), given.now)
+    end = parse_moment(expression.get("end"), given.now)
     if (start is None and expression.get("start") is not None) or (end is None and expression.get("end") is not None):
         return False
     if start is None and end is None:
         return False
     duration = expression.find("duration")
     if end is None and duration is not None:
-        assert start is not None
-        end = _end_of(duration, start)
+        end = end_of_duration(expression, given.now)
         if end is None:
             return False
     if start is not None and given.now < start:
@@ -61,18 +58,21 @@ def _in_range(expression: Element, given: RuleInput) -> bool:
     return True
 
 
-def _end_of(duration: Element, start: int) -> int | None:
-    if not duration.get("id"):
+def end_of_duration(expression: Element, now: int) -> int | None:
+    """Return the start of a date_expression plus its duration, or None if either is absent or invalid."""
+    start, duration = parse_date(expression.get("start"), now), expression.find("duration")
+    if start is None or duration is None or not duration.get("id"):
         return None
     components: dict[str, int] = {}
-    for part in _DURATION_PARTS:
+    for part in UNIT_S:
         text = duration.get(part)
         if text is not None:
             value = integer(text)
             if value is None:
                 return None
             components[part] = value
-    return add_components(start, components)
+    end = add_components(start, components)
+    return None if end is None else int(end.timestamp())
 
 
 def _date_specification(specification: Element, now: int) -> bool:

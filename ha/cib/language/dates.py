@@ -10,15 +10,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from datetime import UTC, date, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta, timezone
 from fractions import Fraction
 
 from ha.cib.language.digits import number
 
 _DATE = re.compile(r"(\d{4,})-(\d{1,2})-(\d{1,2})(?=\D|$)|(\d{4})(\d{2})(\d{2})(?=\D|$)")
-_WEEK_DATE = re.compile(r"(\d{4})-?W(\d{1,2})-?(\d)")
-_ORDINAL_DATE = re.compile(r"(\d{4})-(\d{1,3})(?=\D|$)")
-_TIME = re.compile(r"[T ]\s*(\d{2}):?(\d{2})?(?::?(\d{2}))?(?:[.,]\d+)?\s*(Z|[+-]\d{2}:?(?:\d{2})?)?")
+_WEEK_DATE = re.compile(r"(\d{4})-?W(\d{1,2})-?0?(\d)")
+_ORDINAL_DATE = re.compile(r"(\d{4})-(\d{1,3})(?![\d-])")
+_EPOCH = re.compile(r"epoch(?=[\s/]|$)", re.IGNORECASE)
+_CLOCK = r"(?:\d{1,2}(?::\d{1,2}){1,2}|\d{1,6})"
+_TIME = re.compile(rf"[T ]\s*(?P<time>{_CLOCK})(?:[.,]\d+)?(?P<zone>\s*(?:Z|UTC|GMT|[+-]{_CLOCK})|\s+{_CLOCK})?")
+_TIME_ALONE = re.compile(r"T\d|\d{1,2}:")
 _DURATION_PART = re.compile(r"(-?)(\d+)(?:[.,](\d+))?([YMWDHS])|(T)", re.ASCII)
 _DURATION = re.compile(rf"P(?:{_DURATION_PART.pattern})+", re.ASCII)
 _DAY_S = 86_400
@@ -28,61 +31,79 @@ UNIT_S = {
 }  # fmt: skip
 
 
-def parse_moment(text: str | None) -> int | None:
-    """The moment an ISO 8601 date (calendar, week or ordinal; with or without time and zone) names, or None."""
-    if not text:
-        return None
+def parse_moment(text: str | None, now: int | None = None) -> int | None:
+    """Return the moment that an ISO 8601 date names, or None. See `parse_date`."""
+    found = parse_date(text, now)
+    return None if found is None else int(found.timestamp())
+
+
+def parse_date(text: str | None, now: int | None = None) -> datetime | None:
+    """Return an ISO 8601 date (calendar, week or ordinal; time and zone are optional) in its own zone, or None.
+
+    A time without a date falls on the day of `now`, and is invalid without `now`. Text after the date is ignored.
+    """
+    return _read_date(text or "", now)[0]
+
+
+def is_date(text: str) -> bool:
+    """Return True if the whole text is a date, or a time of day."""
+    found, rest = _read_date(text, 0)
+    return found is not None and not rest
+
+
+def _read_date(text: str, now: int | None) -> tuple[datetime | None, str]:
+    """Return the date at the beginning of the text, and the text that follows it."""
     text = text.strip()
-    if text.lower().split("/")[0].strip() == "epoch":
-        return 0
-    day, end = _parse_day(text)
-    if day is None:
-        return None
-    moment = (day - date(1970, 1, 1)).days * _DAY_S
-    rest, zone = text[end:], None
-    if rest and rest[0] in "T ":
-        match = _TIME.match(rest)
-        if match is None:
-            return None
-        hours, minutes, seconds, zone = match.groups()
-        moment += int(hours) * 3600 + int(minutes or 0) * 60 + int(seconds or 0)
-    return moment - (_zone_s(zone) if zone else _local_zone_s(moment))
-
-
-def _parse_day(text: str) -> tuple[date | None, int]:
-    match = _DATE.match(text)
+    if epoch := _EPOCH.match(text):
+        return datetime.fromtimestamp(0, UTC), text[epoch.end() :]
     try:
-        if match is not None:
-            year, month, day = (int(part) for part in match.groups() if part is not None)
-            return date(year, month, day), match.end()
-        match = _WEEK_DATE.match(text)
-        if match is not None:
-            return date.fromisocalendar(*(int(part) for part in match.groups())), match.end()
-        match = _ORDINAL_DATE.match(text)
-        if match is not None:
-            return date(int(match[1]), 1, 1) + timedelta(days=int(match[2]) - 1), match.end()
+        if now is not None and _TIME_ALONE.match(text):
+            day, rest = datetime.fromtimestamp(now).date(), "T" + text.removeprefix("T")
+        else:
+            day, rest = _read_day(text)
+        found, zone = datetime(day.year, day.month, day.day), None
+        if rest[:1] in ("T", " "):
+            match = _TIME.match(rest)
+            if match is None:
+                return None, text
+            found, zone, rest = found + _clock(match["time"]), match["zone"], rest[match.end() :]
+        found = found.astimezone() if zone is None else found.replace(tzinfo=_zone(zone.strip()))
+        found.astimezone(UTC)  # raises in the first and last hours of the calendar
     except (ValueError, OverflowError):
-        return None, 0
-    return None, 0
+        return None, text
+    return found, rest
 
 
-def _local_zone_s(local: int) -> int:
-    """East of Greenwich, on that day here."""
-    return _offset_s(local - _offset_s(local))
+def _read_day(text: str) -> tuple[date, str]:
+    """Return the day at the beginning of the text, and the text that follows it. Raises ValueError."""
+    if match := _DATE.match(text):
+        day = date(*(int(part) for part in match.groups() if part is not None))
+    elif match := _WEEK_DATE.match(text):
+        day = date.fromisocalendar(*(int(part) for part in match.groups()))
+    elif match := _ORDINAL_DATE.match(text):
+        day = date(int(match[1]), 1, 1) + timedelta(days=int(match[2]) - 1)
+        if day.year != int(match[1]):
+            raise ValueError(f"invalid day of the year in {text!r}")
+    else:
+        raise ValueError(f"invalid date {text!r}")
+    return day, text[match.end() :]
 
 
-def _offset_s(moment: int) -> int:
-    offset = datetime.fromtimestamp(moment).astimezone().utcoffset()
-    assert offset is not None, "a time with a zone"
-    return int(offset.total_seconds())
+def _clock(text: str) -> timedelta:
+    """Return the time since midnight for "9:30", "09:30:00" or "093000". Raises ValueError beyond 24:00:00."""
+    parts = text.split(":") if ":" in text else [text[:2], text[2:4], text[4:]]
+    hours, minutes, seconds = (int(part or 0) for part in (*parts, "")[:3])
+    if minutes > 59 or seconds > 59 or (hours, minutes, seconds) > (24, 0, 0):
+        raise ValueError(f"invalid time {text!r}")
+    return timedelta(hours=hours, minutes=minutes, seconds=seconds)
 
 
-def _zone_s(zone: str) -> int:
-    if zone == "Z":
-        return 0
-    digits = zone[1:].replace(":", "")
-    seconds = int(digits[:2]) * 3600 + int(digits[2:] or 0) * 60
-    return -seconds if zone[0] == "-" else seconds
+def _zone(text: str) -> timezone:
+    """Raises ValueError."""
+    if text in ("Z", "UTC", "GMT"):
+        return UTC
+    offset = _clock(text.lstrip("+-"))
+    return timezone(-offset if text.startswith("-") else offset)
 
 
 def duration_components(text: str) -> dict[str, Fraction] | None:
@@ -111,27 +132,24 @@ def duration_ms(text: str) -> int | None:
     return int(1000 * sum(amount * UNIT_S[unit] for unit, amount in components.items()))
 
 
-def add_components(start: int, components: Mapping[str, int]) -> int | None:
-    """`start` plus years, months, weeks, days, hours, minutes and seconds; None beyond the calendar.
+def add_components(start: datetime, components: Mapping[str, int | Fraction]) -> datetime | None:
+    """Return `start` plus a duration, in the zone of `start`, or None if that is beyond the calendar.
 
-    A day that the resulting month lacks becomes the month's last.
+    A day that the resulting month lacks becomes the month's last. A fraction of a month counts in months of 30 days.
     """
     import calendar  # Few configurations have dates, and it brings the locales along.
 
+    months = components.get("years", 0) * 12 + components.get("months", 0)
+    year, month = divmod(start.year * 12 + start.month - 1 + int(months), 12)
+    seconds = (months - int(months)) * UNIT_S["months"]
+    seconds += sum(amount * UNIT_S[unit] for unit, amount in components.items() if unit not in ("years", "months"))
     try:
-        moment = datetime.fromtimestamp(start).astimezone()
-    except (ValueError, OverflowError):  # the first or last hours of the calendar, in another zone
+        day = min(start.day, calendar.monthrange(year, month + 1)[1])
+        end = start.replace(year=year, month=month + 1, day=day) + timedelta(seconds=int(seconds))
+        end.astimezone(UTC)  # raises in the first and last hours of the calendar
+    except (ValueError, OverflowError):
         return None
-    months = moment.year * 12 + moment.month - 1 + components.get("years", 0) * 12 + components.get("months", 0)
-    year, month = divmod(months, 12)
-    month += 1
-    if not 1 <= year <= 9999:
-        return None
-    day = min(moment.day, calendar.monthrange(year, month)[1])
-    days = components.get("weeks", 0) * 7 + components.get("days", 0)
-    seconds = components.get("hours", 0) * 3600 + components.get("minutes", 0) * 60 + components.get("seconds", 0)
-    shifted = moment.replace(year=year, month=month, day=day)
-    return int(shifted.timestamp()) + days * _DAY_S + seconds
+    return end
 
 
 def calendar_parts(moment: int) -> dict[str, int]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 
-from ha.cib.language.element import Element
+from ha.cib.language.element import Element, children
 from ha.cib.language.values import compare_versions, integer, interval_ms
 
 Resolve = Callable[[Element], "Element | None"]
@@ -81,6 +81,12 @@ def evaluate(rule: Element, given: RuleInput) -> bool:
         if not passed and combine == "and":
             return False
     return empty or combine == "and"
+
+
+def is_within_lifetime(constraint: Element, given: RuleInput) -> bool:
+    """Return False if the constraint has a `lifetime` (the older form of a time limit) and none of its rules passes."""
+    lifetime = constraint.find("lifetime")
+    return lifetime is None or any(evaluate(rule, given) for rule in children(lifetime, "rule"))
 
 
 def _condition(condition: Element, given: RuleInput) -> bool:

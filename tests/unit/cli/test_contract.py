@@ -76,7 +76,7 @@ def test_boothd_sets_all_attributes_in_one_write(cib: Path, capsys: pytest.Captu
 @pytest.mark.parametrize("garbage", ["", "<rule", "<a/>" * 3, "\0", "<rule id='over'>" * 3])
 def test_a_rule_in_garbage_is_a_clear_error(garbage: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert crm_rule.main(["--check", "--rule", "over", "--xml-text", garbage]) == 65
-    assert "no XML" in capsys.readouterr().err
+    assert "not well-formed XML" in capsys.readouterr().err
 
 
 def test_a_shadow_name_that_leaves_its_folder_is_refused(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -122,7 +122,7 @@ def _set_start_delay(resource: Resource, interval: int, meta: dict[str, str]) ->
         return
     from ha.cib.language.dates import parse_moment
 
-    origin = parse_moment(meta["interval-origin"])
+    origin = parse_moment(meta["interval-origin"], resource.cluster.now)
     if origin is None:
         return
     interval_s = ms_to_s(interval)

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from ha.cib.language.element import Element
+from ha.cib.language.rules import is_within_lifetime
 from ha.pe.core.constraints.colocation import unpack_colocation
 from ha.pe.core.constraints.location import unpack_location
 from ha.pe.core.constraints.ordering import unpack_ordering
@@ -23,5 +25,16 @@ def read_constraints(cluster: Cluster) -> None:
         return
     for element in section:
         unpack = _UNPACK.get(str(element.tag))
-        if unpack is not None and element.get("id"):
+        if unpack is not None and element.get("id") and _is_active(cluster, element):
             unpack(cluster, element)
+
+
+def _is_active(cluster: Cluster, constraint: Element) -> bool:
+    """Evaluate a constraint's lifetime. That of a location is evaluated later, when the resource and node are known."""
+    if constraint.tag == "rsc_location" or constraint.find("lifetime") is None:
+        return True
+    given = cluster.rule_input()
+    is_active = is_within_lifetime(constraint, given)
+    if given.next_change is not None:
+        cluster.recheck_at(given.next_change)
+    return is_active
