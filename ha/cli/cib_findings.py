@@ -7,7 +7,6 @@ from collections.abc import Iterable, Iterator
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from ha.cib.language.options import Option
     from ha.cib.model.document import Document
     from ha.pe.model.cluster import Cluster
     from ha.pe.model.resource import Resource
@@ -59,7 +58,7 @@ def _document(data: bytes) -> Document:
     if document.root.tag != "cib" or document.root.find("status") is not None:
         return document
     etree.SubElement(document.root, "status")
-    return Document.from_bytes(etree.tostring(document.root))
+    return Document(document.root)
 
 
 def _breaches(document: Document) -> Iterator[str]:
@@ -93,10 +92,9 @@ def _errors(cluster: Cluster) -> Iterator[str]:
 
 def value_errors(cluster: Cluster) -> Iterator[str]:
     """Values that the grammar allows and their options do not."""
-    from ha.cib.language.options import OPTIONS
+    from ha.cib.language.invalid_values import invalid_values
 
-    for option in OPTIONS.values():
-        yield from _option_errors(cluster, option)
+    yield from map(str, invalid_values(cluster.document.root))
     for resource in _all(cluster.resources):
         yield from _target_role_errors(resource)
         yield from _limit_errors(resource)
@@ -108,15 +106,9 @@ def fences(cluster: Cluster) -> bool:
 
 
 def fences_by_watchdog(cluster: Cluster) -> bool:
-    return cluster.options.get("stonith-watchdog-timeout", "0") not in ("", "0", "0s")
+    from ha.cib.language.values import milliseconds
 
-
-def _option_errors(cluster: Cluster, option: Option) -> Iterator[str]:
-    for name in (option.name, option.older_name):
-        value = None if name is None else cluster.options.get(name)
-        if value is not None and not option.allows(value):
-            default = f"the default, {option.default!r}, counts" if option.default else "it does not count"
-            yield f"cluster option {name}: {value!r} is not valid: {default}"
+    return bool(milliseconds(cluster.options.get("stonith-watchdog-timeout")))
 
 
 def _all(resources: list[Resource]) -> Iterator[Resource]:
@@ -168,8 +160,8 @@ def _warnings(cluster: Cluster) -> Iterator[str]:
 
 def unknown_options(cluster: Cluster) -> Iterator[str]:
     """Any name is allowed, so only a slip is worth a word."""
+    from ha.cib.language.daemon_options import BASE, CONTROLLER
     from ha.cib.language.options import OPTIONS
-    from ha.cli.daemon_metadata import BASE, CONTROLLER
 
     known = {option.older_name for option in OPTIONS.values() if option.older_name} | set(OPTIONS)
     known |= {parameter.name for parameter in (*CONTROLLER, *BASE)}

@@ -27,7 +27,7 @@ def parser() -> argparse.ArgumentParser:
     )
     add_version(p)
     p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
-    source = p.add_mutually_exclusive_group(required=True)
+    source = p.add_argument_group("the CIB to check (of several, the first in this list)")
     source.add_argument("-L", "--live-check", action="store_true", help="the running cluster's")
     source.add_argument("-x", "--xml-file", metavar="FILE", help='"-" is standard input')
     source.add_argument("-X", "--xml-text", metavar="XML")
@@ -37,13 +37,16 @@ def parser() -> argparse.ArgumentParser:
         "-V", "--verbose", action="count", default=0, help="-VV: warnings as well; -VVV: what the cluster would do"
     )
     p.add_argument("-q", "--quiet", action="store_true", help="of a configuration, the exit code alone tells")
-    add_output_options(p, "text", "xml")
+    add_output_options(p, "text", "xml", "none")
     return p
 
 
 def main(argv: Sequence[str] | None = None) -> int:
+    arguments = parser()
     try:
-        options = parser().parse_args(argv)
+        options = arguments.parse_args(argv)
+        if not (options.live_check or options.xml_pipe) and options.xml_file is None and options.xml_text is None:
+            arguments.error("one of -L, -x, -X and -p is required")
     except SystemExit as ended:
         return Exit.USAGE if ended.code else Exit.OK
     request = [PROGRAM, *(sys.argv[1:] if argv is None else argv)]
@@ -51,7 +54,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     if options.output_as == "xml":
         errors = [*trouble, *found.errors, *(f"warning: {text}" for text in _shown_warnings(options, found))]
         return emit(options, request, (), code=code, errors=[*errors, *(f"notice: {text}" for text in found.notices)])
-    lines = [] if options.quiet else list(report(options, found))
+    lines = [] if options.quiet or options.output_as == "none" else list(report(options, found))
     for line in (*(f"{PROGRAM}: {text}" for text in trouble), *lines):
         print(line, file=sys.stderr)
     return emit(options, request, (), code=code)
@@ -59,6 +62,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def check(options: argparse.Namespace) -> tuple[int, list[str], Findings]:
     """(exit code, why it could not be checked, what is wrong)."""
+    from ha.cib.language.refusal import Refusal
     from ha.cli.source.cib import SourceError
     from ha.root import RootError
 
@@ -69,6 +73,8 @@ def check(options: argparse.Namespace) -> tuple[int, list[str], Findings]:
             with open(options.save_xml, "wb") as file:
                 file.write(data)
     except SourceError as error:
+        if isinstance(error.__cause__, Refusal):  # The input was read, and its encoding or compression is invalid.
+            return Exit.CONFIGURATION, [], Findings(errors=[str(error)])
         return error.code, [str(error)], Findings()
     except RootError as error:
         return Exit.USAGE, [str(error)], Findings()
@@ -96,13 +102,11 @@ def _shown_warnings(options: argparse.Namespace, found: Findings) -> Sequence[st
 
 def read(options: argparse.Namespace) -> bytes:
     """Raises SourceError, RootError."""
-    from ha.cli.source.cib import read_cib, read_file, read_stream
+    from ha.cli.source.cib import read_argument, read_cib, read_file
     from ha.root import Root
 
     if options.live_check:
         return read_cib(Root.choose(options.root), PROGRAM)
-    if options.xml_text is not None:
-        return str(options.xml_text).encode(errors="surrogateescape")
-    if options.xml_file is not None and options.xml_file != "-":
-        return read_file(options.xml_file)
-    return read_stream(sys.stdin.buffer)
+    if options.xml_file is None and options.xml_text is not None:
+        return read_argument(options.xml_text)
+    return read_file("-" if options.xml_file is None else options.xml_file)

@@ -74,7 +74,12 @@ def parse_or(text: str | None, default: int = 0) -> int:
 
 def is_score(text: str) -> bool:
     """Return True if the whole text is a score. `parse` also reads "1,000", as 1."""
-    return text in ("INFINITY", "+INFINITY", "-INFINITY") or text.lower() in _COLOURS or is_integer(text)
+    return text in ("INFINITY", "+INFINITY", "-INFINITY") or is_colour(text) or is_integer(text)
+
+
+def is_colour(text: str) -> bool:
+    """Return True for the node health words red, yellow and green."""
+    return text.lower() in _COLOURS
 
 
 def single(value: float) -> float:

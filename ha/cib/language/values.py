@@ -58,8 +58,9 @@ def integer_at_least(text: str | None, minimum: int, default: int | None = None)
 
 
 def is_integer(text: str) -> bool:
-    """Return True if the whole text is an integer. `integer` also reads "1,000", as 1."""
-    return INTEGER.fullmatch(text.rstrip()) is not None
+    """Return True if the whole text is an integer, such as "1" or "1.0". `integer` also reads "1,000", as 1."""
+    match = INTEGER.match(text)
+    return match is not None and text[match.end() :].rstrip() in ("", ".0", ".00")
 
 
 @lru_cache(maxsize=MEMO_SIZE)

@@ -37,8 +37,8 @@ INVALID = {
         cib(constraints='<rsc_location id="l" rsc="gone" node="n1" score="1"/>'),
         "refers to resource 'gone', which does not exist",
     ),
-    "option": (cib(options={"no-quorum-policy": "bogus"}), "no-quorum-policy: 'bogus' is not valid: the default"),
-    "time": (cib(options={"cluster-delay": "soon"}), "cluster-delay: 'soon' is not valid"),
+    "option": (cib(options={"no-quorum-policy": "bogus"}), "invalid no-quorum-policy 'bogus' in crm_config"),
+    "time": (cib(options={"cluster-delay": "soon"}), "invalid cluster-delay 'soon'"),
     "role": (cib(resources=primitive("A", meta={"target-role": "Up"})), "target-role of A: 'Up' is no role"),
     "promoted": (
         cib(resources=primitive("A", meta={"target-role": "Promoted"})),
@@ -169,7 +169,7 @@ def test_bad_input_ends_in_a_sentence(
         assert told.err.strip()
 
 
-@pytest.mark.parametrize("options", [[], ["-L", "-p"], ["-x"], ["--no-such"], ["-p", "--output-as=html"]])
+@pytest.mark.parametrize("options", [[], ["-x"], ["--no-such"], ["-p", "--output-as=html"]])
 def test_a_call_that_makes_no_sense_is_refused(options: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     assert main(options) == 64
     assert "crm_verify: error:" in capsys.readouterr().err

@@ -125,7 +125,7 @@ def test_the_cib_is_checked_for_what_does_not_count(short_path: Path, monkeypatc
     file.write_text(text.replace("</cluster_property_set>", f"{slips}</cluster_property_set>"))
     monkeypatch.setenv("CIB_file", str(file))
     root = node(short_path)
-    assert any("'frieze' is not valid" in error for error in found(root, "error"))
+    assert any("invalid no-quorum-policy 'frieze'" in error for error in found(root, "error"))
     assert any("is 'maintenance-mode' meant?" in warning for warning in found(root, "warning"))
 
 

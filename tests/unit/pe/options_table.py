@@ -5,15 +5,26 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from ha.cib.language.daemon_options import BASE, CONTROLLER
 from ha.cib.language.options import OPTIONS
-from ha.cli.daemon_metadata import BASE, CONTROLLER
 
 DOCUMENT = Path(__file__).resolve().parents[3] / "docs" / "options.md"
 HEAD = """# Cluster options
 
 What `crm_config` in the CIB may set: `crm_attribute --name OPTION --update VALUE`. A value that is not allowed counts
-as absent. Times are numbers with `ms`, `s`, `min` or `h` (seconds without), or ISO 8601 durations. This page is made by
-`python -m tests.unit.pe.options_table` from `ha/cib/language/options.py` and `ha/cli/daemon_metadata.py`.
+as absent. This page is made by
+`python -m tests.unit.pe.options_table` from the tables in `ha/cib/language`.
+
+## Values
+
+These forms hold everywhere in the CIB. `crm_verify` and `ha config check` report any other value as an error.
+
+| type | forms |
+|---|---|
+| boolean | `true`, `yes`, `on`, `y`, `1`; `false`, `no`, `off`, `n`, `0`; in any case |
+| score | an integer, `INFINITY`, `+INFINITY` or `-INFINITY`, in capitals |
+| duration | `90` (seconds), `500ms`, `0.5s`, `1.5min`, `2h`, or ISO 8601: `PT5M`, `P1D` |
+| date | `2030-01-31`, `2030-031` or `2030-W05-4`, then optionally `18:00:00` and a zone (`Z`, `+01:00`) |
 
 ## What is to run where
 

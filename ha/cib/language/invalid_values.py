@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Finds the values in a CIB that cannot be read as their type, for `crm_verify` and `ha config check`.
+
+The schema allows any text in a name/value pair, and the cluster reads an invalid one as 0, false or the default. Every
+set is checked, including one that is overridden or whose rule does not pass now: it may take effect later.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import NamedTuple
+
+from ha.cib.language import value_types as types
+from ha.cib.language.attribute_sets import pairs
+from ha.cib.language.daemon_options import BASE, CONTROLLER, SCHEDULER
+from ha.cib.language.element import Element
+from ha.cib.language.options import OPTIONS, OneOf
+from ha.cib.language.references import References
+from ha.cib.language.value_types import ValueType
+
+MAX_SHOWN_CHARACTERS = 80
+
+_SETS = ("cluster_property_set", "meta_attributes", "instance_attributes", "utilization")
+_RESOURCES = ("primitive", "template", "group", "clone", "master", "bundle")
+_BY_UNIT = {
+    "boolean": types.BOOLEAN, "duration": types.DURATION, "time": types.DURATION,
+    "count": types.SCORE, "integer": types.SCORE, "score": types.SCORE,
+}  # fmt: skip
+"""By the unit in the option tables. Counts are scores there, because Pacemaker accepts INFINITY for them."""
+_COMPARED_AS = {"integer": types.INTEGER, "number": types.NUMBER, "version": types.VERSION}
+
+
+class InvalidValue(NamedTuple):
+    place: str
+    """The tag and id of the element that the value belongs to, such as "primitive web"."""
+    name: str
+    value: str
+    expected: str
+
+    def __str__(self) -> str:
+        shown = self.value if len(self.value) <= MAX_SHOWN_CHARACTERS else self.value[:MAX_SHOWN_CHARACTERS] + "..."
+        return f"invalid {self.name} {shown!r} in {self.place}: expected {self.expected}"
+
+
+def invalid_values(cib: Element) -> list[InvalidValue]:
+    """Return the invalid values of the configuration and of the transient node attributes, in document order."""
+    checker = _Checker(cib)
+    found = [each for section in cib.findall("configuration/*") for each in checker.check(section)]
+    for state in cib.findall("status/node_state"):
+        for holder in state.findall("transient_attributes"):
+            found += checker.check_sets(holder, f"the status of node {state.get('uname') or state.get('id')}")
+    return list(dict.fromkeys(found))
+
+
+def _cluster_option_types() -> dict[str, ValueType]:
+    found: dict[str, ValueType] = {}
+    for option in OPTIONS.values():
+        kind = types.one_of(*option.allows.words) if isinstance(option.allows, OneOf) else _BY_UNIT.get(option.unit)
+        if kind is not None:
+            found.update((name, kind) for name in (option.name, option.older_name) if name)
+    for parameter in (*CONTROLLER, *SCHEDULER, *BASE):
+        kind = types.one_of(*parameter.words) if parameter.words else _BY_UNIT.get(parameter.type)
+        if kind is not None:
+            found[parameter.name] = kind
+    return {**found, **types.CLUSTER_OPTION_EXCEPTIONS}
+
+
+class _Checker:
+    def __init__(self, cib: Element) -> None:
+        self._resolve = References(cib).resolve
+        self._templates = {each.get("id"): each for each in cib.iter("template")}
+        self._score_attributes = {rule.get("score-attribute") for rule in cib.iter("rule")}
+        self._score_attributes.update(f"master-{each.get('id')}" for each in cib.iter("primitive"))
+
+    def check(self, section: Element) -> Iterator[InvalidValue]:
+        for element in section.iter("*"):
+            if element.tag == "nvpair":
+                continue
+            label = element.get("uname") or element.get("id")
+            place = f"{element.tag} {label}" if label else element.tag
+            attribute_types = _attribute_types(element)
+            for name, value in element.items():
+                yield from _check(place, name, value, attribute_types.get(name))
+            yield from self.check_sets(element, place)
+
+    def check_sets(self, holder: Element, place: str) -> Iterator[InvalidValue]:
+        for child in holder:
+            attribute_set = self._resolve(child) if child.tag in _SETS else None
+            if attribute_set is None:
+                continue
+            type_of = self._pair_types(holder, child.tag)
+            for name, value in pairs(attribute_set, self._resolve):
+                if value.lower() != "#default":
+                    yield from _check(place, name, value, type_of(name))
+
+    def _pair_types(self, holder: Element, set_tag: str) -> Callable[[str], ValueType | None]:
+        """Return the function that gives the type of a name in such a set, or None for free text."""
+        if set_tag == "utilization":
+            return lambda _name: types.INTEGER
+        if holder.tag in ("node", "transient_attributes"):
+            return self._node_attribute_type
+        table: Mapping[str, ValueType] = {}
+        if set_tag == "cluster_property_set":
+            table = _cluster_option_types()
+        elif set_tag == "instance_attributes":
+            table = self._parameter_types(holder)
+        elif holder.tag in ("op", "op_defaults"):
+            table = types.OPERATION
+        elif holder.tag in ("alert", "recipient"):
+            table = types.ALERT_META
+        elif holder.tag in (*_RESOURCES, "rsc_defaults"):
+            table = types.RESOURCE_META
+        return table.get
+
+    def _parameter_types(self, resource: Element) -> Mapping[str, ValueType]:
+        """Return the types of the parameters that the cluster reads itself. All others belong to the agent."""
+        agent = self._templates.get(resource.get("template", ""), resource)
+        if agent.get("class") == "stonith":
+            return types.FENCE_DEVICE
+        if (agent.get("provider"), agent.get("type")) == ("pacemaker", "remote"):
+            return types.REMOTE_CONNECTION
+        return {"kill-if-stop-fails": types.BOOLEAN}
+
+    def _node_attribute_type(self, name: str) -> ValueType | None:
+        if name.startswith("#health"):
+            return types.HEALTH
+        if name in self._score_attributes or name.partition(":")[0] in self._score_attributes:
+            return types.SCORE
+        return types.SCORE if name.startswith("fail-count-") else types.NODE_ATTRIBUTES.get(name)
+
+
+def _attribute_types(element: Element) -> Mapping[str, ValueType]:
+    if element.tag == "expression" and element.get("value-source", "literal") == "literal":
+        compared_as = _COMPARED_AS.get(element.get("type", ""))
+        return {} if compared_as is None else {"value": compared_as}
+    return {"score": types.SCORE, **types.XML_ATTRIBUTES.get(element.tag, {})}
+
+
+def _check(place: str, name: str, value: str, value_type: ValueType | None) -> Iterator[InvalidValue]:
+    if value_type is not None and not value_type.accepts(value):
+        yield InvalidValue(place, name, value, value_type.expected)

@@ -1,0 +1,129 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The types of the CIB's values, and the type that each known name has.
+
+The readers in `values`, `scores` and `dates` are as lenient as Pacemaker's, so that a configuration keeps its meaning.
+The types here are strict: they accept a text only if all of it is understood.
+Source: Pacemaker Explained.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
+
+from ha.cib.language import dates, scores, values
+
+
+class ValueType(NamedTuple):
+    expected: str
+    """Completes the sentence "expected ..."."""
+    accepts: Callable[[str], bool]
+
+
+def one_of(*words: str) -> ValueType:
+    return ValueType(f"one of {', '.join(words)}", lambda text: text.lower() in words)
+
+
+def _or_word(word: str, other: ValueType) -> ValueType:
+    return ValueType(f"{word}, or {other.expected}", lambda text: text.lower() == word or other.accepts(text))
+
+
+def _or_default(other: ValueType) -> ValueType:
+    """Also accept the obsolete word "default", without recommending it."""
+    return ValueType(other.expected, _or_word("default", other).accepts)
+
+
+def _is_duration(text: str) -> bool:
+    value = values.exact_milliseconds(text)
+    return value is not None and value >= 0
+
+
+def _is_delay_per_node(text: str) -> bool:
+    if ":" not in text:
+        return _is_duration(text)
+    return all(_is_duration(entry.partition(":")[2]) for entry in re.split(r"[;\s]+", text) if entry)
+
+
+def _matching(pattern: str) -> Callable[[str], bool]:
+    return lambda text: re.fullmatch(pattern, text.strip(), re.ASCII) is not None
+
+
+BOOLEAN = ValueType("true or false", lambda text: values.boolean(text) is not None)
+INTEGER = ValueType("an integer", values.is_integer)
+COUNT = ValueType("an integer of 0 or more", _matching(r"\+?\d+"))
+NUMBER = ValueType("a number", _matching(r"[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?"))
+VERSION = ValueType("a version such as 1.2.3", _matching(r"\d+(\.\d+)*"))
+RANGE = ValueType("an integer or a range such as 1-5", lambda text: values.integer_range(text) is not None)
+SCORE = ValueType(
+    "an integer, INFINITY or -INFINITY", lambda text: scores.is_score(text) and not scores.is_colour(text)
+)
+HEALTH = ValueType("red, yellow, green or a score", scores.is_score)
+DATE = ValueType("an ISO 8601 date such as 2030-01-31 or '2030-01-31 18:00:00 +01:00'", dates.is_date)
+DURATION = ValueType("a duration such as 10s, 2min or PT5M", _is_duration)
+SIGNED_DURATION = ValueType(DURATION.expected, lambda text: values.exact_milliseconds(text) is not None)
+
+
+def _all(value_type: ValueType, names: str) -> dict[str, ValueType]:
+    return dict.fromkeys(names.split(), value_type)
+
+
+CLUSTER_OPTION_EXCEPTIONS: Mapping[str, ValueType] = {
+    "takeover-grace": _or_word("auto", DURATION),
+    "stonith-watchdog-timeout": SIGNED_DURATION,
+    **_all(COUNT, "fencing-disarmed-until fencing-mass-limit"),
+}
+"""Cluster options that the type in their metadata does not describe exactly."""
+
+RESOURCE_META: Mapping[str, ValueType] = {
+    **_all(
+        BOOLEAN, "allow-migrate allow-unhealthy-nodes collocated critical globally-unique interleave notify ordered"
+    ),
+    **_all(BOOLEAN, "promotable remote-allow-migrate"),
+    **_all(_or_default(BOOLEAN), "is-managed maintenance"),
+    **_all(SCORE, "migration-threshold priority"),
+    "resource-stickiness": _or_default(SCORE),
+    **_all(COUNT, "clone-max clone-min clone-node-max master-max master-node-max promoted-max promoted-node-max"),
+    "remote-port": COUNT,
+    **_all(DURATION, "failure-timeout remote-connect-timeout"),
+}
+
+OPERATION: Mapping[str, ValueType] = {
+    **_all(DURATION, "interval start-delay timeout"),
+    **_all(BOOLEAN, "allow-migrate enabled kill-if-stop-fails record-pending"),
+    "interval-origin": DATE,
+}
+
+FENCE_ACTIONS = ("reboot", "off", "on", "list", "monitor", "status")
+FENCE_DEVICE: Mapping[str, ValueType] = {
+    **{f"pcmk_{action}_timeout": DURATION for action in FENCE_ACTIONS},
+    **{f"pcmk_{action}_retries": COUNT for action in FENCE_ACTIONS},
+    "pcmk_action_limit": INTEGER,
+    "pcmk_delay_base": ValueType(f"{DURATION.expected}, or one for each node: n1:5s;n2:0", _is_delay_per_node),
+    "pcmk_delay_max": DURATION,
+    "pcmk_host_check": one_of("static-list", "dynamic-list", "status", "none"),
+}
+
+REMOTE_CONNECTION: Mapping[str, ValueType] = {"port": COUNT, "reconnect_interval": DURATION}
+
+ALERT_META: Mapping[str, ValueType] = {"enabled": BOOLEAN, "timeout": DURATION}
+
+NODE_ATTRIBUTES: Mapping[str, ValueType] = {
+    **_all(BOOLEAN, "maintenance resource-discovery-enabled standby"),
+    "terminate": ValueType("true, false or a Unix time", lambda text: BOOLEAN.accepts(text) or INTEGER.accepts(text)),
+}
+
+_CONTAINER = _all(COUNT, "masters promoted-max replicas replicas-per-host")
+XML_ATTRIBUTES: Mapping[str, Mapping[str, ValueType]] = {
+    "op": OPERATION,
+    "op_expression": {"interval": DURATION},
+    "date_expression": _all(DATE, "start end"),
+    "date_spec": _all(RANGE, "years months monthdays hours minutes seconds yeardays weekyears weeks weekdays"),
+    "duration": dict.fromkeys(dates.UNIT_S, INTEGER),
+    "rsc_colocation": {"influence": BOOLEAN},
+    "rsc_order": _all(BOOLEAN, "require-all symmetrical"),
+    "resource_set": _all(BOOLEAN, "require-all sequential"),
+    "network": {"add-host": BOOLEAN, "control-port": COUNT},
+    **dict.fromkeys(("docker", "podman", "rkt"), _CONTAINER),
+}
+"""By tag. In addition, every attribute named `score` is a score."""
