@@ -20,6 +20,7 @@ from typing import Literal, cast
 
 from msgspec import Struct
 
+from ha.cib.language.history import TransitionKey
 from ha.cib.language.scores import INFINITY
 from ha.machine import (
     Arm,
@@ -401,7 +402,7 @@ def _request(run: Run, action: Action) -> RequestAction:
         node_uuid=action.node_uuid,
         router=action.router,
         operation_key=action.operation_key,
-        transition_key=f"{action.id}:{order.transition_id}:{action.target_rc}:{order.te_uuid}",
+        transition_key=str(TransitionKey(action.id, order.transition_id, action.target_rc, order.te_uuid)),
         target_rc=action.target_rc,
         timeout_ms=_timeout_ms(run.graph, action),
         resource=dict(action.resource),

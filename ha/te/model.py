@@ -16,6 +16,7 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.cib.language import scores
+from ha.cib.language.parse import parse_own
 from ha.cib.language.values import milliseconds
 
 MAX_GRAPH_BYTES = 64 * 1024 * 1024
@@ -84,9 +85,8 @@ def parse_graph(text: str) -> Graph:
     data = text.encode()
     if len(data) > MAX_GRAPH_BYTES:
         raise GraphError(f"the graph has {len(data)} bytes; {MAX_GRAPH_BYTES} is the limit")
-    parser = etree.XMLParser(resolve_entities=False, no_network=True, remove_comments=True, remove_pis=True)
     try:
-        root = etree.fromstring(data, parser)
+        root = parse_own(data)
     except etree.XMLSyntaxError as error:
         raise GraphError(f"the graph is not well-formed XML: {error.msg}") from error
     if root.tag != "transition_graph":

@@ -17,6 +17,7 @@ from ha.ccm.model.register import Written as Granted
 from ha.ccm.model.register import decode as decode_grant
 from ha.ccm.model.register import encode as encode_grant
 from ha.ccm.msg import Accept, Casts, MembershipEvent
+from ha.cib.language.history import UNDER_WAY
 from ha.cib.model.stop_chain import StopOrder
 from ha.cib.model.store import PublishCib
 from ha.cib.msg import Answer, Lead, Write, Written
@@ -41,7 +42,6 @@ from ha.machine import (
     Wire,
 )
 from ha.pe.model import pledges
-from ha.pe.model.history import UNDER_WAY
 from ha.runner.model import Adopted
 from ha.sim.network import PORT, address_of
 from ha.stonith.model.execution import FenceAgentResult

@@ -7,11 +7,12 @@ An ordering between two actions carries flags, and the outcome follows from them
 from __future__ import annotations
 
 from enum import IntEnum
-from functools import lru_cache
 
 from ha.cib.language.digits import number
 from ha.cib.language.element import Element
-from ha.cib.language.values import MEMO_SIZE
+from ha.cib.language.history import notify_key as notify_key
+from ha.cib.language.history import operation_key as operation_key
+from ha.cib.language.history import split_key as split_key
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -183,37 +184,6 @@ class Ordering:
         self.then_key = then_key
         self.then_action = then_action
         self.flags = flags
-
-
-def operation_key(resource_id: str, task: str, interval_ms: int = 0) -> str:
-    return f"{resource_id}_{task}_{interval_ms}"
-
-
-def notify_key(resource_id: str, notify_type: str | None, task: str | None) -> str:
-    return f"{resource_id}_{notify_type}_notify_{task}_0"
-
-
-_UNDERSCORED = ("migrate_from", "migrate_to")
-_NOTIFY_PREFIXES = ("pre_notify", "post_notify", "confirmed-pre_notify", "confirmed-post_notify")
-
-
-@lru_cache(maxsize=MEMO_SIZE)
-def split_key(key: str) -> tuple[str, str, int] | None:
-    """(resource id, task, interval in ms) of an operation key, or None."""
-    head, _, interval = key.rpartition("_")
-    if not head or not interval.isdecimal():
-        return None
-    interval_ms = number(interval)
-    for task in _UNDERSCORED:
-        if head.endswith("_" + task):
-            return head[: -len(task) - 1], task, interval_ms
-    resource_id, _, task = head.rpartition("_")
-    if not resource_id:
-        return None
-    for prefix in _NOTIFY_PREFIXES:
-        if resource_id.endswith("_" + prefix):
-            return resource_id[: -len(prefix) - 1], f"{prefix}_{task}", interval_ms
-    return resource_id, task, interval_ms
 
 
 TASK_DONE = {

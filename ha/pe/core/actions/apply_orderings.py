@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.cib.language.history import split_key
 from ha.pe.core.actions.operations import make_action
 from ha.pe.core.actions.orders import order_actions
 from ha.pe.core.actions.probe_orderings import order_probes
@@ -19,7 +20,6 @@ from ha.pe.model.action import (
     Action,
     Ordering,
     Relation,
-    split_key,
 )
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.resource import Resource

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from ha.cib.language.digits import number
+from ha.cib.language.history import operation_key
 from ha.pe.core.actions.fencing import can_fence, fence_node
 from ha.pe.core.actions.orders import next_action_id
 from ha.pe.core.configuration.operations import (
@@ -13,16 +14,7 @@ from ha.pe.core.configuration.operations import (
     operation_parameters,
     requirement,
 )
-from ha.pe.model.action import (
-    ATTRIBUTES_READ,
-    ON_DC,
-    OPTIONAL,
-    PSEUDO,
-    RUNNABLE,
-    Action,
-    Requires,
-    operation_key,
-)
+from ha.pe.model.action import ATTRIBUTES_READ, ON_DC, OPTIONAL, PSEUDO, RUNNABLE, Action, Requires
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from ha.cib.language.element import Element
+from ha.cib.language.history import NOT_RUNNING, RUNNING_PROMOTED, operation_key
 from ha.cib.language.values import interval_ms
 from ha.pe.core.actions.fencing import trigger_unfencing
 from ha.pe.core.actions.operations import expect_result, make_action, start_action
@@ -17,9 +18,7 @@ from ha.pe.model.action import (
     RUNNABLE,
     UNRUNNABLE_FIRST_BLOCKS,
     Action,
-    operation_key,
 )
-from ha.pe.model.history import NOT_RUNNING, RUNNING_PROMOTED
 from ha.pe.model.node import Candidate, Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role, parse_role

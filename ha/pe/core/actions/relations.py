@@ -8,6 +8,7 @@ creation (the newest relation first), and the result depends on that order.
 
 from __future__ import annotations
 
+from ha.cib.language.history import notify_key, operation_key, split_key
 from ha.cib.language.scores import INFINITY
 from ha.pe.core.actions.orders import order_actions
 from ha.pe.core.constraints.colocation import with_this_colocations
@@ -37,9 +38,6 @@ from ha.pe.model.action import (
     UNRUNNABLE_FIRST_BLOCKS,
     Action,
     Relation,
-    notify_key,
-    operation_key,
-    split_key,
 )
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Place, Resource

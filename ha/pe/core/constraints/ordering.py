@@ -8,6 +8,7 @@ from itertools import pairwise
 
 from ha.cib.language import scores
 from ha.cib.language.element import Element
+from ha.cib.language.history import operation_key
 from ha.cib.language.values import boolean, integer_at_least
 from ha.pe.core.actions.orders import new_ordering, order_tasks, pseudo_action
 from ha.pe.core.constraints.sets import ResourceSet, constrained_resource, has_sets, pair_of_sets, read_sets
@@ -21,7 +22,6 @@ from ha.pe.model.action import (
     THEN_IMPLIES_FIRST,
     UNRUNNABLE_FIRST_BLOCKS,
     UP_TASKS,
-    operation_key,
 )
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.resource import Resource

@@ -10,24 +10,17 @@ import re
 from functools import lru_cache
 from itertools import starmap
 
+from ha.cib.language.digests import xml_attribute
+from ha.cib.language.history import notify_key, operation_key
 from ha.cib.language.values import integer
 from ha.pe.core.actions.orders import pseudo_action
 from ha.pe.core.actions.remote import add_guest_meta, router_of, with_connection_address
-from ha.pe.core.configuration.digests import meta_name, xml_attribute
+from ha.pe.core.configuration.digests import meta_name
 from ha.pe.core.configuration.operations import is_probe, parameters
 from ha.pe.core.graph.completion import Synapse, completable
 from ha.pe.core.graph.inputs import belongs_in_graph, input_belongs
 from ha.pe.core.graph.text import Written, in_order
-from ha.pe.model.action import (
-    ADDED_TO_GRAPH,
-    ALWAYS_IN_GRAPH,
-    DEDUPLICATED,
-    PSEUDO,
-    Action,
-    Relation,
-    notify_key,
-    operation_key,
-)
+from ha.pe.model.action import ADDED_TO_GRAPH, ALWAYS_IN_GRAPH, DEDUPLICATED, PSEUDO, Action, Relation
 from ha.pe.model.cluster import FEATURE_SET, Cluster
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource

@@ -7,18 +7,11 @@ confirmed-pre (and between post and confirmed-post) the instances' notify action
 
 from __future__ import annotations
 
+from ha.cib.language.history import notify_key
 from ha.cib.language.scores import INFINITY
 from ha.pe.core.actions.operations import make_action, resource_mark
 from ha.pe.core.actions.orders import order_actions
-from ha.pe.model.action import (
-    FIRST_IMPLIES_THEN,
-    OPTIONAL,
-    ORDERED,
-    PSEUDO,
-    RUNNABLE,
-    Action,
-    notify_key,
-)
+from ha.pe.model.action import FIRST_IMPLIES_THEN, OPTIONAL, ORDERED, PSEUDO, RUNNABLE, Action
 from ha.pe.model.node import CandidateTable, Node, by_name
 from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role

@@ -6,9 +6,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from collections.abc import Set as AbstractSet
 
-from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.parse import parse_own
 from ha.pe.core.configuration.resources import configured_priority
 from ha.pe.core.kept.families import CONSTRAINED, Families, Family, is_plain
 from ha.pe.core.kept.state_changes import text_of
@@ -68,7 +68,7 @@ class Definitions:
     def _admit_resource(self, element: Element, before: bytes | None) -> int | None:
         """None for what others may depend on."""
         families = self._families
-        versions = [element] if before is None else [element, etree.fromstring(before)]
+        versions = [element] if before is None else [element, parse_own(before)]
         if not all(map(_stands_alone, versions)):
             return None
         if _fence_devices(element) != (_fence_devices(versions[1]) if before else set()):
@@ -88,7 +88,7 @@ class Definitions:
 
     def _dismiss_resource(self, text: bytes) -> int | None:
         """Its histories stay with its family. None for what others may depend on."""
-        element = etree.fromstring(text)
+        element = parse_own(text)
         if not _stands_alone(element) or _fence_devices(element):
             return None
         id = element.get("id") or ""

@@ -12,9 +12,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.digests import xml_attribute
 from ha.pe.core.actions.probes import schedule_probes
 from ha.pe.core.configuration.changes import handle_changes
-from ha.pe.core.configuration.digests import xml_attribute
 from ha.pe.core.graph.text import Written
 from ha.pe.core.graph.writer import write_graph
 from ha.pe.core.kept.excerpt import excerpt

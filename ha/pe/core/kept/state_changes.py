@@ -9,6 +9,7 @@ from typing import NamedTuple
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.parse import parse_own
 from ha.pe.model import pledges
 from ha.pe.model.heeded import PER_RESOURCE
 
@@ -58,7 +59,7 @@ def changes_between(before: bytes, after: bytes) -> Changes | None:
     """Of two such texts; None if it may be about all."""
     if before == after:
         return Changes(set(), set(), False)
-    one, other = etree.fromstring(before), etree.fromstring(after)
+    one, other = parse_own(before), parse_own(after)
     of_node = any(one.get(name) != other.get(name) for name in STATES)
     attributes = _changed_attributes(one, other)
     if attributes is None:

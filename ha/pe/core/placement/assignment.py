@@ -5,12 +5,12 @@ from __future__ import annotations
 
 from functools import cmp_to_key
 
+from ha.cib.language.history import NOT_RUNNING
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.pe.core.actions.operations import set_next_role
 from ha.pe.core.placement.utilization import ban_insufficient_capacity, compare_capacities, consume, release
 from ha.pe.model.action import OPTIONAL, RUNNABLE
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.history import NOT_RUNNING
 from ha.pe.model.node import Candidate, CandidateTable, Node, available, candidate_of
 from ha.pe.model.resource import Place, Resource, Select
 from ha.pe.model.roles import Role

@@ -7,10 +7,11 @@ import re
 
 from ha.cib.language import scores
 from ha.cib.language.element import Element, children
+from ha.cib.language.history import operation_key
 from ha.cib.language.values import integer, interval_ms, ms_to_s
 from ha.pe.core.actions.operations import make_action
 from ha.pe.core.status.history_facts import expected_exit_code, histories_of
-from ha.pe.model.action import Action, operation_key
+from ha.pe.model.action import Action
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 

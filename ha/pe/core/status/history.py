@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from ha.cib.language.element import Element
+from ha.cib.language.history import JOIN, operation_key
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.cib.language.values import integer, ms_to_s
 from ha.pe.core.actions.fencing import fence_node
@@ -22,9 +23,9 @@ from ha.pe.core.status.failcounts import base_name
 from ha.pe.core.status.history_facts import histories_of, span_of
 from ha.pe.core.status.history_results import Findings, read_operation, set_active
 from ha.pe.core.status.running import add_running
-from ha.pe.model.action import OPTIONAL, OnFail, operation_key
+from ha.pe.model.action import OPTIONAL, OnFail
 from ha.pe.model.cluster import Cluster
-from ha.pe.model.history import JOIN, ResourceHistory
+from ha.pe.model.history import ResourceHistory
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role

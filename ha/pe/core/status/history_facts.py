@@ -8,26 +8,25 @@ works them out anew only where a diff has touched the text.
 from __future__ import annotations
 
 from ha.cib.language.element import Element, children
-from ha.cib.language.values import integer
-from ha.pe.core.configuration.operations import is_probe
-from ha.pe.core.status.history_order import active_span, sorted_operations
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.history import (
+from ha.cib.language.history import (
     INVALID_PARAMETER,
+    LAST_FAILURE,
     MAX_EXIT_CODE,
     NOT_INSTALLED,
     NOT_RUNNING,
     Execution,
-    Recorded,
-    ResourceHistory,
+    parse_transition_key,
 )
+from ha.cib.language.values import integer
+from ha.pe.core.configuration.operations import is_probe
+from ha.pe.core.status.history_order import active_span, sorted_operations
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.history import Recorded, ResourceHistory
 
 STATE_TASKS = frozenset((
     "monitor", "start", "stop", "promote", "demote", "migrate_to", "migrate_from", "asyncmon",
 ))  # fmt: skip
 """Operations whose results tell something about the state of a resource."""
-LAST_FAILURE = "_last_failure_0"
-"""How the id of an entry ends that keeps the latest failure of a resource."""
 _EXECUTIONS = {int(execution): execution for execution in Execution if execution is not Execution.CANCELLED}
 
 
@@ -90,11 +89,8 @@ def _read_operation(operation: Element, owner: str) -> Recorded:
 
 def expected_exit_code(operation: Element) -> int:
     """The exit code the transition expected, from the entry's transition key; -1 where it does not say."""
-    parts = (operation.get("transition-key") or "").split(":", 3)
-    if len(parts) != 4:
-        return -1
-    code = integer(parts[2])
-    return -1 if code is None else code
+    key = parse_transition_key(operation.get("transition-key"))
+    return -1 if key is None else key.target_rc
 
 
 def history_key(operation: Element) -> str:

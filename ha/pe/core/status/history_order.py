@@ -4,18 +4,14 @@
 from __future__ import annotations
 
 from ha.cib.language.element import Element, children
+from ha.cib.language.history import key_of_magic
 from ha.cib.language.values import integer
 from ha.pe.model.table_order import merge_sorted
 
 
 def _transition(operation: Element) -> tuple[str, int] | None:
-    magic = operation.get("transition-magic") or ""
-    _, separator, key = magic.partition(";")
-    parts = key.split(":", 3)
-    if not separator or len(parts) != 4:
-        return None
-    number = integer(parts[1])
-    return (parts[3], number) if number is not None else None
+    key = key_of_magic(operation.get("transition-magic"))
+    return None if key is None else (key.te_uuid, key.transition_id)
 
 
 def compare_operations(one: Element, other: Element) -> int:

@@ -4,6 +4,23 @@
 from __future__ import annotations
 
 from ha.cib.language.element import Element
+from ha.cib.language.history import (
+    ANNOUNCED,
+    DEGRADED,
+    DEGRADED_PROMOTED,
+    FAILED_PROMOTED,
+    INSUFFICIENT_PRIVILEGES,
+    INVALID_PARAMETER,
+    LAST_FAILURE,
+    NOT_CONFIGURED,
+    NOT_INSTALLED,
+    NOT_RUNNING,
+    OK,
+    RUNNING_PROMOTED,
+    UNDER_WAY,
+    UNIMPLEMENTED,
+    Execution,
+)
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.cib.language.values import integer, ms_to_s
 from ha.pe.core.actions.fencing import can_fence, fence_action
@@ -19,7 +36,7 @@ from ha.pe.core.configuration.operations import (
 )
 from ha.pe.core.placement.node_scores import add_node_score, ban_everywhere, replace_by_ban
 from ha.pe.core.status.failcounts import clear_fail_count, fail_count
-from ha.pe.core.status.history_facts import LAST_FAILURE, history_key
+from ha.pe.core.status.history_facts import history_key
 from ha.pe.core.status.migration_history import (
     read_failed_migration_source,
     read_failed_migration_target,
@@ -27,24 +44,7 @@ from ha.pe.core.status.migration_history import (
 )
 from ha.pe.model.action import FIRST_IMPLIES_THEN, OnFail
 from ha.pe.model.cluster import FailedOperation, ParameterCheck
-from ha.pe.model.history import (
-    ANNOUNCED,
-    DEGRADED,
-    DEGRADED_PROMOTED,
-    FAILED_PROMOTED,
-    INSUFFICIENT_PRIVILEGES,
-    INVALID_PARAMETER,
-    NOT_CONFIGURED,
-    NOT_INSTALLED,
-    NOT_RUNNING,
-    OK,
-    RUNNING_PROMOTED,
-    UNDER_WAY,
-    UNIMPLEMENTED,
-    Entry,
-    Execution,
-    Recorded,
-)
+from ha.pe.model.history import Entry, Recorded
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role

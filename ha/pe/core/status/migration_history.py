@@ -9,13 +9,14 @@ announced (see `arrivals`): then each node's last entry tells how it is there.
 from __future__ import annotations
 
 from ha.cib.language.element import Element
+from ha.cib.language.history import ANNOUNCED, ARRIVAL, NOT_RUNNING, OK, UNKNOWN_RESULT, Execution
 from ha.cib.language.scores import INFINITY
 from ha.cib.language.values import integer
 from ha.pe.core.placement.node_scores import add_node_score
 from ha.pe.core.status import history_order
 from ha.pe.core.status.failcounts import lrm_entries
 from ha.pe.core.status.running import add_running
-from ha.pe.model.history import ANNOUNCED, ARRIVAL, NOT_RUNNING, OK, UNKNOWN_RESULT, Entry, Execution
+from ha.pe.model.history import Entry
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
