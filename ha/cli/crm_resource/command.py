@@ -200,14 +200,13 @@ def main(argv: Sequence[str] | None = None) -> int:
     target = os.devnull if options.output_as == "none" else options.output_to
     if target == "-":
         return _run(options, request)
-    try:
-        file = open(target, "w")  # noqa: SIM115
-    except OSError as error:
-        tell(f"crm_resource: {target}: {error.strerror}")
-        return Exit.CANNOT_CREATE
     options.output_to = "-"
-    with file, redirect_stdout(file):
-        return _run(options, request)
+    try:
+        with open(target, "w") as file, redirect_stdout(file):
+            return _run(options, request)
+    except OSError as error:
+        tell(f"crm_resource: {error.filename or target}: {error.strerror}")
+        return Exit.CANNOT_CREATE
 
 
 def _checked_order(options: argparse.Namespace) -> str:

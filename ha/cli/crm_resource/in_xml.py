@@ -60,8 +60,9 @@ def _names(session: Session) -> etree._Element:
 
 
 def _places(session: Session) -> etree._Element:
+    found = places(session)
     element = etree.Element("nodes", resource=str(session.options.resource))
-    for node, is_promoted in places(session):
+    for node, is_promoted in found:
         etree.SubElement(element, "node", {"state": "promoted"} if is_promoted else {}).text = node
     return element
 

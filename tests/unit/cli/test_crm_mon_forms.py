@@ -109,6 +109,8 @@ def test_fencing_sections_select_events(parts, targets):
 def test_brief_counts_an_unmanaged_resource_on_an_offline_node(show):
     text = cib(primitive("web", meta={"is-managed": "false"}), on_n2=history("web", "start"))
     offline = text.replace('"n2" in_ccm="true" crmd="online"', '"n2" in_ccm="false" crmd="offline"')
+    offline = offline.replace('"stonith-enabled" value="false"', '"stonith-enabled" value="true"')
+    offline = offline.replace('"offline" join="member" expected="member"', '"offline" join="down" expected="down"')
     assert "1\t(ocf:test:Dummy):\tActive n2" in show(offline, "--brief")
 
 

@@ -169,6 +169,8 @@ def test_xml_file_and_output_to(tool, monkeypatch, short_path):
         ("-B -r web -x other.xml", 64),
         ("-M -r p:0 -N n2", 2),
         ("-M -r web -N n1", 108),
+        ("-W -r 'a\x1b' --output-as=xml", 105),
+        ("-B -r web --output-to /", 73),
     ],
 )
 def test_a_refused_command_changes_nothing(tool, line, code):
