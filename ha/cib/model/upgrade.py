@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from lxml import etree
 
+from ha.cib.language.ids import derive_id
 from ha.cib.model.document import attributes_of
 from ha.cib.model.edit import Transaction
 
@@ -20,12 +21,15 @@ _KINDS = ("read", "write", "deny")
 def upgrade_acls(transaction: Transaction) -> None:
     """Rewrite the rules and users of before 2.0, in place and in their order."""
     acls = transaction.document.root.find("configuration/acls")
-    for element in [] if acls is None else list(acls):
+    if acls is None:
+        return
+    ids = FreeIds(transaction.document.root)
+    for element in list(acls):
         if element.tag == "acl_role":
             for rule in [rule for rule in element if rule.tag in _KINDS]:
                 _put(transaction, rule, [_permission(rule)])
         elif element.tag == "acl_user":
-            _put(transaction, element, _target(transaction.document.root, element))
+            _put(transaction, element, _target(ids, element))
 
 
 def _put(transaction: Transaction, old: etree._Element, new: list[etree._Element]) -> None:
@@ -43,14 +47,14 @@ def _permission(rule: etree._Element) -> etree._Element:
     return etree.Element("acl_permission", {"id": identity, "kind": str(rule.tag), **renamed})
 
 
-def _target(root: etree._Element, user: etree._Element) -> list[etree._Element]:
+def _target(ids: FreeIds, user: etree._Element) -> list[etree._Element]:
     """The <acl_target> of a user, and before it the role of the rules that were his own."""
     name = user.get("id", "")
     target = etree.Element("acl_target", {"id": name})
     rules = [rule for rule in user if rule.tag in _KINDS]
     made: list[etree._Element] = []
     if rules:
-        role = etree.Element("acl_role", {"id": free_id(root, f"auto-{name}")})
+        role = etree.Element("acl_role", {"id": ids.claim("auto", name)})
         role.extend(_permission(rule) for rule in rules)
         etree.SubElement(target, "role", {"id": role.get("id", "")})
         made.append(role)
@@ -59,11 +63,18 @@ def _target(root: etree._Element, user: etree._Element) -> list[etree._Element]:
     return [*made, target]
 
 
-def free_id(root: etree._Element, wanted: str) -> str:
-    """`wanted`, with a number when something is called so already."""
-    taken = {element.get("id") for element in root.iter(etree.Element)}
-    candidate, number = wanted, 1
-    while candidate in taken:
-        number += 1
-        candidate = f"{wanted}-{number}"
-    return candidate
+class FreeIds:
+    """Hands out valid ids that no element of a document has, each in constant time."""
+
+    def __init__(self, root: etree._Element) -> None:
+        self._taken = {element.get("id") for element in root.iter(etree.Element)}
+        self._last_number: dict[str, int] = {}
+
+    def claim(self, *parts: str, separator: str = "-") -> str:
+        """Return an id made of `parts`, followed by `separator` and a number if that id is taken."""
+        wanted = identity = derive_id(*parts)
+        while identity in self._taken:
+            number = self._last_number[wanted] = self._last_number.get(wanted, 1) + 1
+            identity = f"{wanted}{separator}{number}"
+        self._taken.add(identity)
+        return identity

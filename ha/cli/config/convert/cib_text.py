@@ -1,19 +1,25 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Building and printing a CIB."""
+"""Reading, editing and printing a CIB."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 
 from lxml import etree
 
-from ha.cib.language.parse import parse
+from ha.cib.language.parse import describe, line_of, parse
 from ha.cib.language.refusal import Refusal
-from ha.cib.model.document import Document
+from ha.cib.language.saved_xml import to_utf8
+from ha.cib.model.document import Document, attributes_of
 from ha.cib.model.references import dangling, duplicates
-from ha.cib.model.upgrade import free_id
+from ha.cib.model.upgrade import FreeIds
+from ha.cib.model.version import COUNTERS
 from ha.cib.schema import load as load_schema
-from ha.cli.config.convert.model import ConversionError
+from ha.cli.config.convert.model import ConversionError, Remarks
+
+_DOCTYPE = re.compile(rb"<!DOCTYPE\s[^\[<>]{0,1000}(?:\[.{0,200000}?\]\s{0,100})?>", re.DOTALL)
+_COUNTER = re.compile(r"[0-9]{1,9}")
 
 
 def new_cib() -> etree._Element:
@@ -26,12 +32,35 @@ def new_cib() -> etree._Element:
 
 
 def read(cib: tuple[str, bytes]) -> etree._Element:
-    """The root of a CIB, given as (name, bytes). Raises ConversionError."""
+    """Return the root of a CIB that is given as (name, bytes). Raises ConversionError.
+
+    A cib.xml on disk has no status section, so an empty one is added. A document type declaration is skipped.
+    """
     filename, data = cib
     try:
-        return Document(parse(data)).root
+        root = parse(_without_doctype(to_utf8(data)))
     except Refusal as refusal:
-        raise ConversionError((f"{filename}: {refusal}",)) from refusal
+        raise ConversionError((_problem(filename, refusal),)) from refusal
+    if root.tag != "cib":
+        raise ConversionError((f"{filename}:{line_of(root)}: expected <cib>, found {describe(root)}",))
+    if root.find("configuration") is None:
+        raise ConversionError((f"{filename}:{line_of(root)}: <cib> has no <configuration>",))
+    if root.find("status") is None:
+        etree.SubElement(root, "status")
+    return root
+
+
+def _without_doctype(data: bytes) -> bytes:
+    """Replace the document type declaration by a comment of as many lines."""
+    found = _DOCTYPE.match(data, max(0, data.find(b"<!DOCTYPE")))
+    if found is None:
+        return data
+    return b"".join((data[: found.start()], b"<!--", b"\n" * found[0].count(b"\n"), b"-->", data[found.end() :]))
+
+
+def _problem(filename: str, refusal: Refusal) -> str:
+    place = f"{filename}:{refusal.line}" if refusal.line else filename
+    return f"{place}: {Refusal(refusal.rc, refusal.rule, refusal.element)}"
 
 
 def section(root: etree._Element, tag: str) -> etree._Element:
@@ -42,28 +71,36 @@ def section(root: etree._Element, tag: str) -> etree._Element:
     return found if found is not None else etree.SubElement(configuration, tag)
 
 
-def add_pairs(parent: etree._Element, tag: str, identity: str, pairs: Mapping[str, str]) -> None:
-    """A set of nvpairs, each called IDENTITY-NAME. None when there are no pairs."""
-    if not pairs:
-        return
-    holder = etree.SubElement(parent, tag, {"id": identity})
-    for name, value in pairs.items():
-        etree.SubElement(holder, "nvpair", {"id": f"{identity}-{name}", "name": name, "value": value})
+def add_set(
+    parent: etree._Element, tag: str, name: str, pairs: Mapping[str, str], ids: FreeIds
+) -> etree._Element:  # fmt: skip
+    """Append an attribute set whose id is made of `name`, and return it."""
+    holder = etree.SubElement(parent, tag, {"id": ids.claim(name)})
+    for key, value in pairs.items():
+        add_pair(holder, key, value, ids)
+    return holder
 
 
-def option(root: etree._Element, tag: str, name: str, value: str) -> None:
-    """Set an option in the first set of a section (crm_config, rsc_defaults, op_defaults)."""
-    set_tag = "cluster_property_set" if tag == "crm_config" else "meta_attributes"
-    holder = section(root, tag).find(set_tag)
-    if holder is None:
-        identity = "cib-bootstrap-options" if tag == "crm_config" else f"{tag}-options"
-        holder = etree.SubElement(section(root, tag), set_tag, {"id": free_id(root, identity)})
-    for pair in holder.iterchildren("nvpair"):
-        if pair.get("name") == name:
-            pair.set("value", value)
-            return
-    identity = free_id(root, f"{holder.get('id')}-{name}")
-    etree.SubElement(holder, "nvpair", {"id": identity, "name": name, "value": value})
+def add_pair(holder: etree._Element, name: str, value: str, ids: FreeIds) -> None:
+    etree.SubElement(holder, "nvpair", {"id": ids.claim(holder.get("id", ""), name), "name": name, "value": value})
+
+
+def parent_of(element: etree._Element) -> etree._Element:
+    parent = element.getparent()
+    assert parent is not None, "the element is part of a document"
+    return parent
+
+
+def remove(element: etree._Element) -> None:
+    parent_of(element).remove(element)
+
+
+def rename_attributes(element: etree._Element, names: Mapping[str, str]) -> None:
+    """Give XML attributes new names, and keep their order."""
+    renamed = {names.get(name, name): value for name, value in attributes_of(element).items()}
+    element.attrib.clear()
+    for name, value in renamed.items():
+        element.set(name, value)
 
 
 def take(element: etree._Element, name: str) -> str | None:
@@ -74,9 +111,14 @@ def take(element: etree._Element, name: str) -> str | None:
     return value
 
 
-def supersede(root: etree._Element) -> None:
-    """Raises the part of the version that is the administrator's: a cluster that has a CIB already takes this one."""
-    root.set("admin_epoch", str(int(root.get("admin_epoch", "0")) + 1))
+def supersede(root: etree._Element, remarks: Remarks) -> None:
+    """Raise admin_epoch, so that a cluster that already has a CIB accepts this one. An invalid counter becomes 0."""
+    for name in COUNTERS:
+        value = root.get(name, "0").strip()
+        if not _COUNTER.fullmatch(value):
+            remarks.changed(root, f"invalid version number {name}={value!r}: it is 0 now")
+            value = "0"
+        root.set(name, str(int(value) + (name == "admin_epoch")))
 
 
 def text_of(root: etree._Element) -> str:
@@ -85,12 +127,15 @@ def text_of(root: etree._Element) -> str:
 
 
 def check_valid(root: etree._Element, filename: str) -> None:
-    """The result obeys our own schema, ids and references included. Raises ConversionError."""
-    copy = Document.from_bytes(etree.tostring(root))
-    refusal = load_schema().check(copy)
+    """Check a CIB against the schema, with its ids and references. Raises ConversionError.
+
+    Elements keep the line that they had in the user's file, so the messages point there.
+    """
+    try:
+        refusal = load_schema().check(Document(root))
+    except Refusal as invalid_version:
+        refusal = invalid_version
     problems = [refusal] if refusal is not None else []
-    problems += [*duplicates(copy.root), *dangling(copy.root).values()]
-    if problems:  # without the line, which is none of the text that was given
-        raise ConversionError(
-            f"{filename}: not a valid CIB: {Refusal(problem.rc, problem.rule, problem.element)}" for problem in problems
-        )
+    problems += [*duplicates(root), *dangling(root).values()]
+    if problems:
+        raise ConversionError(_problem(filename, problem) for problem in problems)

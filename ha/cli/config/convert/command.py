@@ -10,15 +10,19 @@ import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
+from typing import NoReturn
 
 import click
+from msgspec.structs import asdict
 
 from ha import __version__
 from ha.cli.config.convert.model import Conversion, ConversionError, Remark
 from ha.cli.exit_codes import Exit, words
-from ha.directives import ConfigError, decoded
+from ha.cli.source.cib import SourceError, read_file
+from ha.directives import MAX_CONFIG_BYTES, ConfigError, decoded
+from ha.escaping import printable
+from ha.whole_file import read_text
 
-MAX_INPUT_BYTES = 64 * 1024 * 1024
 INCOMPLETE = Exit.ERROR
 STONITH_QUERY_S = 10
 RESOURCE_D = "/etc/ha.d/resource.d"
@@ -85,7 +89,7 @@ def corosync(
     named = {}
     for pair in interfaces:
         ring, equals, name = pair.partition("=")
-        if not equals or not ring.isdecimal() or not name:
+        if not equals or not ring.isdecimal() or len(ring) > 1 or not name:
             raise click.UsageError(f"--interface takes RING=NAME, not {pair!r}")
         named[int(ring)] = name
     source = (corosync_conf, _text(corosync_conf))
@@ -170,28 +174,24 @@ def resolve(name: str) -> str | None:
 
 def _bytes(path: str) -> bytes:
     try:
-        if path == "-":
-            data = sys.stdin.buffer.read(MAX_INPUT_BYTES + 1)
-        else:
-            with open(path, "rb") as file:
-                data = file.read(MAX_INPUT_BYTES + 1)
-    except (OSError, ValueError) as error:
-        _fail(f"{path}: {getattr(error, 'strerror', error)}", Exit.NO_INPUT)
-    if len(data) > MAX_INPUT_BYTES:
-        _fail(f"{path}: longer than {MAX_INPUT_BYTES} bytes", Exit.DATA_ERROR)
-    return data
+        return read_file(path)
+    except SourceError as error:
+        _fail(str(error), error.code)
 
 
 def _text(path: str) -> str:
     try:
-        return decoded(_bytes(path), path, MAX_INPUT_BYTES)
+        if path == "-":
+            return decoded(sys.stdin.buffer.read(MAX_CONFIG_BYTES + 1), path)
+        return read_text(Path(path))
     except ConfigError as error:
         _fail(str(error), Exit.DATA_ERROR)
-        raise
+    except (OSError, ValueError) as error:
+        _fail(f"{path}: {getattr(error, 'strerror', error)}", Exit.NO_INPUT)
 
 
-def _fail(text: str, code: int) -> None:
-    click.echo(f"ha config convert: {text}", err=True)
+def _fail(text: str, code: int) -> NoReturn:
+    click.echo(printable(f"ha config convert: {text}"), err=True)
     raise SystemExit(code)
 
 
@@ -203,7 +203,7 @@ def _run(make: Callable[[], Conversion], directory: str | None, force: bool, out
             _emit(output_as, None, Exit.DATA_ERROR, error.problems)
         else:
             for problem in error.problems:
-                click.echo(problem, err=True)
+                click.echo(printable(problem), err=True)
         raise SystemExit(Exit.DATA_ERROR) from error
     if directory is not None:
         _write(made, Path(directory), force)
@@ -230,10 +230,10 @@ def report(remarks: tuple[Remark, ...]) -> list[str]:
     for weight in ("lost", "changed"):
         for remark in remarks:
             if remark.weight == weight:
-                lines.append(f"{weight}: {remark.where}: {remark.what}")
+                lines.append(": ".join(filter(None, (weight, remark.source, remark.where, remark.what))))
                 lines += [f"    {remark.advice}"] if remark.advice else []
     lost = sum(remark.weight == "lost" for remark in remarks)
-    return [*lines, f"{lost} lost, {len(remarks) - lost} changed"]
+    return [*map(printable, lines), f"{lost} lost, {len(remarks) - lost} changed"]
 
 
 def _write(made: Conversion, directory: Path, force: bool) -> None:
@@ -252,9 +252,8 @@ def _emit(form: str, made: Conversion | None, code: int, problems: tuple[str, ..
     files = made.files if made is not None else {}
     remarks = made.remarks if made is not None else ()
     if form == "json":
-        told = [{"weight": r.weight, "where": r.where, "what": r.what, "advice": r.advice} for r in remarks]
         result = {"status": {"code": int(code), "message": words(code), "errors": list(problems)},
-                  "files": files, "remarks": told}  # fmt: skip
+                  "files": files, "remarks": [asdict(remark) for remark in remarks]}  # fmt: skip
         click.echo(json.dumps(result, indent=2))
         return
     from lxml import etree
@@ -268,6 +267,7 @@ def _emit(form: str, made: Conversion | None, code: int, problems: tuple[str, ..
     for remark in remarks:
         attributes = {"weight": remark.weight, "where": as_xml(remark.where), "what": as_xml(remark.what)}
         attributes |= {"advice": as_xml(remark.advice)} if remark.advice else {}
+        attributes |= {"source": as_xml(remark.source)} if remark.source else {}
         etree.SubElement(result_xml.root, "remark", attributes)
     click.echo(result_xml.finish(code, words(code), problems), nl=False)
 
@@ -290,7 +290,7 @@ def haresources2cib(haresources: str, ha_cf: str, no_monitor: bool, to_stdout: b
         made = convert((haresources, _text(haresources)), (ha_cf, _text(ha_cf)), around)
     except ConversionError as error:
         for problem in error.problems:
-            click.echo(problem, err=True)
+            click.echo(printable(problem), err=True)
         raise SystemExit(Exit.DATA_ERROR) from error
     if to_stdout:
         click.echo(made.files["cib.xml"], nl=False)

@@ -8,18 +8,23 @@ becomes deadtime. The CIB beside it is Pacemaker's and is converted on its own.
 from __future__ import annotations
 
 import ipaddress
+import re
 from collections.abc import Callable, Mapping
 
 from msgspec import Struct, field
 
-from ha.cli.config.convert.corosync_conf import Section, parse
+from ha.cib.language.node_names import node_key
+from ha.cli.config.convert.corosync_conf import Section, Setting, parse
 from ha.cli.config.convert.model import Conversion, ConversionError, Remarks
+from ha.escaping import printable
+from ha.heartbeat.model.directives import MAX_NAME_LENGTH, is_node_name
 from ha.heartbeat.model.ha_cf import MAX_NODES, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse as parse_ha_cf
 
 DEFAULT_TOKEN_MS, DEFAULT_COEFFICIENT_MS = 3_000, 650  # of corosync 3.1
 DEFAULT_PORT = 5405
 MAX_RINGS = 8
+MAX_DIGITS = 8
 _TIMES = ("token", "token_coefficient")
 _NAMED = ("version", "cluster_name", "transport", *_TIMES)
 _SECURITY = ("secauth", "crypto_cipher", "crypto_hash", "crypto_model", "keyfile", "key", "crypto_type")
@@ -28,7 +33,19 @@ _NODE = ("name", "nodeid", "quorum_votes")
 _QUORUM = ("provider", "expected_votes", "two_node", "wait_for_all")
 _LOGGING = ("to_syslog", "syslog_facility", "timestamp", "to_stderr", "fileline", "function_name")
 _LOG_FILE = ("to_logfile", "logfile")
-_NEEDED_BY_COROSYNC_ONLY = ("ip_version", "autogenerate", "link_mode", "rrp_mode")
+_NEEDED_BY_COROSYNC_ONLY = ("ip_version", "autogenerate", "link_mode", "rrp_mode", "clear_node_high_bit", "nodeid")
+_CONVERTED_SECTIONS = ("totem", "nodelist", "quorum", "logging")
+_OFF = ("off", "no", "0")
+_SAME_HERE = {
+    "logging.debug": _OFF, "logging.blackbox": _OFF, "logging.syslog_priority": ("info",),
+    "logging.logfile_priority": ("info",), "logger_subsys.subsys": (), "logger_subsys.debug": _OFF,
+    "logger_subsys.tags": (), "totem.threads": _OFF, "totem.vsftype": ("none",), ".compatibility": (),
+    "amf.mode": ("disabled",), "service.name": ("pacemaker",), "service.ver": (), "aisexec.user": ("root",),
+    "aisexec.group": ("root",), "system.allow_knet_handle_fallback": (),
+}  # fmt: skip
+"""Settings as SECTION.KEY, with the values (empty: any) that ask for nothing else than what happens here anyway."""
+_WORD = re.compile(r"[^\s#]+")
+_NOT_IN_A_NAME = re.compile(r"[^A-Za-z0-9_.+-]+")
 
 
 class Surroundings(Struct, frozen=True):
@@ -42,7 +59,7 @@ class Surroundings(Struct, frozen=True):
 class _Node(Struct, frozen=True):
     name: str
     votes: int
-    addresses: Mapping[int, str]
+    addresses: Mapping[int, Setting]
     line: int
 
 
@@ -51,12 +68,12 @@ def convert(corosync_conf: tuple[str, str], surroundings: Surroundings | None = 
     filename, text = corosync_conf
     converter = _Converter(parse(text, filename), filename, surroundings or Surroundings())
     made = converter.ha_cf()
-    try:
-        parse_ha_cf(made, "the result")
-    except HaCfError as error:
-        raise ConversionError([*converter.problems, *error.problems]) from error
     if converter.problems:
         raise ConversionError(converter.problems)
+    try:
+        parse_ha_cf(made, "")
+    except HaCfError as error:
+        raise ConversionError(dict.fromkeys(converter.traced(problem, made) for problem in error.problems)) from error
     return Conversion({"ha.cf": made}, tuple(converter.remarks.made))
 
 
@@ -66,42 +83,70 @@ class _Converter:
         self.remarks = Remarks()
         self.problems: list[str] = []
         self.totem = root.merged("totem")
+        self.origins: dict[str, int] = {}
+        """For a line of ha.cf, the line of corosync.conf that it comes from."""
 
     def where(self, line: int) -> str:
         return f"{self.filename}:{line}"
 
+    def traced(self, problem: str, ha_cf: str) -> str:
+        """Rewrite a problem ":LINE: TEXT" of the new ha.cf, so that it names the line of corosync.conf."""
+        place, _, text = problem.partition(": ")
+        number = place.lstrip(":")
+        origin = self.origins.get(ha_cf.split("\n")[int(number) - 1]) if number.isdecimal() else None
+        return f"{self.where(origin) if origin else self.filename}: {text}"
+
+    def _directive(self, origin: int, *words: object) -> str:
+        """Return a line of ha.cf, and record the line of corosync.conf that it comes from."""
+        for word in map(str, words):
+            if not _WORD.fullmatch(word):
+                self.problems.append(f"{self.where(origin)}: invalid value {word!r}: expected a single word")
+        line = " ".join(map(str, words))
+        self.origins[line] = origin
+        return line
+
     def ha_cf(self) -> str:
         nodes = self._nodes()
-        lines = [f"# From {self.filename.rsplit('/', 1)[-1]}.", "crm respawn"]
-        cluster = self.totem.get("cluster_name")
-        lines += [f"cluster {cluster}"] if cluster else []
+        lines = [f"# From {printable(self.filename.rsplit('/', 1)[-1])}.", "crm respawn"]
+        lines += self._cluster()
         lines += self._times(len(nodes))
         lines += self._media(nodes)
-        lines += [f"node {node.name}" for node in nodes]
-        lines += [f"node_weight {node.name} {node.votes}" for node in nodes if node.votes != 1]
+        lines += [self._directive(node.line, "node", node.name) for node in nodes]
+        lines += [self._directive(node.line, "node_weight", node.name, node.votes) for node in nodes if node.votes != 1]
         self._quorum(nodes)
         lines += self._logging()
         self._security()
         self._rest()
         return "\n".join(lines) + "\n"
 
+    def _cluster(self) -> list[str]:
+        given, line = self.totem.get("cluster_name"), self.totem.line_of("cluster_name")
+        name = _NOT_IN_A_NAME.sub("_", given).lstrip(".+-")[:MAX_NAME_LENGTH]
+        if name != given:
+            outcome = f"it is {name}" if name else "it is left out"
+            self.remarks.changed(self.where(line), f"ha.cf cannot hold the cluster name {given!r}: {outcome}")
+        return [self._directive(line, "cluster", name)] if name else []
+
     # Nodes -----------------------------------------------------------------------------------------------------------
 
     def _nodes(self) -> list[_Node]:
-        nodes = [self._node(section) for section in self.root.merged("nodelist").all("node")]
-        if not nodes:
+        nodelist = self.root.merged("nodelist")
+        sections = list(nodelist.all("node"))
+        if not sections:
             self.problems.append(f"{self.filename}: no nodelist: name the nodes there, ha.cf must list them")
-        if len(nodes) > MAX_NODES:
-            self.problems.append(f"{self.filename}: more than {MAX_NODES} nodes")
-        return nodes[:MAX_NODES]
+        if len(sections) > MAX_NODES:
+            self.problems.append(f"{self.where(sections[MAX_NODES].line)}: more than {MAX_NODES} nodes")
+        for key in nodelist.settings:
+            self._lost(nodelist, key)
+        return [self._node(section) for section in sections[:MAX_NODES]]
 
     def _node(self, section: Section) -> _Node:
-        addresses: dict[int, str] = {}
+        addresses: dict[int, Setting] = {}
         for ring in range(MAX_RINGS):
             key = f"ring{ring}_addr"
             if key in section.settings:
                 address = self._address(section.get(key), self.where(section.line_of(key)))
-                addresses |= {ring: address} if address else {}
+                addresses |= {ring: Setting(address, section.line_of(key))} if address else {}
         name = section.get("name")
         if not name:
             name = section.get("ring0_addr")
@@ -111,16 +156,20 @@ class _Converter:
             else:
                 self.remarks.changed(self.where(section.line), f"a node without a name is taken to be called {name}",
                                      "it must be what `uname -n` says there")  # fmt: skip
-        if name != name.lower():
-            self.remarks.changed(self.where(section.line), f"node {name} is called {name.lower()} here")
+        line = section.line_of("name" if section.get("name") else "ring0_addr")
+        if not is_node_name(node_key(name)):
+            self.problems.append(f"{self.where(line)}: invalid node name {name!r}: expected what `uname -n` prints")
+            name = "unnamed"
+        elif name != node_key(name):
+            self.remarks.changed(self.where(line), f"node {name} is called {node_key(name)} here")
         votes = section.get("quorum_votes", "1")
-        if not votes.isdecimal():
+        if not votes.isdecimal() or len(votes) > MAX_DIGITS:
             self.problems.append(f"{self.where(section.line_of('quorum_votes'))}: {votes!r} is no number of votes")
             votes = "1"
         for key in section.settings:
             if key not in _NODE and not (key.startswith("ring") and key.endswith("_addr")):
                 self._lost(section, key)
-        return _Node(name.lower(), int(votes), addresses, section.line)
+        return _Node(node_key(name), int(votes), addresses, line)
 
     def _address(self, word: str, where: str) -> str | None:
         if _is_address(word):
@@ -144,7 +193,7 @@ class _Converter:
             self.remarks.changed(self.where(self.totem.line_of("transport")), f"transport {transport} becomes ucast")
         rings = sorted({ring for node in nodes for ring in node.addresses})
         ports = {ring: section.get("mcastport") for ring, section in interfaces.items() if section.get("mcastport")}
-        lines = [f"udpport {ports[min(ports)]}"] if ports else []
+        lines = [self._port(interfaces[min(ports)])] if ports else []
         if len(set(ports.values())) > 1:
             self.remarks.changed(self.filename, f"all rings use port {ports[min(ports)]}")
         for ring in rings:
@@ -156,20 +205,31 @@ class _Converter:
         self._guessed(rings)
         return lines
 
-    def _ucast(self, ring: int, address: str) -> str:
-        return f"ucast{'6' if ':' in address else ''} {self._interface(ring)} {address}"
+    def _port(self, interface: Section) -> str:
+        return self._directive(interface.line_of("mcastport"), "udpport", interface.get("mcastport", str(DEFAULT_PORT)))
+
+    def _ucast(self, ring: int, address: Setting) -> str:
+        kind = "ucast6" if ":" in address.value else "ucast"
+        return self._directive(address.line, kind, self._interface(ring), address.value)
 
     def _multicast(self, interfaces: Mapping[int, Section]) -> list[str]:
-        lines = []
+        lines: list[str] = []
+        broadcast_port = ""
         for ring, section in sorted(interfaces.items()):
             port, ttl = section.get("mcastport", str(DEFAULT_PORT)), section.get("ttl", "1")
             if section.get("broadcast") == "yes":
-                lines.append(f"udpport {port}\nbcast {self._interface(ring)}")
+                if not broadcast_port:
+                    broadcast_port = port
+                    lines.append(self._port(section))
+                elif port != broadcast_port:
+                    self.remarks.changed(self.where(section.line), f"all rings broadcast on port {broadcast_port}")
+                lines.append(self._directive(section.line, "bcast", self._interface(ring)))
             elif not section.get("mcastaddr"):
                 self.problems.append(f"{self.where(section.line)}: transport udp without mcastaddr: add it")
             else:
                 kind = "mcast6" if ":" in section.get("mcastaddr") else "mcast"
-                lines.append(f"{kind} {self._interface(ring)} {section.get('mcastaddr')} {port} {ttl} 0")
+                words = (kind, self._interface(ring), section.get("mcastaddr"), port, ttl, 0)
+                lines.append(self._directive(section.line_of("mcastaddr"), *words))
             self._interface_rest(section)
         if not interfaces:
             self.problems.append(f"{self.filename}: transport udp without an interface section")
@@ -189,6 +249,8 @@ class _Converter:
         for key in section.settings:
             if key not in _MEDIA:
                 self._lost(section, key)
+        for inner in section.sections:
+            self.remarks.changed(self.where(inner.line), f"interface.{inner.name}: the nodelist's addresses are used")
 
     # Times and quorum ------------------------------------------------------------------------------------------------
 
@@ -202,12 +264,13 @@ class _Converter:
             f"a token timeout of {deadtime_ms} ms for {nodes} nodes becomes deadtime; keepalive and warntime are a "
             "fifth and a half of it", "without these lines a lost node is noticed after a second",
         )  # fmt: skip
-        return [f"keepalive {keepalive_ms}ms", f"warntime {deadtime_ms // 2}ms", f"deadtime {deadtime_ms}ms",
-                f"initdead {max(10_000, deadtime_ms)}ms"]  # fmt: skip
+        times = {"keepalive": keepalive_ms, "warntime": deadtime_ms // 2, "deadtime": deadtime_ms,
+                 "initdead": max(10_000, deadtime_ms)}  # fmt: skip
+        return [self._directive(self.totem.line_of("token"), name, f"{ms}ms") for name, ms in times.items()]
 
     def _milliseconds(self, key: str, default: int) -> int:
         value = self.totem.get(key, str(default))
-        if value.isdecimal() and len(value) < 9 and (int(value) >= 10 or key != "token"):
+        if value.isdecimal() and len(value) <= MAX_DIGITS and (int(value) >= 10 or key != "token"):
             return int(value)
         self.problems.append(f"{self.where(self.totem.line_of(key))}: {key}: {value!r} is no time in milliseconds")
         return default
@@ -245,9 +308,10 @@ class _Converter:
             elif key not in _LOGGING:
                 self._lost(logging, key, "see `ha log` for where the log is and how its level is changed")
         for section in logging.sections:
-            self.remarks.lost(self.where(section.line), f"logging.{section.name}")
+            if not all(_changes_nothing(section, key) for key in section.settings):
+                self.remarks.lost(self.where(section.line), f"logging.{section.name}")
         if logging.get("to_syslog", "yes") == "yes" and logging.get("syslog_facility"):
-            return [f"logfacility {logging.get('syslog_facility')}"]
+            return [self._directive(logging.line_of("syslog_facility"), "logfacility", logging.get("syslog_facility"))]
         return []
 
     # The rest --------------------------------------------------------------------------------------------------------
@@ -265,13 +329,28 @@ class _Converter:
         for section in self.totem.sections:
             if section.name != "interface":
                 self.remarks.lost(self.where(section.line), f"totem.{section.name}")
+        for key in self.root.settings:
+            if not _changes_nothing(self.root, key):
+                self.remarks.lost(self.where(self.root.line_of(key)), f"{key}: {self.root.get(key)}")
         for section in self.root.sections:
-            if section.name not in ("totem", "nodelist", "quorum", "logging"):
+            if section.name in _CONVERTED_SECTIONS:
+                continue
+            if section.settings and all(_changes_nothing(section, key) for key in section.settings):
+                self.remarks.changed(self.where(section.line), f"section {section.name} has no counterpart and no need")
+            else:
                 self.remarks.lost(self.where(section.line), f"section {section.name}")
 
     def _lost(self, section: Section, key: str, advice: str = "") -> None:
+        if _changes_nothing(section, key):
+            return
         what = f"{section.name}.{key}: {section.get(key)}"
         self.remarks.lost(self.where(section.line_of(key)), what, advice or "it has no counterpart in ha.cf")
+
+
+def _changes_nothing(section: Section, key: str) -> bool:
+    """Return True if the cluster behaves here without the setting as it did with it."""
+    values = _SAME_HERE.get(f"{section.name}.{key}")
+    return values is not None and (not values or section.get(key).lower() in values)
 
 
 def _is_address(word: str) -> bool:

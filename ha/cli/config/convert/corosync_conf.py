@@ -17,6 +17,7 @@ MAX_COROSYNC_CONF_BYTES = 1024 * 1024
 MAX_DEPTH = 8
 MAX_LINE_LENGTH = 2000
 _NAME = re.compile(r"[A-Za-z0-9_.-]+", re.ASCII)
+_TRAILING_COMMENT = re.compile(r"\s#.*", re.DOTALL)
 
 
 class Setting(Struct, frozen=True):
@@ -73,6 +74,8 @@ def _read(line: str, number: int, open_sections: list[Section]) -> None:
         return
     if len(line) > MAX_LINE_LENGTH:
         raise ValueError(f"a line of more than {MAX_LINE_LENGTH} characters")
+    if not line.startswith("cluster_name"):  # the one value in which corosync has a use for " #"
+        line = _TRAILING_COMMENT.sub("", line).rstrip()
     if line == "}":
         if len(open_sections) == 1:
             raise ValueError("a } that closes nothing")

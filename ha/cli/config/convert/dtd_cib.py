@@ -1,177 +1,125 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A CIB of before Pacemaker 1.0 (the DTD of Heartbeat 2.1 and of pacemaker-0.6), in the words of 1.0.
+"""A CIB of Heartbeat 2 or Pacemaker 0.6, which crm.dtd describes, in the terms of Pacemaker 1.0.
 
-Then, nvpairs lay inside <attributes>; what is a meta attribute today was an XML attribute of the resource or an
-instance attribute; names had underscores; constraints were from/to, where `from` of an order came after `to` unless the
-type said "before"; master_slave, prereq and disabled are master, requires and enabled today.
-Source: crm.dtd as Heartbeat 2.1 documents it.
+The DTD allows any text as an id, a score or a time, and references that lead nowhere. The old scheduler skipped what
+it could not use. The conversion writes down what that scheduler did, with the defaults that have changed since.
+
+Source: crm.dtd and the scheduler of Pacemaker 0.6, which is the one of Heartbeat 2.1.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import re
 
 from lxml import etree
 
-from ha.cib.model.document import attributes_of
-from ha.cib.model.upgrade import free_id
-from ha.cli.config.convert.cib_text import take
+from ha.cib.language.ids import derive_id
+from ha.cib.language.values import integer
+from ha.cib.model.upgrade import FreeIds
+from ha.cib.model.version import COUNTERS
+from ha.cli.config.convert import dtd_constraints, dtd_resources, dtd_rules
+from ha.cli.config.convert.attribute_sets import Layer, add_layers
+from ha.cli.config.convert.cib_text import add_set, parent_of, remove, section, take
 from ha.cli.config.convert.model import Remarks
 
-RESOURCES = ("primitive", "group", "clone", "master_slave")
-META = frozenset(
-    {
-        "allow-migrate", "clone-max", "clone-node-max", "collocated", "failure-timeout", "globally-unique",
-        "interleave", "is-managed", "master-max", "master-node-max", "migration-threshold", "multiple-active", "notify",
-        "ordered", "priority", "resource-failure-stickiness", "resource-stickiness", "restart-type", "target-role",
-    }
+_DTD_NAMES = ("pacemaker-0.6", "transitional-0.6")
+_HAS_OLD_SYNTAX = etree.XPath(
+    "boolean(configuration//attributes | configuration//master_slave | configuration/constraints/*[@from]"
+    " | configuration/crm_config/nvpair)"
+)
+_HAS_NEW_SYNTAX = etree.XPath(
+    "boolean(configuration/*/*/nvpair | configuration/*//*[@id]/*[@id]/nvpair | configuration//master"
+    " | configuration/constraints/*[@first or @with-rsc or resource_set] | configuration/rsc_defaults)"
+)
+_FIRST_FEATURE_SET_WITH_A_SCHEMA = 3
+_GIVEN_AN_ID = (
+    "cluster_property_set", "instance_attributes", "meta_attributes", "nvpair", "op", "rule", "expression",
+    "date_expression", "date_spec", "duration",
 )  # fmt: skip
-"""Meta attributes of today, which could be XML attributes or instance attributes."""
-_OP_NAMES = {"prereq": "requires", "on_fail": "on-fail", "start_delay": "start-delay"}
-_RULE_NAMES = {"boolean_op": "boolean-op", "score_attribute": "score-attribute"}
-_RUNTIME = (
-    "have_quorum", "dc_uuid", "ccm_transition", "cib_feature_revision", "crm_feature_set", "generated", "ignore_dtd",
-    "num_peers", "cib_feature_revision_list", "cib-last-written", "debug_source", "remote_access_port",
-)  # fmt: skip
-_NO_NEED = ("short_resource_names", "ignore_dtd")
+"""Elements that early releases accepted without an id."""
+_OTHER_SCRIPTS = re.compile(r"[^\x00-\x7f]")
+_ID_GRAMMAR = (
+    '<element name="e" xmlns="http://relaxng.org/ns/structure/1.0"><attribute name="id">'
+    '<data type="NCName" datatypeLibrary="http://www.w3.org/2001/XMLSchema-datatypes"/></attribute></element>'
+)
 
 
 def is_before_1_0(root: etree._Element) -> bool:
-    """No schema is named, or that of 0.6; or nvpairs lie in <attributes>."""
+    """Return True for a CIB of the DTD. One that names no schema is recognised by its syntax and its feature set."""
     name = root.get("validate-with", "")
-    return name in ("", "pacemaker-0.6", "transitional-0.6") or next(root.iter("attributes"), None) is not None
+    if name in _DTD_NAMES or _HAS_OLD_SYNTAX(root):
+        return True
+    is_newer = (integer(root.get("crm_feature_set")) or 0) >= _FIRST_FEATURE_SET_WITH_A_SCHEMA
+    return not name and not is_newer and not _HAS_NEW_SYNTAX(root)
 
 
-def rewrite(root: etree._Element, remarks: Remarks) -> None:
-    """In place. What is not understood stays as it is, and the grammar will refuse it."""
-    for name in _RUNTIME:
-        take(root, name)
+def rewrite(root: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
+    """Rewrite the CIB in place. What the DTD does not allow stays as it is, and the schema check then reports it."""
+    _root_attributes(root, remarks)
     for wrapper in list(root.iter("attributes")):
-        _unwrap(wrapper)
-    for rule in root.iter("rule"):
-        _rename(rule, _RULE_NAMES)
-    _options(root, remarks)
-    for element in list(root.iter(*RESOURCES)):
-        _resource(root, element)
-    for op in list(root.iter("op")):
-        _operation(op)
-    for element in root.iter(etree.Element):
-        _roles(element)
-    for order in root.iter("rsc_order"):
-        _order(order)
-    for colocation in root.iter("rsc_colocation"):
-        _colocation(colocation, remarks)
+        parent_of(wrapper).extend(list(wrapper))
+        remove(wrapper)
+    _loose_options(root, ids)
+    references = dtd_constraints.resolve_references(root)
+    _repair_ids(root, ids, remarks)
+    dtd_rules.rewrite(root, ids, remarks)
+    for pair in list(root.iterfind("configuration//nvpair")):
+        if pair.get("value", "").lower() == "#default":  # it was skipped; today it cancels a stronger set's value
+            remove(pair)
+    dtd_resources.rewrite(root, ids, remarks)
+    dtd_constraints.rewrite(root, references, ids, remarks)
 
 
-def _roles(element: etree._Element) -> None:
-    """Roles were written in any case."""
-    for name in ("role", "from_role", "to_role"):
-        if name in element.attrib:
-            element.set(name, element.get(name, "").capitalize())
-    if element.tag == "nvpair" and element.get("name") == "target-role":
-        element.set("value", element.get("value", "").capitalize())
+def write_out_fencing_default(root: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
+    """Disable fencing wherever the CIB does not enable it. The options must have today's names already."""
+    options = section(root, "crm_config")
+    if add_layers(options, "cluster_property_set", ids, weaker=[Layer({"stonith-enabled": "false"})]):
+        remarks.changed(options, "stonith-enabled=false is written out: it was the default, and today's is true",
+                        "configure fencing: without it a node that hangs may still write to shared data")  # fmt: skip
 
 
-def _unwrap(wrapper: etree._Element) -> None:
-    parent = wrapper.getparent()
-    assert parent is not None
-    place = parent.index(wrapper)
-    for child in reversed(list(wrapper)):
-        parent.insert(place, child)
-    parent.remove(wrapper)
+def _root_attributes(root: etree._Element, remarks: Remarks) -> None:
+    """Keep the version. The other attributes of <cib> describe the cluster that wrote it."""
+    port = root.get("remote_access_port")
+    if (integer(port) or 0) > 0:
+        remarks.lost(root, f"remote_access_port={port}: the CIB cannot be reached over the network", "use ssh")
+    for name in root.keys():  # noqa: SIM118  (an element iterates over its children)
+        if name not in COUNTERS:
+            take(root, str(name))
 
 
-def _rename(element: etree._Element, names: Mapping[str, str]) -> None:
-    """New names for attributes, in place of the old ones."""
-    renamed = {names.get(name, name): value for name, value in attributes_of(element).items()}
-    element.attrib.clear()
-    for name, value in renamed.items():
-        element.set(name, value)
+def _loose_options(root: etree._Element, ids: FreeIds) -> None:
+    """Put into a set the options that the first releases of Heartbeat 2 kept directly in crm_config."""
+    pairs = root.findall("configuration/crm_config/nvpair")
+    if pairs:
+        add_set(section(root, "crm_config"), "cluster_property_set", "cluster-options", {}, ids).extend(pairs)
 
 
-def _options(root: etree._Element, remarks: Remarks) -> None:
-    for pair in list(root.iterfind("configuration/crm_config/cluster_property_set/nvpair")):
-        name = pair.get("name", "")
-        if name in _NO_NEED:
-            _remove(pair)
-            remarks.changed(f"crm_config {name}", "it has no counterpart and no need")
-        else:
-            pair.set("name", name.replace("_", "-"))
+def _repair_ids(root: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
+    """Replace ids that are missing, invalid or used twice. Of two elements with one id, a resource keeps it."""
+    for element in root.iter(*_GIVEN_AN_ID):
+        if "id" not in element.attrib and "id-ref" not in element.attrib:
+            element.set("id", ids.claim(parent_of(element).get("id", "cib"), element.get("name") or str(element.tag)))
+    for lifetime in root.iter("lifetime"):
+        take(lifetime, "id")
+    named = [element for element in root.iterfind("configuration//*") if "id" in element.attrib]
+    grammar = etree.RelaxNG(etree.XML(_ID_GRAMMAR))
+    seen: set[tuple[bool, str]] = set()
+    for element in sorted(named, key=lambda element: element.tag not in dtd_resources.RESOURCES):
+        old, is_node = element.get("id", ""), element.tag == "node"
+        is_valid = is_node or _is_valid_id(old, grammar)
+        if is_valid and (is_node, old) not in seen:
+            seen.add((is_node, old))
+            continue
+        new = ids.claim(old or str(element.tag))
+        advice = "use the new id in commands and scripts" if element.tag in dtd_resources.RESOURCES else ""
+        remarks.changed(element, f"the id is {'used twice' if is_valid else 'no XML name'}: it is {new} now", advice)
+        element.set("id", new)
 
 
-def _resource(root: etree._Element, element: etree._Element) -> None:
-    meta: dict[str, str] = {}
-    for name in list(attributes_of(element)):
-        plain = name.replace("_", "-")
-        if plain in META:
-            meta[plain] = take(element, name) or ""
-    for holder in list(element.iterchildren("instance_attributes")):
-        if holder.find("rule") is None:
-            for pair in list(holder.iterchildren("nvpair")):
-                plain = (pair.get("name") or "").replace("_", "-")
-                if plain in META:
-                    meta.setdefault(plain, pair.get("value", ""))
-                    holder.remove(pair)
-            if len(holder) == 0:
-                element.remove(holder)
-    for pair in element.iterfind("meta_attributes/nvpair"):
-        pair.set("name", (pair.get("name") or "").replace("_", "-"))
-    if element.tag == "master_slave":
-        element.tag = "master"
-    _add_meta(root, element, meta)
-    _sort_children(element)
-
-
-def _add_meta(root: etree._Element, element: etree._Element, meta: Mapping[str, str]) -> None:
-    if not meta:
-        return
-    holder = next((h for h in element.iterchildren("meta_attributes") if h.find("rule") is None), None)
-    if holder is None:
-        identity = free_id(root, f"{element.get('id')}-meta")
-        holder = etree.Element("meta_attributes", {"id": identity})
-        element.insert(0, holder)
-    known = {pair.get("name") for pair in holder.iterchildren("nvpair")}
-    for name, value in meta.items():
-        if name not in known:
-            identity = free_id(root, f"{holder.get('id')}-{name}")
-            etree.SubElement(holder, "nvpair", {"id": identity, "name": name, "value": value})
-
-
-def _sort_children(element: etree._Element) -> None:
-    """Attributes first, then operations, then members."""
-    ranks = {"meta_attributes": 0, "instance_attributes": 1, "operations": 2}
-    element[:] = sorted(element, key=lambda child: ranks.get(str(child.tag), 3))
-
-
-def _operation(op: etree._Element) -> None:
-    _rename(op, _OP_NAMES)
-    disabled = take(op, "disabled")
-    if disabled is not None:
-        op.set("enabled", "false" if disabled.lower() in ("true", "yes", "y", "on", "1") else "true")
-
-
-def _order(order: etree._Element) -> None:
-    given = attributes_of(order)
-    here, there = (given.pop("from", ""), given.pop("action", "")), (given.pop("to", ""), given.pop("to_action", ""))
-    first, then = (here, there) if given.pop("type", "after") == "before" else (there, here)
-    made = {"id": given.pop("id", ""), "first": first[0], "then": then[0]}
-    made |= {"first-action": first[1]} if first[1] else {}
-    made |= {"then-action": then[1]} if then[1] else {}
-    order.attrib.clear()
-    for name, value in {**made, **given}.items():
-        order.set(name, value)
-
-
-def _colocation(colocation: etree._Element, remarks: Remarks) -> None:
-    names = {"from": "rsc", "to": "with-rsc", "from_role": "rsc-role", "to_role": "with-rsc-role",
-             "node_attribute": "node-attribute"}  # fmt: skip
-    if (take(colocation, "symmetrical") or "").lower() in ("true", "yes", "1"):
-        remarks.lost(f"rsc_colocation {colocation.get('id')}", "symmetrical: a colocation has one direction",
-                     "add the same one the other way round")  # fmt: skip
-    _rename(colocation, names)
-
-
-def _remove(element: etree._Element) -> None:
-    parent = element.getparent()
-    assert parent is not None
-    parent.remove(element)
+def _is_valid_id(identity: str, grammar: etree.RelaxNG) -> bool:
+    """Return True for an XML name. Only libxml2 knows which letters of other scripts it allows in one."""
+    in_ascii = _OTHER_SCRIPTS.sub("x", identity)
+    if derive_id(in_ascii) != in_ascii:
+        return False
+    return identity.isascii() or bool(grammar.validate(etree.Element("e", {"id": identity})))

@@ -13,9 +13,12 @@ from collections.abc import Callable, Mapping
 from lxml import etree
 from msgspec import Struct, field
 
-from ha.cib.model.upgrade import free_id
+from ha.cib.language.characters import NOT_XML
+from ha.cib.language.node_names import node_key
+from ha.cib.model.upgrade import FreeIds
 from ha.cli.config.convert.agent_arguments import ADDRESS_AGENT, ocf_parameters
-from ha.cli.config.convert.cib_text import add_pairs, check_valid, new_cib, option, section, text_of
+from ha.cli.config.convert.attribute_sets import BOOTSTRAP, Layer, add_layers
+from ha.cli.config.convert.cib_text import add_set, check_valid, new_cib, section, text_of
 from ha.cli.config.convert.legacy_ha_cf import HaCfRewrite, rewrite
 from ha.cli.config.convert.model import Conversion, ConversionError, Remarks
 from ha.haresources.model.haresources import Group, Haresources, HaresourcesError, Resource, parse
@@ -48,6 +51,7 @@ def convert(
     except HaresourcesError as error:
         raise ConversionError(error.problems) from error
     old = rewrite(ha_cf[1], ha_cf[0], remarks)
+    _check_characters(parsed, old, haresources[0])
     _notice_orders(haresources, remarks)
     _check_nodes(parsed, old, haresources[0], remarks)
     builder = _Builder(new_cib(), haresources[0], around, remarks)
@@ -55,8 +59,21 @@ def convert(
     for group in parsed.groups:
         builder.group(group)
     builder.fencing(old)
-    check_valid(builder.root, "the result")
+    check_valid(builder.root, haresources[0])
     return Conversion({"cib.xml": text_of(builder.root), "ha.cf": old.text}, tuple(remarks.made))
+
+
+def _check_characters(parsed: Haresources, old: HaCfRewrite, filename: str) -> None:
+    """Raise ConversionError for text that goes into the CIB and that XML cannot hold."""
+    texts = [(filename, group.line, resource.text) for group in parsed.groups for resource in group.resources]
+    texts += [(old.filename, each.line, " ".join((each.host, each.plugin, *each.values))) for each in old.stonith]
+    problems = [
+        f"{name}:{line}: invalid character {found[0]!r}: a CIB cannot hold it; delete it"
+        for name, line, text in texts
+        if (found := re.search(NOT_XML, text))
+    ]
+    if problems:
+        raise ConversionError(problems)
 
 
 def _notice_orders(haresources: tuple[str, str], remarks: Remarks) -> None:
@@ -83,15 +100,18 @@ class _Builder:
         self.around = around
         self.remarks = remarks
         self.groups = 0
-        self.claimed: set[str] = set()
+        self.ids = FreeIds(root)
 
     def options(self, old: HaCfRewrite) -> None:
-        root = self.root
-        option(root, "crm_config", "cluster-name", old.cluster)
-        option(root, "crm_config", "symmetric-cluster", "true")
-        option(root, "crm_config", "no-quorum-policy", "stop")
-        option(root, "crm_config", "stonith-enabled", "true" if old.stonith else "false")
-        option(root, "rsc_defaults", "resource-stickiness", old.stickiness)
+        options = {
+            "cluster-name": old.cluster,
+            "symmetric-cluster": "true",
+            "no-quorum-policy": "stop",
+            "stonith-enabled": "true" if old.stonith else "false",
+        }
+        add_set(section(self.root, "crm_config"), "cluster_property_set", BOOTSTRAP, options, self.ids)
+        defaults = {"resource-stickiness": old.stickiness}
+        add_set(section(self.root, "rsc_defaults"), "meta_attributes", "rsc_defaults-options", defaults, self.ids)
         if not old.stonith:
             self.remarks.changed(
                 old.filename, "there is no stonith line, so the result has stonith-enabled=false",
@@ -106,32 +126,27 @@ class _Builder:
         if not primitives:
             return
         if len(group.resources) == 1:
-            resources.append(primitives[0])
-            identity = primitives[0].get("id", "")
+            element = primitives[0]
         else:
             self.groups += 1
-            identity = free_id(self.root, f"group_{self.groups}")
-            holder = etree.SubElement(resources, "group", {"id": identity})
-            holder.extend(primitives)
-        self.location(identity, group.node)
+            element = etree.Element("group", {"id": self.ids.claim(f"group_{self.groups}")})
+            element.extend(primitives)
+        resources.append(element)
+        self.location(element.get("id", ""), group.node)
         if len(primitives) < len(group.resources):
-            self._hold_back(identity, group)
+            self._hold_back(element, group)
 
-    def _hold_back(self, identity: str, group: Group) -> None:
+    def _hold_back(self, element: etree._Element, group: Group) -> None:
         """Half a group may do harm: a file system without its lock or its disk."""
-        for element in section(self.root, "resources"):
-            if element.get("id") == identity:
-                meta = etree.Element("meta_attributes", {"id": f"{identity}-meta"})
-                pair = {"id": f"{identity}-meta-target-role", "name": "target-role", "value": "Stopped"}
-                etree.SubElement(meta, "nvpair", pair)
-                element.insert(0, meta)
+        identity = element.get("id", "")
+        add_layers(element, "meta_attributes", self.ids, stronger=[Layer({"target-role": "Stopped"})])
         self.remarks.changed(
             f"{self.filename}:{group.line}", f"{identity} has target-role=Stopped, because a part of it is missing",
             f"complete it, then: crm_resource -r {identity} -m -p target-role -v Started",
         )  # fmt: skip
 
     def location(self, identity: str, node: str) -> None:
-        attributes = {"id": free_id(self.root, f"{identity}_home"), "rsc": identity, "score": HOME_SCORE, "node": node}
+        attributes = {"id": self.ids.claim(f"{identity}_home"), "rsc": identity, "score": HOME_SCORE, "node": node}
         etree.SubElement(section(self.root, "constraints"), "rsc_location", attributes)
 
     def primitive(self, resource: Resource, where: str) -> etree._Element | None:
@@ -152,23 +167,20 @@ class _Builder:
             what, parameters = {"class": "lsb", "type": resource.script}, {}
             self.remarks.changed(where, f"{resource.script} is taken for an init script",
                                  "use class systemd if there is a unit instead")  # fmt: skip
-        identity = self._free(_name_of(resource, parameters))
-        element = etree.Element("primitive", {"id": identity, **what})
-        add_pairs(element, "instance_attributes", f"{identity}-parameters", parameters)
-        if self.around.monitors:
-            times = ADDRESS_MONITOR if what["type"] == ADDRESS_AGENT else MONITOR
-            operations = etree.SubElement(element, "operations")
-            etree.SubElement(operations, "op", {"id": f"{identity}-monitor", "name": "monitor", **times})
-        return element
+        times = ADDRESS_MONITOR if what["type"] == ADDRESS_AGENT else MONITOR
+        return self._element(_name_of(resource, parameters), what, parameters, times if self.around.monitors else None)
 
-    def _free(self, wanted: str) -> str:
-        """An id that nothing has yet; claimed, because the element is not in the document so far."""
-        identity, number = wanted, 1
-        while identity in self.claimed:
-            number += 1
-            identity = f"{wanted}_{number}"
-        self.claimed.add(identity)
-        return identity
+    def _element(
+        self, name: str, agent: Mapping[str, str], parameters: Mapping[str, str], monitor: Mapping[str, str] | None
+    ) -> etree._Element:
+        identity = self.ids.claim(name, separator="_")
+        element = etree.Element("primitive", {"id": identity, **agent})
+        if parameters:
+            add_set(element, "instance_attributes", f"{identity}-parameters", parameters, self.ids)
+        if monitor is not None:
+            op = {"id": self.ids.claim(identity, "monitor"), "name": "monitor", **monitor}
+            etree.SubElement(etree.SubElement(element, "operations"), "op", op)
+        return element
 
     def fencing(self, old: HaCfRewrite) -> None:
         for device in old.stonith:
@@ -187,15 +199,11 @@ class _Builder:
                                  "try it with stonith_admin before you rely on it")  # fmt: skip
 
     def _stonith(self, plugin: str, parameters: Mapping[str, str], host: str) -> None:
-        identity = self._free(_NOT_IN_AN_ID.sub("_", f"stonith_{plugin}"))
-        element = etree.SubElement(
-            section(self.root, "resources"), "primitive", {"id": identity, "class": "stonith", "type": plugin}
-        )
-        add_pairs(element, "instance_attributes", f"{identity}-parameters", parameters)
-        operations = etree.SubElement(element, "operations")
-        etree.SubElement(operations, "op", {"id": f"{identity}-monitor", "name": "monitor", **STONITH_MONITOR})
+        name = _NOT_IN_AN_ID.sub("_", f"stonith_{plugin}")
+        element = self._element(name, {"class": "stonith", "type": plugin}, parameters, STONITH_MONITOR)
+        section(self.root, "resources").append(element)
         if host != "*":
-            self.location(identity, host.lower())
+            self.location(element.get("id", ""), node_key(host))
 
 
 def _name_of(resource: Resource, parameters: Mapping[str, str]) -> str:

@@ -6,7 +6,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Literal, TypeAlias
 
+from lxml import etree
 from msgspec import Struct
+
+from ha.cib.language.parse import line_of
 
 Weight: TypeAlias = Literal["lost", "changed"]
 """lost: it is not in the result, and what it did will not be done. changed: it is there in another form, or the result
@@ -14,24 +17,43 @@ relies on something that should be looked at."""
 
 
 class Remark(Struct, frozen=True):
-    """`where` is FILE:LINE or an element; `advice` what to do instead, if there is something."""
+    """One difference between the input and the result."""
 
     weight: Weight
     where: str
+    """FILE:LINE in a text file, or the element of a CIB."""
     what: str
     advice: str = ""
+    """What to do instead, if anything."""
+    source: str = ""
+    """FILE:LINE of the element that `where` names."""
 
 
 class Remarks(Struct):
-    """Collects remarks in the order in which they are made."""
+    """Collects remarks in the order in which they are made. `filename` is that of the CIB whose elements they name."""
 
+    filename: str = ""
     made: list[Remark] = []
 
-    def lost(self, where: str, what: str, advice: str = "") -> None:
-        self.made.append(Remark("lost", where, what, advice))
+    def lost(self, where: str | etree._Element, what: str, advice: str = "") -> None:
+        self._add("lost", where, what, advice)
 
-    def changed(self, where: str, what: str, advice: str = "") -> None:
-        self.made.append(Remark("changed", where, what, advice))
+    def changed(self, where: str | etree._Element, what: str, advice: str = "") -> None:
+        self._add("changed", where, what, advice)
+
+    def _add(self, weight: Weight, where: str | etree._Element, what: str, advice: str) -> None:
+        if isinstance(where, str):
+            self.made.append(Remark(weight, where, what, advice))
+            return
+        line = next(filter(None, map(line_of, (where, *where.iterancestors()))), 0)
+        source = f"{self.filename}:{line}" if line else self.filename
+        self.made.append(Remark(weight, _name(where), what, advice, source))
+
+
+def _name(element: etree._Element) -> str:
+    if element.tag == "nvpair" and next(element.iterancestors("crm_config"), None) is not None:
+        return f"crm_config {element.get('name')}"
+    return f"{element.tag} {element.get('uname') or element.get('id', '')}".rstrip()
 
 
 class Conversion(Struct, frozen=True):

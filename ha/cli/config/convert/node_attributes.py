@@ -13,6 +13,8 @@ from collections.abc import Iterator
 from lxml import etree
 
 from ha.attrd.model import is_of_agents
+from ha.cib.language.node_names import node_key
+from ha.cib.language.values import is_true
 from ha.cli.config.convert.cib_text import read
 from ha.cli.config.convert.model import Conversion, Remarks
 
@@ -32,15 +34,15 @@ def convert(cib: tuple[str, bytes]) -> Conversion:
 def _noted(root: etree._Element) -> Iterator[tuple[str, str, str]]:
     """(node, name, value)"""
     for state in root.iterfind("status/node_state"):
-        for pair in state.iterfind("transient_attributes/instance_attributes/nvpair"):
+        for pair in state.iterfind("transient_attributes/instance_attributes//nvpair"):
             node, name = state.get("uname"), pair.get("name")
             if node and name and is_of_agents(name):
-                yield node, name, pair.get("value", "")
+                yield node if is_true(state.get("remote_node")) else node_key(node), name, pair.get("value", "")
 
 
 def remark_on(root: etree._Element, remarks: Remarks) -> None:
     """For whoever leaves the status behind."""
     names = sorted({name for _, name, _ in _noted(root)})
     if names:
-        remarks.changed("status", f"what agents have noted about nodes is left behind: {', '.join(names)}",
-                        "where resources run on meanwhile, `ha config convert attributes` keeps it")  # fmt: skip
+        remarks.changed(root.findall("status")[0], f"transient node attributes are left behind: {', '.join(names)}",
+                        "where resources run on meanwhile, `ha config convert attributes` keeps them")  # fmt: skip

@@ -11,10 +11,11 @@ from collections.abc import Mapping
 
 from lxml import etree
 
+from ha.cib.language.node_names import find_node_name
 from ha.cib.model.edit import PASSING_ATTRIBUTES
 from ha.cib.model.operations import schema_number
 from ha.cib.model.version import COUNTERS
-from ha.cli.config.convert.cib_text import check_valid, read, supersede, take, text_of
+from ha.cli.config.convert.cib_text import check_valid, parent_of, read, remove, supersede, take, text_of
 from ha.cli.config.convert.model import Conversion, Remarks
 from ha.cli.config.convert.node_attributes import remark_on
 
@@ -46,7 +47,7 @@ def convert(cib: tuple[str, bytes], nodeids: Mapping[str, str] | None = None) ->
     """The CIB as (name, bytes), and ids of nodes by name as corosync.conf has them. Raises ConversionError."""
     root = read(cib)
     check_valid(root, cib[0])
-    remarks = Remarks()
+    remarks = Remarks(cib[0])
     for name in PASSING_ATTRIBUTES - set(COUNTERS):
         take(root, name)
     if schema_number(root.get("validate-with", "")) > schema_number(TARGET_SCHEMA):
@@ -60,67 +61,64 @@ def convert(cib: tuple[str, bytes], nodeids: Mapping[str, str] | None = None) ->
         _resource(primitive, remarks)
     for node in list(root.iterfind("configuration/nodes/node")):
         _node(node, nodeids or {}, remarks)
-    supersede(root)
-    check_valid(root, "the result")
+    supersede(root, remarks)
+    check_valid(root, cib[0])
     return Conversion({"cib.xml": text_of(root)}, tuple(remarks.made))
 
 
 def _option(pair: etree._Element, remarks: Remarks) -> None:
     name = pair.get("name", "")
-    holder = pair.getparent()
-    assert holder is not None
     if name in OUR_OPTIONS:
-        holder.remove(pair)
-        tell = remarks.lost if OUR_OPTIONS[name] else remarks.changed
-        tell(f"crm_config {name}", f"{name}={pair.get('value')}: Pacemaker has no such thing", OUR_OPTIONS[name])
+        report = remarks.lost if OUR_OPTIONS[name] else remarks.changed
+        report(pair, f"{name}={pair.get('value')}: Pacemaker has no such option", OUR_OPTIONS[name])
     elif name == SELF_FENCING and pair.get("value") != "0":
-        holder.remove(pair)
-        remarks.lost(f"crm_config {name}", f"{name}={pair.get('value')}: with it Pacemaker ends where no sbd runs",
+        remarks.lost(pair, f"{name}={pair.get('value')}: with this option Pacemaker exits where no sbd runs",
                      "set up sbd on every node first, then set it again")  # fmt: skip
     elif name in WRITTEN_BY_THE_DC:
-        holder.remove(pair)
-        remarks.changed(f"crm_config {name}", "it is left out: Pacemaker says itself what it is")
-    elif name in OLDER_NAMES:
-        if any(other.get("name") == OLDER_NAMES[name] for other in holder.iterchildren("nvpair")):
-            holder.remove(pair)
-            remarks.changed(f"crm_config {name}", f"{OLDER_NAMES[name]} is given as well, and holds")
-        else:
-            pair.set("name", OLDER_NAMES[name])
+        remarks.changed(pair, "it is left out: Pacemaker sets it by itself")
+    elif name not in OLDER_NAMES:
+        return
+    elif any(other.get("name") == OLDER_NAMES[name] for other in parent_of(pair).iterchildren("nvpair")):
+        remarks.changed(pair, f"it is left out: {OLDER_NAMES[name]} is set as well, and applies")
+    else:
+        pair.set("name", OLDER_NAMES[name])
+        return
+    remove(pair)
 
 
 def _resource(primitive: etree._Element, remarks: Remarks) -> None:
-    where = f"{primitive.tag} {primitive.get('id')}"
     agent_class, agent = primitive.get("class"), primitive.get("type", "")
     if agent_class == "heartbeat":
-        remarks.lost(where, f"Pacemaker runs no agent of class heartbeat ({agent})", "use the OCF agent of that name")
+        remarks.lost(
+            primitive, f"Pacemaker runs no agent of class heartbeat ({agent})", "use the OCF agent of that name"
+        )
     elif agent_class == "stonith" and agent.startswith("fence_") and agent in OUR_AGENTS:
-        remarks.lost(where, f"{agent} fences nodes of a playground only", "configure the real device")
+        remarks.lost(primitive, f"{agent} fences nodes of a playground only", "configure the real device")
     elif agent_class == "ocf" and primitive.get("provider") == "heartbeat" and agent == "Address":
-        _address(primitive, where, remarks)
+        _address(primitive, remarks)
     elif agent_class == "ocf" and primitive.get("provider") == "heartbeat" and agent in OUR_AGENTS:
-        remarks.lost(where, f"the agent {agent} comes with this program only", f"use {OUR_AGENTS[agent]}")
+        remarks.lost(primitive, f"the agent {agent} comes with this program only", f"use {OUR_AGENTS[agent]}")
 
 
-def _address(primitive: etree._Element, where: str, remarks: Remarks) -> None:
+def _address(primitive: etree._Element, remarks: Remarks) -> None:
     """Ours and IPaddr2 of resource-agents do the same for the same parameters."""
     for pair in primitive.iterfind("instance_attributes/nvpair"):
         if pair.get("name") not in ADDRESS_PARAMETERS:
-            remarks.lost(where, f"parameter {pair.get('name')} of Address: IPaddr2 has no such parameter")
+            remarks.lost(primitive, f"parameter {pair.get('name')} of Address: IPaddr2 has no such parameter")
     primitive.set("type", "IPaddr2")
-    remarks.changed(where, "the agent Address comes with this program only: IPaddr2 of resource-agents takes its place")
+    remarks.changed(primitive, "Pacemaker lacks the agent Address: IPaddr2 of resource-agents takes its place")
 
 
 def _node(node: etree._Element, nodeids: Mapping[str, str], remarks: Remarks) -> None:
     name = node.get("uname", "")
-    holder = node.getparent()
-    assert holder is not None
-    if name in nodeids:
-        node.set("id", nodeids[name])
+    listed = find_node_name(name, nodeids)
+    if listed is not None:
+        node.set("id", nodeids[listed])
         return
     if node.get("type") == "remote":
         return
     if len(node) == 0 and node.get("score") is None and node.get("description") is None:
-        holder.remove(node)
+        remove(node)
         return
-    remarks.changed(f"node {name}", f"its attributes hang on the id {node.get('id')!r}; corosync gives it a number",
+    remarks.changed(node, f"its attributes hang on the id {node.get('id')!r}; corosync gives it a number",
                     f"say which with --nodeid {name}=NUMBER")  # fmt: skip
