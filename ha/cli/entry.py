@@ -45,6 +45,11 @@ FUNCTIONS = {
 }
 """Commands that are not `main` of the module of their name."""
 
+USAGE_STATUS = {"cl_status": 11, "crm_master": 1, "crm_node": 2, "crm_report": 1, "ha": 2, "haresources2cib": 2}
+"""Commands that do not end with 64 after an invalid option."""
+TEXT_VARIABLES = ("CIB_user", "OCF_RESOURCE_INSTANCE")
+"""Environment variables that commands read, and that are not paths."""
+
 GARBAGE_THRESHOLD = 50_000
 """New objects between two looks for garbage; Python's own 700 is 30 looks in an import of lxml and the scheduler."""
 
@@ -78,6 +83,8 @@ def enter(name: str) -> int:
     gc.set_threshold(GARBAGE_THRESHOLD)
     try:
         try:
+            if culprit := _not_utf8(name):
+                return _refuse(name, culprit)
             main: Main = getattr(importlib.import_module(module), function)
             return main() or 0
         finally:
@@ -87,6 +94,35 @@ def enter(name: str) -> int:
         return 128 + SIGPIPE  # whoever read us has seen enough
     except KeyboardInterrupt:
         return 128 + SIGINT
+    except UnicodeEncodeError as error:  # a variable that the command was told to read, or a path that it must send
+        given = (*sys.argv[1:], *os.environ.values())
+        if not any(not is_text(each) and each in error.object for each in given):
+            raise
+        return _refuse(name, "an argument or environment variable")
+
+
+def is_text(word: str) -> bool:
+    """Return False for an argument or a variable with bytes that Python could not decode."""
+    return word.isascii() or not any("\udc80" <= character <= "\udcff" for character in word)
+
+
+def _not_utf8(name: str) -> str | None:
+    """Return how a message names the first argument or variable that should be text and is not; else None."""
+    for variable in TEXT_VARIABLES:
+        if not is_text(os.environ.get(variable, "")):
+            return f"the environment variable {variable}"
+    if all(map(is_text, sys.argv[1:])):
+        return None
+    from ha.cli.arguments import first_invalid
+
+    return first_invalid(name, sys.argv[1:])
+
+
+def _refuse(name: str, culprit: str) -> int:
+    program = name.replace("pacemaker_", "pacemaker-")
+    message = f"{program}: {culprit} is not valid UTF-8: set the terminal or the script to UTF-8"
+    print(message, file=sys.stderr, flush=True)
+    return USAGE_STATUS.get(name, 64)
 
 
 def place_of(name: str) -> tuple[str, str]:

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import re
 
+from ha.cli.entry import is_text
+
 SERVED = frozenset((
     "attrd_updater", "cibadmin", "crm_attribute", "crm_diff", "crm_error", "crm_failcount", "crm_master", "crm_mon",
     "crm_node", "crm_resource", "crm_rule", "crm_simulate", "crm_standby", "crm_ticket", "crm_verify", "crmadmin",
@@ -31,6 +33,8 @@ def is_served(command: str, arguments: list[str], cib_file: str = "") -> bool:
     if command not in SERVED or any(argument.startswith(OWN_PROCESS) for argument in arguments):
         return False
     if any(path in word for path in OWN_DESCRIPTOR for word in (cib_file, *arguments)):
+        return False
+    if not all(map(is_text, arguments)):  # the caller's locale may be able to decode them
         return False
     if command == "ha":
         return arguments == ["status"]
