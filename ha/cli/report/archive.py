@@ -3,15 +3,16 @@
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import io
 import json
 import re
 import tarfile
 import zlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from itertools import accumulate
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 from typing import Any, BinaryIO
 
 from ha import __version__
@@ -29,6 +30,22 @@ class ArchiveError(ValueError):
 
 def write_archive(out: BinaryIO, name: str, evidence: Iterable[Evidence], now_s: int) -> None:
     """A gzipped tar: the manifest first, with size and SHA-256 of each file and the reason for what is absent."""
+    with tarfile.open(fileobj=out, mode="w:gz", compresslevel=3) as tar:
+        for file, data in _contents(evidence, now_s):
+            _add(tar, f"{name}/{file}", data, now_s)
+
+
+def write_folder(folder: Path, evidence: Iterable[Evidence], now_s: int) -> None:
+    """Write the files of a report into a new folder that only its owner can read. Raises OSError."""
+    folder.mkdir(mode=0o700)
+    for file, data in _contents(evidence, now_s):
+        if ".." in PurePosixPath(file).parts or file.startswith("/"):
+            raise OSError(errno.EINVAL, f"{file!r} has no place in a report")
+        (folder / file).parent.mkdir(parents=True, exist_ok=True)
+        (folder / file).write_bytes(data)
+
+
+def _contents(evidence: Iterable[Evidence], now_s: int) -> Iterator[tuple[str, bytes]]:
     nodes = sorted(evidence, key=lambda each: each.node)
     manifest = {
         "format": 1, "heartbeat": __version__, "made": now_s,
@@ -37,11 +54,10 @@ def write_archive(out: BinaryIO, name: str, evidence: Iterable[Evidence], now_s:
             for file, data in sorted(each.files.items())
         ]} for each in nodes},
     }  # fmt: skip
-    with tarfile.open(fileobj=out, mode="w:gz", compresslevel=3) as tar:
-        _add(tar, f"{name}/{MANIFEST}", json.dumps(manifest, indent=2).encode() + b"\n", now_s)
-        for each in nodes:
-            for file, data in sorted(each.files.items()):
-                _add(tar, f"{name}/{each.node}/{file}", data, now_s)
+    yield MANIFEST, json.dumps(manifest, indent=2).encode() + b"\n"
+    for each in nodes:
+        for file, data in sorted(each.files.items()):
+            yield f"{each.node}/{file}", data
 
 
 def _add(tar: tarfile.TarFile, name: str, data: bytes, now_s: int) -> None:

@@ -5,21 +5,24 @@ from __future__ import annotations
 
 import io
 import os
+import re
 import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import NoReturn
+from typing import Any, NoReturn
 
 import click
 from msgspec import Struct
 
+from ha import __version__
 from ha.cli.exit_codes import Exit
-from ha.cli.report.archive import ArchiveError, read_archive, write_archive
-from ha.cli.report.evidence import Evidence, collect
+from ha.cli.report.archive import ArchiveError, read_archive, write_archive, write_folder
+from ha.cli.report.evidence import Evidence, collect, mask_parameters
 from ha.cli.report.members import evidence_of_members
 from ha.cli.source.durations import DurationError, parse_duration
+from ha.escaping import printable
 from ha.ipc.client import NotConnected
 from ha.root import Root, RootError
 
@@ -72,25 +75,36 @@ class Wanted(Struct, frozen=True):
     only: frozenset[str] = frozenset()
     hosts: tuple[str, ...] = ()
     given: tuple[Path, ...] = ()
+    more_logs: tuple[Path, ...] = ()
+    """Further log files of this node."""
+    secret_names: re.Pattern[str] | None = None
+    """Further parameters whose values are masked."""
+    as_folder: bool = False
 
 
 def make(target: str, roots: list[Root], wanted: Wanted) -> None:
     now_s = int(time.time())
     name = time.strftime("ha-report-%Y%m%d-%H%M%S", time.gmtime(now_s))
     evidence = _gather(roots, wanted, now_s)
+    if wanted.secret_names is not None:
+        mask_parameters(evidence, wanted.secret_names)
     if target == "-":
         write_archive(sys.stdout.buffer, name, evidence, now_s)
         return
     path = Path(target or name)
-    path = path if path.name.endswith((".tar.gz", ".tgz")) else path.with_name(path.name + ".tar.gz")
+    if not wanted.as_folder and not path.name.endswith((".tar.gz", ".tgz")):
+        path = path.with_name(path.name + ".tar.gz")
     try:
-        with open(path, "xb", opener=_private) as out:
-            write_archive(out, name, evidence, now_s)
+        if wanted.as_folder:
+            write_folder(path, evidence, now_s)
+        else:
+            with open(path, "xb", opener=_private) as out:
+                write_archive(out, name, evidence, now_s)
     except OSError as error:
         _fail(f"{path}: {error.strerror}", Exit.CANNOT_CREATE)
     for each in evidence:
         for remark in each.remarks:
-            click.echo(f"{each.node}: {remark}", err=True)
+            click.echo(printable(f"{each.node}: {remark}"), err=True)
     click.echo(f"{path}: {', '.join(each.node for each in evidence)}")
 
 
@@ -100,7 +114,8 @@ def _gather(roots: list[Root], wanted: Wanted, now_s: int) -> list[Evidence]:
         asked = [asking.submit(_ask, host, int(wanted.seconds)) for host in wanted.hosts]
         if wanted.is_of_all:
             asked.append(asking.submit(_members, roots[0], wanted))
-        evidence = [collect(root, now_s - wanted.seconds, logs_only=wanted.logs_only) for root in roots]
+        since_s = now_s - wanted.seconds
+        evidence = [collect(root, since_s, logs_only=wanted.logs_only, more_logs=wanted.more_logs) for root in roots]
         for path in wanted.given:
             with path.open("rb") as file:
                 evidence += _read(str(path), file.read())
@@ -159,33 +174,73 @@ def _fail(text: str, code: int) -> NoReturn:
     raise SystemExit(code)
 
 
-@click.command()
+class _CrmReport(click.Command):
+    """Like Pacemaker's crm_report, it exits with 1 after any error."""
+
+    def main(self, *arguments: Any, **more: Any) -> Any:
+        try:
+            return super().main(*arguments, **more)
+        except SystemExit as ended:
+            raise SystemExit(Exit.ERROR if ended.code else Exit.OK) from None
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        return super().parse_args(ctx, ["--version"] if args == ["-v"] else args)
+
+
+@click.command(cls=_CrmReport, context_settings={"help_option_names": ["-h", "--help"]})
 @click.argument("target", default="", metavar="[DEST]")
+@click.option("--dest", metavar="PATH", help="The same as DEST.")
 @click.option("-f", "--from", "begin", metavar="TIME", help="From this time on (YYYY-MM-DD HH:MM:SS, local).")
 @click.option("-t", "--to", "end", metavar="TIME", help="Accepted; what came later is there too.")
-@click.option("-n", "--nodes", multiple=True, metavar="NAMES", help="Of the others these alone (separated by blanks).")
-@click.option("-S", "--single-node", is_flag=True, help="This node alone.")
-@click.option("-v", "--verbose", count=True)
-@click.version_option(package_name="ha", prog_name="crm_report")
+@click.option("-n", "--nodes", "--node", multiple=True, metavar="NAMES",
+              help="Of the others these alone (separated by blanks).")  # fmt: skip
+@click.option("-S", "--single-node", "--sos-mode", is_flag=True, help="This node alone.")
+@click.option("-l", "--logfile", "logs", multiple=True, type=click.Path(path_type=Path, exists=True, dir_okay=False),
+              metavar="FILE", help="Add this log file of this node.")  # fmt: skip
+@click.option("-p", "patterns", multiple=True, metavar="REGEX", help="Also mask parameters with such a name.")
+@click.option("-d", "--as-directory", is_flag=True, help="Write a directory, not an archive.")
+@click.option("-v", "-V", "--verbose", count=True, expose_value=False, hidden=True)
+# These steer how Pacemaker's script finds logs and reaches nodes. Here each node knows its logs, and needs no ssh.
+@click.option("-C", "--corosync", "-M", "-s", "-x", is_flag=True, expose_value=False, hidden=True)
+@click.option("-c", "--cluster", "-e", "--rsh", "-u", "--user", "-D", "--max-depth", "-L", expose_value=False,
+              hidden=True)  # fmt: skip
+@click.version_option(__version__, "--version", "--features", prog_name="crm_report")
 def crm_report(
-    target: str, begin: str | None, end: str | None, nodes: tuple[str, ...], single_node: bool, verbose: int
-) -> None:
+    target: str, dest: str | None, begin: str | None, end: str | None, nodes: tuple[str, ...], single_node: bool,
+    logs: tuple[Path, ...], patterns: tuple[str, ...], as_directory: bool,
+) -> None:  # fmt: skip
     """The same as `ha report`, with the options that pcs and Pacemaker's users know."""
+    names = "|".join(f"^(?:{pattern})$" for each in patterns for pattern in each.split())
     try:
         since_s = _moment(begin) if begin else time.time() - 12 * 3600
         if end is not None:
             _moment(end)
         roots = [Root.choose(None)]
+        secret_names = re.compile(names) if names else None
+    except re.error as error:
+        _fail(f"invalid regular expression after -p: {error.msg}", Exit.USAGE)
     except (ValueError, RootError) as error:
         _fail(str(error), Exit.USAGE)
-    only = frozenset(name for names in nodes for name in names.split())
-    make(target, roots, Wanted(max(0, time.time() - since_s), is_of_all=not single_node, only=only))
+    wanted = Wanted(
+        max(0, time.time() - since_s),
+        is_of_all=not single_node,
+        only=frozenset(name for each in nodes for name in each.split()),
+        more_logs=logs,
+        secret_names=secret_names,
+        as_folder=as_directory,
+    )
+    make(target or dest or "", roots, wanted)
 
 
 def _moment(text: str) -> float:
-    for form in ("%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y/%m/%d %H:%M:%S", "%Y/%m/%d %H:%M", "%Y-%m-%d"):
-        try:
-            return time.mktime(time.strptime(text, form))
-        except ValueError:
-            continue
-    raise ValueError(f"{text!r} is no time: write YYYY-MM-DD HH:MM:SS")
+    """Return a local date, time of today, or both, as Unix seconds. Raises ValueError."""
+    dated = text.strip()
+    if re.fullmatch(r"\d+(:\d+){1,2}", dated):
+        dated = time.strftime("%Y-%m-%d ") + dated
+    for date in ("%Y-%m-%d", "%Y/%m/%d"):
+        for clock in (" %H:%M:%S", " %H:%M", "T%H:%M:%S", "T%H:%M", ""):
+            try:
+                return time.mktime(time.strptime(dated, date + clock))
+            except ValueError:
+                continue
+    raise ValueError(f"invalid time {text!r}: write YYYY-MM-DD HH:MM:SS")

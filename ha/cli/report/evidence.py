@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import os
 import platform
+import re
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from msgspec import Struct
@@ -19,16 +20,17 @@ from ha.cli.config.check import examine
 from ha.cli.crm_mon.sections import ALL, Sections
 from ha.cli.crm_mon.text_report import report
 from ha.cli.output.status_text import Style
-from ha.cli.report.masking import mask_cib, mask_text, masked_ha_cf, masked_keys, secrets_of, secrets_of_stanza
+from ha.cli.report.masking import MASK, mask_cib, mask_text, masked_ha_cf, masked_keys, secrets_of, secrets_of_stanza
 from ha.cli.source.cib import SourceError, connect
 from ha.cli.source.cluster import view_of
 from ha.cli.status import describe
 from ha.cli.timeline.log_lines import own_logs
-from ha.directives import ConfigError
+from ha.directives import ConfigError, decoded_with_raw_bytes
 from ha.pe.io.saved_inputs import folder_of, newest_first
 from ha.pe.model.document import CibError
 from ha.root import Root, RootError
 from ha.runner.secrets import SecretError, all_secrets
+from ha.whole_file import exists
 
 MAX_LOG_BYTES = 8 * 1024 * 1024
 """The end of each log; what lies before it is left out, and the manifest says so."""
@@ -49,7 +51,7 @@ class Evidence(Struct):
         self.files[name] = data
 
 
-def collect(root: Root, since_s: float, *, logs_only: bool = False) -> Evidence:
+def collect(root: Root, since_s: float, *, logs_only: bool = False, more_logs: Sequence[Path] = ()) -> Evidence:
     """Everything of the node below `root`; of logs and inputs what was written after `since_s` (Unix seconds).
 
     With `logs_only` what `ha timeline` reads: the cluster's own log.
@@ -64,17 +66,29 @@ def collect(root: Root, since_s: float, *, logs_only: bool = False) -> Evidence:
     if logs_only:
         found.files = {}  # they were read for their secrets
     _logs(root, found, since_s, secrets, own_only=logs_only)
+    for path in more_logs:
+        _text(found, path, f"logs/extra/{path.name}", secrets)
     if logs_only:
         return found
     for file in CONFIGURATION:
-        _text(found, root.config_dir / file, f"configuration/{file}", secrets)
+        _configuration_file(found, root.config_dir / file, f"configuration/{file}", secrets)
     for stanza in sorted(root.supervisor_dir.glob("*.conf")):
-        _text(found, stanza, f"configuration/supervisor.d/{stanza.name}", secrets)
+        _configuration_file(found, stanza, f"configuration/supervisor.d/{stanza.name}", secrets)
     _inputs(root, found, since_s)
     for file, tell in (("status.txt", _status), ("crm_mon.txt", _crm_mon), ("config-check.txt", _check),
                        ("machine.txt", _machine)):  # fmt: skip
         _told(found, file, root, tell, secrets)
     return found
+
+
+def mask_parameters(evidence: Sequence[Evidence], names: re.Pattern[str]) -> None:
+    """Mask the values of further parameters in all files of finished evidence."""
+    cibs = [(each, name) for each in evidence for name in each.files if name.startswith(("cib", "pengine/"))]
+    secrets = {secret for each, name in cibs for secret in secrets_of(each.files[name], names)} - {MASK}
+    for each in evidence:
+        for name, data in each.files.items():
+            as_cib = mask_cib(data, names) if name.startswith(("cib", "pengine/")) else None
+            each.files[name] = as_cib or mask_text(data.decode(errors="replace"), secrets).encode()
 
 
 def _logs(root: Root, found: Evidence, since_s: float, secrets: set[str], *, own_only: bool) -> None:
@@ -100,8 +114,8 @@ def _written_since(path: Path, since_s: float) -> bool:
 
 def _keys(root: Root, found: Evidence) -> set[str]:
     try:
-        text, secrets = masked_keys(root.authkeys.read_text())
-    except (OSError, UnicodeDecodeError) as error:
+        text, secrets = masked_keys(_decoded(root.authkeys))
+    except (OSError, ConfigError) as error:
         found.remarks.append(f"{root.authkeys}: {error}")
         return set()
     found.add("configuration/authkeys.methods", text.encode())
@@ -110,9 +124,9 @@ def _keys(root: Root, found: Evidence) -> set[str]:
 
 def _ha_cf(root: Root, found: Evidence) -> set[str]:
     try:
-        text, secrets = masked_ha_cf(root.ha_cf.read_text(errors="replace"))
-    except OSError as error:
-        found.remarks.append(f"configuration/ha.cf: {error.strerror}")
+        text, secrets = masked_ha_cf(_decoded(root.ha_cf))
+    except (OSError, ConfigError) as error:
+        found.remarks.append(f"configuration/ha.cf: {_reason(error)}")
         return set()
     found.add("configuration/ha.cf", text.encode())
     return secrets
@@ -122,9 +136,9 @@ def _secrets_of_stanzas(root: Root, found: Evidence) -> set[str]:
     secrets: set[str] = set()
     for stanza in sorted(root.supervisor_dir.glob("*.conf")):
         try:
-            secrets |= secrets_of_stanza(stanza.read_text(errors="replace"))
-        except OSError as error:
-            found.remarks.append(f"{stanza.name}: {error.strerror}: look for its secrets in the logs")
+            secrets |= secrets_of_stanza(_decoded(stanza))
+        except (OSError, ConfigError) as error:
+            found.remarks.append(f"{stanza.name}: {_reason(error)}: look for its secrets in the logs")
     return secrets
 
 
@@ -176,6 +190,24 @@ def _inputs(root: Root, found: Evidence, since_s: float) -> None:
 def _bytes(path: Path) -> bytes:
     with path.open("rb") as file:
         return file.read(MAX_FILE_BYTES)
+
+
+def _decoded(path: Path) -> str:
+    """Return a configuration file's text, with invalid bytes replaced as in logs. Raises OSError, ConfigError."""
+    text = decoded_with_raw_bytes(_bytes(path), str(path), MAX_FILE_BYTES)
+    return text.encode(errors="surrogateescape").decode(errors="replace")
+
+
+def _reason(error: Exception) -> str:
+    return str(error.strerror if isinstance(error, OSError) else error)
+
+
+def _configuration_file(found: Evidence, path: Path, name: str, secrets: set[str]) -> None:
+    try:
+        if exists(path):
+            found.add(name, mask_text(_decoded(path), secrets).encode())
+    except (OSError, ConfigError) as error:
+        found.remarks.append(f"{name}: {_reason(error)}")
 
 
 def _text(found: Evidence, path: Path, name: str, secrets: set[str]) -> None:

@@ -14,6 +14,10 @@ from collections.abc import Iterable
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.parse import parse_own
+from ha.cib.language.refusal import Refusal
+from ha.cib.language.saved_xml import to_utf8
+
 MASK = "******"
 SECRET_NAME = re.compile(
     r"pass(?!_?(ive|through))|secret|token|credential|community|priv(ate)?_?key|auth_?key|api_?key"
@@ -28,18 +32,18 @@ LEAST_SECRET_LENGTH = 4
 """A shorter value is masked where it stands, but not looked for elsewhere: "no" would be everywhere."""
 
 
-def secrets_of(cib: bytes) -> set[str]:
+def secrets_of(cib: bytes, names: re.Pattern[str] = SECRET_NAME) -> set[str]:
     """The values of a CIB that no text may have; of what is no XML, none: it has to be left out."""
     root = _parsed(cib)
-    return set() if root is None else _without_names(root, _secret_pairs(root))
+    return set() if root is None else _without_names(root, _secret_pairs(root, names))
 
 
-def mask_cib(cib: bytes) -> bytes | None:
+def mask_cib(cib: bytes, names: re.Pattern[str] = SECRET_NAME) -> bytes | None:
     """The same CIB with every secret value masked; None for what is no XML: nobody knows what is secret in it."""
     root = _parsed(cib)
     if root is None:
         return None
-    pairs = _secret_pairs(root)
+    pairs = _secret_pairs(root, names)
     known = _without_names(root, pairs)
     for pair in pairs:
         pair.set("value", MASK)
@@ -57,15 +61,15 @@ def mask_cib(cib: bytes) -> bytes | None:
 
 def _parsed(cib: bytes) -> Element | None:
     try:
-        return etree.fromstring(cib, etree.XMLParser(resolve_entities=False, huge_tree=True))
-    except etree.XMLSyntaxError:
+        return parse_own(to_utf8(cib), comments=True)
+    except (Refusal, etree.XMLSyntaxError):
         return None
 
 
-def _secret_pairs(root: Element) -> list[Element]:
+def _secret_pairs(root: Element, names: re.Pattern[str]) -> list[Element]:
     private = {name for done in root.iter("lrm_rsc_op") for name in (done.get("op-secure-params") or "").split()}
     named = ((pair, pair.get("name") or "") for pair in root.iter("nvpair") if pair.get("value"))
-    return [pair for pair, name in named if name in private or SECRET_NAME.search(name)]
+    return [pair for pair, name in named if name in private or names.search(name)]
 
 
 def _without_names(root: Element, pairs: Iterable[Element]) -> set[str]:
@@ -116,15 +120,17 @@ def masked_ha_cf(ha_cf: str) -> tuple[str, set[str]]:
 
 
 def masked_keys(authkeys: str) -> tuple[str, set[str]]:
-    """authkeys without its secrets, and these."""
+    """Return authkeys without its secrets and comments, and the secrets.
+
+    A key is one word, which may contain `#`. Release 0.1.0 cut it there, so that part is a secret too.
+    """
     lines, secrets = [], set()
     for line in authkeys.splitlines():
-        line = line.partition("#")[0]  # a comment may be the key of yesterday, or of tomorrow
         words = line.split(None, 2)
+        uncommented = line.partition("#")[0]  # a comment may be the key of yesterday, or of tomorrow
         if len(words) == 3 and words[0].isdigit():
-            secrets.add(words[2].strip())
-            line = f"{words[0]} {words[1]} {MASK}"
-        elif words[:1] != ["auth"]:
-            line = ""
-        lines.append(line)
+            secrets |= {words[2].split()[0], words[2].partition("#")[0].strip()} - {"", "#"}
+            lines.append(f"{words[0]} {words[1]} {MASK}")
+        else:
+            lines.append(uncommented if words[:1] == ["auth"] else "")
     return "\n".join(lines) + "\n", secrets

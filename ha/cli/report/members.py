@@ -12,6 +12,7 @@ import time
 import msgspec
 from msgspec.structs import replace
 
+from ha.cib.language.node_names import find_node_name
 from ha.cli.report.archive import ArchiveError, read_archive
 from ha.cli.report.evidence import Evidence
 from ha.heartbeat.msg import GetNodes, Nodes
@@ -41,7 +42,7 @@ def evidence_of_members(
     if not isinstance(answer, Nodes):
         raise NotConnected(f"heartbeat answered {type(answer).__name__}")
     others = [line for line in answer.nodes if line.kind == "normal" and line.node != own]
-    others = [line for line in others if not only or line.node in only]
+    others = [line for line in others if not only or find_node_name(line.node, only)]
     there = [line.node for line in others if line.state in ("up", "active")]
     found = [_nothing(line.node, f"not asked: it is {line.state}") for line in others if line.node not in there]
     if there:

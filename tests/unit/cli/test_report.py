@@ -175,7 +175,7 @@ def test_an_input_that_is_dropped_meanwhile_costs_no_report(root: Root, monkeypa
 def test_the_longest_secret_goes_first() -> None:
     assert mask_text("abcdef abcd", {"abcd", "abcdef", "no"}) == f"{MASK} {MASK}"
     text, secrets = masked_keys("# note\nauth 2\n1 crc\n2 sha1 my word\nwhat is this\n")
-    assert secrets == {"my word"} and "my word" not in text and "what" not in text and "2 sha1" in text
+    assert secrets == {"my", "my word"} and "my word" not in text and "what" not in text and "2 sha1" in text
 
 
 def test_crm_report_takes_what_pcs_gives(root: Root, short_path: Path) -> None:
@@ -183,7 +183,7 @@ def test_crm_report_takes_what_pcs_gives(root: Root, short_path: Path) -> None:
     done = CliRunner().invoke(crm_report, ["-f", "2026-01-01 10:00:00", "-t", "2026-01-02", "-S", str(target)],
                               env={"HA_ROOT": root.prefix})  # fmt: skip
     assert done.exit_code == 0 and (short_path / "pcs.tar.gz").exists(), done.output
-    assert CliRunner().invoke(crm_report, ["-f", "soon", str(target)]).exit_code == 64
+    assert CliRunner().invoke(crm_report, ["-f", "soon", str(target)]).exit_code == 1
 
 
 def test_a_key_that_is_commented_out_is_not_shown() -> None:
