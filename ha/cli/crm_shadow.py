@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from ha import whole_file
 from ha.cli.exit_codes import Exit
 from ha.cli.output.result import add_version
+from ha.escaping import printable
 
 if TYPE_CHECKING:
     from lxml import etree
@@ -89,7 +90,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def edit(options: argparse.Namespace) -> int:
     file = _file(_active())
-    _read(_active())
+    _require_existing(_active())
     editor = os.environ.get("EDITOR") or "vi"
     return subprocess.run([*editor.split(), str(file)], check=False).returncode
 
@@ -109,7 +110,7 @@ def diff(options: argparse.Namespace) -> int:
         return Exit.ERROR
     lines = list(diff_lines(patch))
     for line in lines:
-        print(line)
+        print(printable(line))
     return Exit.ERROR if lines else Exit.OK
 
 
@@ -155,13 +156,13 @@ def create_empty(options: argparse.Namespace) -> int:
 
 
 def reset(options: argparse.Namespace) -> int:
-    _read(options.reset)
+    _require_existing(options.reset)
     _write(options.reset, _cluster(options))
     return _enter(options.reset, options, new=True)
 
 
 def switch(options: argparse.Namespace) -> int:
-    _read(options.switch)
+    _require_existing(options.switch)
     return _enter(options.switch, options, new=False)
 
 
@@ -211,13 +212,20 @@ def _file(name: str) -> Path:
     return shadow_file(name)
 
 
+def _require_existing(name: str) -> None:
+    """Its content is not read: a damaged copy can still be edited or reset."""
+    if not _file(name).exists():
+        raise ShadowError(Exit.NO_SUCH_OBJECT, f"Could not access shadow instance '{name}': {_file(name)} is missing")
+
+
 def _read(name: str) -> bytes:
     from ha.cli.source.cib import SourceError, read_file
 
     try:
         return read_file(_file(name))
     except SourceError as error:
-        raise ShadowError(Exit.NO_SUCH_OBJECT, f"Could not access shadow instance '{name}': {error}") from error
+        code = Exit.NO_SUCH_OBJECT if error.code == Exit.NO_INPUT else error.code
+        raise ShadowError(code, f"Could not access shadow instance '{name}': {error}") from error
 
 
 def _write(name: str, data: bytes) -> None:

@@ -16,8 +16,9 @@ from ha.cli.crm_simulate import report as sections
 from ha.cli.crm_simulate.options import PROGRAM, BadOption, check, events_are_wanted, parser
 from ha.cli.crm_simulate.report import Item, Report, Shown, TextReport, XmlReport
 from ha.cli.crm_simulate.scores import ScoreLines
+from ha.cli.crm_simulate.source import read_input, store_in_place, validate
 from ha.cli.exit_codes import Exit
-from ha.cli.source.cib import SourceError, read_cib, read_file, read_stream
+from ha.cli.source.cib import SourceError, read_file
 from ha.pe.core import reading
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError, Document
@@ -72,7 +73,7 @@ def report_for(options: argparse.Namespace, request: Sequence[str], out: TextIO)
     shown = Shown(attributes=options.show_attrs, failcounts=options.show_failcounts)
     if options.output_as == "xml":
         return XmlReport(out, shown, request)
-    return TextReport(out, shown, quiet=options.quiet)
+    return TextReport(io.StringIO() if options.output_as == "none" else out, shown, quiet=options.quiet)
 
 
 def attempt(options: argparse.Namespace, report: Report) -> tuple[int, list[str]]:
@@ -96,21 +97,6 @@ def simulate(options: argparse.Namespace, report: Report) -> int:
     return Simulation(options, report).run()
 
 
-def source_of(options: argparse.Namespace) -> bytes:
-    """Raises SourceError."""
-    if options.xml_file and options.xml_file != "-":
-        return read_file(options.xml_file)
-    if options.xml_pipe or options.xml_file == "-":
-        return read_stream(sys.stdin.buffer)
-    from ha.root import Root, RootError
-
-    try:
-        root = Root.choose(options.root)
-    except RootError as error:
-        raise SourceError(Exit.USAGE, str(error)) from error
-    return read_cib(root, PROGRAM)
-
-
 class Simulation:
     """One run of the command."""
 
@@ -118,8 +104,10 @@ class Simulation:
         self.options = options
         self.report = report
         self.scores = ScoreLines(scores=options.show_scores, utilization=options.show_utilization)
-        self.text = source_of(options)
+        self.text = read_input(options)
         self.document = Document.read(self.text)
+        if options.xml_file:
+            validate(self.text, self.document.root.get("validate-with"))
 
     @cached_property
     def cib(self) -> EditedCib:
@@ -130,24 +118,36 @@ class Simulation:
 
     def run(self) -> int:
         options = self.options
-        cluster = self.read(self.document, sanitized=bool(options.xml_file or options.xml_pipe))
+        cluster = self.read(self.document, sanitized=bool(options.xml_file))
         self.report.status(sections.BEFORE, cluster)
         if events_are_wanted(options):
             cluster = self.inject(cluster)
         if options.save_input:
-            _save(options.save_input, self.cib.text())
-        if not self.decides:
-            return Exit.OK
-        graph = self.decide(cluster)
-        return self.play(cluster, graph) if options.simulate or options.in_place else Exit.OK
+            _save(options.save_input, self.saved_form())
+        if options.simulate or options.in_place or options.op_fail:
+            return self.play(cluster, self.decide(cluster))
+        if self.decides:
+            self.decide(cluster)
+        self.store()
+        return Exit.OK
 
     @property
     def decides(self) -> bool:
         """Whether more is asked than how the cluster looks."""
         o = self.options
-        return bool(
-            o.run or o.simulate or o.in_place or o.save_graph or o.save_dotfile or o.show_scores or o.show_utilization
-        )
+        return bool(o.run or o.save_graph or o.save_dotfile or o.show_scores or o.show_utilization)
+
+    def saved_form(self) -> bytes:
+        """Return the changed CIB as it is written to a file."""
+        from lxml import etree
+
+        return etree.tostring(self.cib.root.getroottree(), encoding="utf-8", pretty_print=True)
+
+    def store(self) -> None:
+        if self.options.save_output:
+            _save(self.options.save_output, self.saved_form())
+        elif self.options.in_place:
+            store_in_place(self.options, self.saved_form(), self.report.warn)
 
     # Stages ----------------------------------------------------------------------------------------------------
 
@@ -194,11 +194,12 @@ class Simulation:
             one = sections.SCORES if options.show_scores else sections.UTILIZATION
             self._tell(sections.SCORES_AND_UTILIZATION if both else one, self.scores.lines)
         if options.save_graph:
-            _save(options.save_graph, graph)
+            _save(options.save_graph, graph, Exit.IO_ERROR)
         if options.save_dotfile:
             from ha.cli.crm_simulate.dot import dot_text
 
-            _save(options.save_dotfile, dot_text(cluster, options.all_actions, options.verbose > 0).encode())
+            picture = dot_text(cluster, options.all_actions, options.verbose > 0)
+            _save(options.save_dotfile, picture.encode(), Exit.IO_ERROR)
         self._tell(sections.ACTIONS, summary)
         return graph
 
@@ -208,25 +209,32 @@ class Simulation:
             self.report.item(item)
 
     def play(self, cluster: Cluster, graph: bytes) -> int:
+        from ha.cli.crm_simulate.injections import with_known_node
         from ha.cli.crm_simulate.play import Player
 
         def known(name: str) -> bool:
             return cluster.find(name) is not None
 
         self.report.begin(sections.TRANSITION)
-        player = Player(self.cib, graph, self.options.op_fail, known, self.report.item, self.report.warn)
+        failures = [with_known_node(spec, cluster) for spec in self.options.op_fail]
+        player = Player(self.cib, graph, failures, known, self.report.item, self.report.warn)
         complete = player.play()
-        target = self.options.save_output or (self.options.xml_file if self.options.in_place else None)
-        if target:
-            _save(target, self.cib.text())
+        self.store()
         if not self.options.quiet or self.options.output_as == "xml":
             self.report.status(sections.AFTER, reading.read(self.cib.root, self.now()))
         return Exit.OK if complete else Exit.ERROR
 
 
-def _save(target: str, data: bytes) -> None:
-    with open(target, "wb") as file:
-        file.write(data)
+def _save(target: str, data: bytes, error_code: int = Exit.CANNOT_CREATE) -> None:
+    """Write a file, compressed if its name ends in .bz2 or .gz. Raises SourceError."""
+    from ha.cib.language.saved_xml import compress
+
+    compression = {".bz2": "bzip2", ".gz": "gzip"}.get(os.path.splitext(target)[1], "")
+    try:
+        with open(target, "wb") as file:
+            file.write(compress(data, compression))
+    except OSError as error:
+        raise SourceError(error_code, f"{target}: {error.strerror}") from error
 
 
 def profile(options: argparse.Namespace, report: Report) -> int:

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.escaping import printable
 from ha.pe.model.action import (
     ADDED_TO_GRAPH,
     IF_ON_SAME_NODE_OR_TARGET,
@@ -26,13 +27,17 @@ def dot_text(cluster: Cluster, all_actions: bool = False, numbers: bool = False)
         style, colour, font = _look(action)
         if colour == "green" or all_actions or (colour == "red" and font != "purple"):
             drawn.add(id(action))
-            name = action_name(action, numbers)
-            lines.append(f'"{name}" [ style={style} color="{colour}" fontcolor="{font}"]')
+            lines.append(f'{_quoted_name(action, numbers)} [ style={style} color="{colour}" fontcolor="{font}"]')
     for action in reversed(cluster.actions):
         for first, style in _inputs(action, drawn, all_actions):
-            edge = f'"{action_name(first, numbers)}" -> "{action_name(action, numbers)}"'
+            edge = f"{_quoted_name(first, numbers)} -> {_quoted_name(action, numbers)}"
             lines.append(f"{edge} [ style = {style}]")
     return "\n".join([*lines, "}", ""])
+
+
+def _quoted_name(action: Action, numbers: bool) -> str:
+    escaped = printable(action_name(action, numbers)).replace("\\", "\\\\").replace('"', '\\"')
+    return f'"{escaped}"'
 
 
 def _look(action: Action) -> tuple[str, str, str]:

@@ -8,8 +8,10 @@ import re
 import time
 from collections.abc import Callable
 
+from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.node_names import find_node_name
 from ha.cib.language.values import integer
 from ha.cli.crm_simulate.edited_cib import EditedCib, EditError, Result
 from ha.cli.crm_simulate.report import Item
@@ -36,14 +38,15 @@ def inject(
         cib.set_option("have-watchdog", options.watchdog)
     for name in options.node_up:
         say(_node_item(f"Bringing node {name} online", "Online", name))
-        cib.set_node(name, up=True)
+        _configure_if_unknown(cib, cluster, name)
+        cib.set_node(_spelling(name, cluster), up=True)
     for name in options.node_down:
         say(_node_item(f"Taking node {name} offline", "Offline", name))
-        cib.set_node(name, up=False)
-        cib.forget_node(name)
+        cib.set_node(_spelling(name, cluster), up=False)
+        cib.forget_node(_spelling(name, cluster))
     for name in options.node_fail:
         say(_node_item(f"Failing node {name}", "Failing", name))
-        cib.set_node(name, up=True, member=False)
+        cib.set_node(_spelling(name, cluster), up=True, member=False)
     for names, action, text, attribute, value in (
         (options.ticket_grant, "Granting", "Granting ticket {}", "granted", True),
         (options.ticket_revoke, "Revoking", "Revoking ticket {}", "granted", False),
@@ -61,6 +64,27 @@ def inject(
             warn(str(error))
 
 
+def with_known_node(spec: str, cluster: Cluster) -> str:
+    """Return an OPSPEC with its node spelled as in the CIB."""
+    return re.sub(r"(?<=@)[^=]+", lambda node: _spelling(node[0], cluster), spec, count=1)
+
+
+def _spelling(name: str, cluster: Cluster) -> str:
+    return find_node_name(name, (node.name for node in cluster.nodes)) or name
+
+
+def _configure_if_unknown(cib: EditedCib, cluster: Cluster, name: str) -> None:
+    """Add a node to the configuration, with its name as its id, unless the cluster has it."""
+    configuration = cib.root.find("configuration")
+    assert configuration is not None, "the CIB was read"
+    nodes = configuration.find("nodes")
+    if nodes is None:
+        nodes = etree.SubElement(configuration, "nodes")
+    known = [*(node.name for node in cluster.nodes), *(node.get("uname", "") for node in nodes.iterfind("node"))]
+    if find_node_name(name, known) is None:
+        etree.SubElement(nodes, "node", {"id": name, "uname": name})
+
+
 def _node_item(text: str, action: str, node: str) -> Item:
     return Item(text, "modify_node", {"action": action, "node": node})
 
@@ -71,7 +95,7 @@ def _inject_operation(cib: EditedCib, cluster: Cluster, spec: str, say: Callable
     if match is None or key is None:
         raise EditError(f"Invalid operation spec: {spec}")
     resource_id, task, interval = key
-    node, exit_code = match.group(2), int(match.group(3))
+    node, exit_code = _spelling(match.group(2), cluster), int(match.group(3))
     resource = cluster.find(resource_id)
     if resource is None:
         raise EditError(f"Invalid resource name: {resource_id}")

@@ -29,11 +29,11 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("-h", "-?", "--help", "--help-all", action="help", help="show this help and exit")
     p.add_argument("-$", "--version", action="version", version=f"{PROGRAM} (Heartbeat) {__version__}")
     p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
-    add_output_options(p, "text", "xml")
+    add_output_options(p, "text", "xml", "none")
     todo = p.add_argument_group("operations")
     todo.add_argument("-R", "--run", action="store_true", help="show what the cluster would do")
     todo.add_argument("-S", "--simulate", action="store_true", help="do it, to a copy, and show the outcome")
-    todo.add_argument("-X", "--in-place", action="store_true", help="--simulate, and store the outcome in the file")
+    todo.add_argument("-X", "--in-place", action="store_true", help="--simulate, and store it in the file or shadow")
     todo.add_argument("-A", "--show-attrs", action="store_true", help="show node attributes")
     todo.add_argument("-c", "--show-failcounts", action="store_true", help="show fail counts and failed actions")
     todo.add_argument("-s", "--show-scores", action="store_true", help="show the scores that decide on places")
@@ -59,9 +59,10 @@ def parser() -> argparse.ArgumentParser:
     files.add_argument("-D", "--save-dotfile", metavar="FILE")
     files.add_argument("-a", "--all-actions", action="store_true", help="all actions in the dot file")
     source = p.add_argument_group("data source")
-    source.add_argument("-L", "--live-check", action="store_true", help="the running cluster's CIB")
-    source.add_argument("-x", "--xml-file", metavar="FILE")
-    source.add_argument("-p", "--xml-pipe", action="store_true", help="standard input")
+    source.add_argument("-x", "--xml-file", metavar="FILE", help="may be compressed with bzip2 or gzip")
+    source.add_argument("-p", "--xml-pipe", action="store_const", dest="xml_file", const="-", help="standard input")
+    source.add_argument("-L", "--live-check", action="store_const", dest="xml_file", const=None,
+                        help="the running cluster's CIB, CIB_shadow or CIB_file (the default)")  # fmt: skip
     p.add_argument("-V", "--verbose", action="count", default=0, help="numbers in the dot file")
     p.add_argument("-Q", "--quiet", action="store_true", help="only what was asked for")
     return p
@@ -79,8 +80,8 @@ def check(options: argparse.Namespace) -> None:
             raise BadOption(f"{option}: longer than {MAX_EVENT_CHARACTERS} characters")
         if not is_xml(value):
             raise BadOption(f"{option}: {value!r} has characters that a CIB cannot hold")
-    if options.in_place and options.xml_file in (None, "-"):
-        raise BadOption("--in-place needs --xml-file, the file to store the outcome in")
+    if options.in_place and options.xml_file == "-":
+        raise BadOption("--in-place needs --xml-file or a shadow copy: it cannot store the outcome in standard input")
     if options.repeat < 1:
         raise BadOption("--repeat: at least once")
 

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
 from ha.cli.exit_codes import words
+from ha.escaping import printable
 from ha.pe.model.cluster import Cluster
 
 TYPE_CHECKING = False
@@ -109,10 +110,10 @@ class TextReport(Report):
 
     def notice(self, text: str) -> None:
         if not self.quiet:
-            self._line(text)
+            self._line(printable(text))
 
     def warn(self, text: str) -> None:
-        print(f"{PROGRAM}: {text}", file=sys.stderr)
+        print(f"{PROGRAM}: {printable(text)}", file=sys.stderr)
 
     def begin(self, section: Section) -> None:
         self._muted = self.quiet and not section.essential
@@ -123,7 +124,7 @@ class TextReport(Report):
 
     def item(self, item: Item) -> None:
         if not self._muted:
-            self._line(item.text if self.quiet else f"  * {item.text}")
+            self._line(printable(item.text if self.quiet else f"  * {item.text}"))
 
     def status(self, section: Section, cluster: Cluster) -> None:
         if self.quiet:
@@ -144,7 +145,8 @@ class TextReport(Report):
         from ha.cli.output.status_text import resource_counts
 
         if cluster.in_maintenance:
-            self._line("\n              *** Resource management is DISABLED ***")
+            self._line("")
+            self._line("              *** Resource management is DISABLED ***")
             self._line("  The cluster will not attempt to start, stop or recover services")
             self._told_before = True
         total, disabled, blocked = resource_counts(cluster)
