@@ -11,8 +11,10 @@ import sys
 from collections.abc import Sequence
 
 from ha import __version__
+from ha.cib.language.node_names import node_key
 from ha.cli.exit_codes import Exit
-from ha.cli.output.help import Help, Parser
+from ha.cli.output.result import emit
+from ha.cli.tool_options import HIDDEN, ToolParser, exit_code_of, for_terminal
 from ha.ipc.plain import connect, plain
 
 TYPE_CHECKING = False
@@ -30,28 +32,29 @@ TIMEOUT_MS = 25_000
 
 
 def parser() -> argparse.ArgumentParser:
-    parser = Parser(prog=PROGRAM, description="Set, query and remove transient attributes of nodes.",
-                    formatter_class=Help)  # fmt: skip
-    parser.add_argument("--root", help="the node's root directory (default: HA_ROOT, else the machine's own)")
+    parser = ToolParser(PROGRAM, "Set, query and remove transient attributes of nodes.",
+                        ("output", "required", "command", "additional", "deprecated"))  # fmt: skip
+    parser.add_root()
     parser.add_argument("--version", "-$", action="version", version=f"Heartbeat {__version__}")
     parser.add_argument("-n", "--name", metavar="NAME", help="the attribute")
-    parser.add_argument("-N", "--node", metavar="NODE", default="", type=str.lower,
+    parser.add_argument("-N", "--node", metavar="NODE", default="", type=node_key,
                         help="of this node (default: the local one)")  # fmt: skip
-    what = parser.add_mutually_exclusive_group()
-    what.add_argument("-U", "-v", "--update", metavar="VALUE", help='set; "value++" and "value+=N" count')
-    what.add_argument("-B", "--update-both", metavar="VALUE", help="set the value and the dampening (-d)")
-    what.add_argument("-Y", "--update-delay", action="store_true", help="set the dampening (-d) only")
-    what.add_argument("-D", "--delete", action="store_true", help="remove")
-    what.add_argument("-Q", "--query", action="store_true", help="print the value")
+    parser.add_command("update", "-U", "-v", "--update", metavar="VALUE", help='set; "value++" and "value+=N" count')
+    parser.add_command("both", "-B", "--update-both", metavar="VALUE", help="set the value and the dampening (-d)")
+    parser.add_command("delay-only", "-Y", "--update-delay", help="set the dampening (-d) only")
+    parser.add_command("delete", "-D", "--delete", help="remove")
+    parser.add_command("query", "-Q", "--query", help="print the value (the default)")
     parser.add_argument("-R", "--refresh", action="store_true", help="have all values written into the CIB again")
     parser.add_argument("-A", "--all", action="store_true", help="with -Q: of all nodes")
     parser.add_argument("-d", "--delay", metavar="TIME", help="write when nothing changed for so long (dampening)")
     parser.add_argument("-s", "--set", metavar="ID", default="", help="the id of the instance_attributes to use")
     parser.add_argument("-p", "--private", action="store_true", help="never write it into the CIB")
-    parser.add_argument("-l", "--lifetime", choices=("reboot",), default="reboot", help="always until the reboot")
-    parser.add_argument("-q", "--quiet", action="store_true", help=argparse.SUPPRESS)
-    parser.add_argument("-V", "--verbose", action="count", default=0, help=argparse.SUPPRESS)
-    parser.add_argument("--output-as", choices=("text", "xml", "none"), default="text", help="form of the output")
+    parser.add_argument("-l", "--lifetime", choices=("reboot", "forever", "status", "nodes"), metavar="LIFETIME",
+                        help="no effect, as in Pacemaker: the value lasts until the node leaves")  # fmt: skip
+    parser.add_argument("-S", "--section", choices=("reboot", "forever", "status", "nodes"), help=HIDDEN)
+    parser.add_argument("-q", "--quiet", action="store_true", help=HIDDEN)
+    parser.add_argument("-V", "--verbose", action="count", default=0, help=HIDDEN)
+    parser.add_output()
     return parser
 
 
@@ -66,38 +69,37 @@ class Failed(Exception):
 def main(argv: Sequence[str] | None = None) -> int:
     """The command; returns its exit code."""
     arguments = list(sys.argv[1:] if argv is None else argv)
-    options = parser().parse_args(arguments)
-    code: int = Exit.OK
-    error = ""
-    found: list[Attribute] = []
+    try:
+        options = parser().parse_args(arguments)
+    except SystemExit as ended:
+        return exit_code_of(ended)
+    request = [PROGRAM, *arguments]
     try:
         found = _run(options)
     except Failed as failure:
-        code, error = failure.code, str(failure)
-    if options.output_as == "xml":
-        _print_xml([PROGRAM, *arguments], found, code, error)
-    else:
-        if options.output_as == "text":
-            for attribute in found:
-                print(f'name="{attribute.name}" host="{attribute.node}" value="{attribute.value}"')
-        if error:
-            print(f"{PROGRAM}: {error}", file=sys.stderr)
-    return code
+        return emit(options, request, [], code=failure.code, errors=[str(failure)])
+    lines = [for_terminal(f'name="{each.name}" host="{each.node}" value="{each.value}"') for each in found]
+    items = [("attribute", {"name": each.name, "value": each.value, "host": each.node}) for each in found]
+    return emit(options, request, lines if options.output_as == "text" else [], items)
 
 
 def _run(options: argparse.Namespace) -> list[Attribute]:
     """Carry the command out; the attributes asked for. Raises Failed."""
+    from ha.cli.source.nodes import target_node
     from ha.ipc.client import NotConnected, TimedOut
     from ha.root import Root, RootError
 
+    if options.command is None and not options.refresh:
+        options.command = "query"
+    options.node = node_key(target_node(options.node) or "")
     delay_ms = _delay_ms(options)
     try:
         with connect(Root.choose(options.root), "attrd", PROGRAM) as attrd:
             if options.refresh:
                 _refresh(attrd)
-            if options.query:
+            if options.command == "query":
                 return _query(attrd, options)
-            if not options.refresh or options.name:
+            if options.command is not None and options.name:
                 _update(attrd, options, delay_ms)
     except RootError as error:
         raise Failed(Exit.USAGE, str(error)) from error
@@ -110,12 +112,9 @@ def _run(options: argparse.Namespace) -> list[Attribute]:
 
 def _delay_ms(options: argparse.Namespace) -> int:
     """Also checks that the options make a whole command."""
-    if not options.name and not options.refresh and not (options.query and options.all):
+    if not options.name and not options.refresh and not (options.command == "query" and options.all):
         raise Failed(Exit.USAGE, "-n NAME is needed")
-    changes = options.delete or options.update_delay or options.update is not None or options.update_both is not None
-    if not changes and not options.query and not options.refresh:
-        raise Failed(Exit.USAGE, "say what to do: -U VALUE, -B VALUE, -Y, -D, -Q or -R")
-    if (options.update_both is not None or options.update_delay) and options.delay is None:
+    if options.command in ("both", "delay-only") and options.delay is None:
         raise Failed(Exit.USAGE, "-B and -Y need the dampening: -d TIME")
     if options.delay is None:
         return 0
@@ -150,8 +149,8 @@ def _known(attrd: Connection, name: str, node: str) -> list[Attribute]:
 def _update(attrd: Connection, options: argparse.Namespace, delay_ms: int) -> None:
     from ha.cli.source.attributes import change
 
-    value: str | None = options.update if options.update is not None else options.update_both
-    if options.update_delay:
+    value: str | None = options.operand
+    if options.command == "delay-only":
         found = _known(attrd, options.name, options.node or attrd.node)
         if not found:
             raise Failed(Exit.NO_SUCH_OBJECT, f"{options.node or attrd.node} has no attribute {options.name}")
@@ -164,7 +163,7 @@ def _update(attrd: Connection, options: argparse.Namespace, delay_ms: int) -> No
         set_id=options.set,
         private=options.private,
         dampen_ms=delay_ms,
-        keep_dampening=not options.update_delay and options.update_both is None,
+        keep_dampening=options.command not in ("both", "delay-only"),
     )
     _expect_updated(attrd, change(attrd, request, TIMEOUT_MS))
 
@@ -174,15 +173,3 @@ def _expect_updated(attrd: Connection, answer: object) -> None:
         raise Failed(Exit.PROTOCOL, f"attrd answered {type(answer).__name__}: is it another version?")
     if answer.rc:
         raise Failed(answer.rc, answer.reason)
-
-
-def _print_xml(request: Sequence[str], found: Sequence[Attribute], code: int, error: str) -> None:
-    from lxml import etree
-
-    from ha.cli.output.xml_result import XmlResult
-
-    result = XmlResult(request)
-    for attribute in found:
-        place = {"name": attribute.name, "value": attribute.value, "host": attribute.node}
-        etree.SubElement(result.root, "attribute", place)
-    print(result.finish(code, error or "OK", [error] if error else []), end="")

@@ -18,10 +18,14 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from ha.cib.language.node_names import node_key
 from ha.cli.exit_codes import Exit
 from ha.cli.output.result import add_version
+from ha.escaping import printable
 
 if TYPE_CHECKING:
+    from lxml.etree import _Element as Element
+
     from ha.root import Root
 
 PROGRAM = "cibsecret"
@@ -84,13 +88,13 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         Command(Root.choose(options.root), options).run()
     except Failure as failure:
-        print(f"ERROR: {failure}")
+        print(printable(f"ERROR: {failure}"))
         return failure.code
     except SecretError as error:
-        print(f"ERROR: {error}")
+        print(printable(f"ERROR: {error}"))
         return codes.get(type(error), Exit.ERROR)
     except (OSError, RootError) as error:
-        print(f"ERROR: {error}")
+        print(printable(f"ERROR: {error}"))
         return Exit.ERROR
     return Exit.OK
 
@@ -209,14 +213,7 @@ class Command:
         """The parameter's value in the CIB, "" when it has none. The resource must be there."""
         if self.options.no_cib:
             return ""
-        from lxml import etree
-
-        from ha.cli.source.cib import SourceError, read_cib
-
-        try:
-            cib = etree.fromstring(read_cib(self.root, PROGRAM))
-        except SourceError as error:
-            raise Failure(error.code, str(error)) from error
+        cib = self._cib()
         for primitive in cib.iterfind("configuration/resources//primitive"):
             if primitive.get("id") == self.resource:
                 pairs = primitive.iterfind("instance_attributes/nvpair")
@@ -262,16 +259,21 @@ class Command:
         if failed:
             raise Failure(Exit.ERROR, f"the secrets were not sent to {' '.join(failed)}; this node has them")
 
-    def _peers(self) -> tuple[list[str], list[str]]:
-        from lxml import etree
-
+    def _cib(self) -> Element:
+        from ha.cib.language.parse import parse
+        from ha.cib.language.refusal import Refusal
         from ha.cli.source.cib import SourceError, read_cib
 
         try:
-            cib = etree.fromstring(read_cib(self.root, PROGRAM))
+            return parse(read_cib(self.root, PROGRAM), comments=False)
         except SourceError as error:
             raise Failure(error.code, str(error)) from error
-        known = {node.get("uname", "") for node in cib.iterfind("configuration/nodes/node")}
+        except Refusal as refusal:
+            raise Failure(refusal.rc, str(refusal)) from refusal
+
+    def _peers(self) -> tuple[list[str], list[str]]:
+        cib = self._cib()
+        known = {node_key(node.get("uname", "")) for node in cib.iterfind("configuration/nodes/node")}
         names = sorted(known - {self.root.node_name(), ""})
-        up = {state.get("uname") for state in cib.iterfind("status/node_state") if state.get("crmd") == "online"}
+        up = {node_key(state.get("uname", "")) for state in cib.iterfind("status/node_state[@crmd='online']")}
         return [name for name in names if name in up], [name for name in names if name not in up]

@@ -13,7 +13,8 @@ import sys
 from collections.abc import Iterator, Sequence
 
 from ha.cli.exit_codes import WORDS, Exit, words
-from ha.cli.output.result import add_output_options, add_version, emit
+from ha.cli.output.result import add_version, emit
+from ha.cli.tool_options import ToolParser, exit_code_of
 
 PROGRAM = "crm_error"
 _MAX_ERRNO = 133
@@ -69,15 +70,14 @@ LEGACY_CODES = {
 
 
 def parser() -> argparse.ArgumentParser:
-    p = argparse.ArgumentParser(prog=PROGRAM, description="Say what an error or exit code of the tools means.")
+    p = ToolParser(PROGRAM, "Explain an error or exit code of the tools.", ("output", "error"))
     add_version(p)
-    add_output_options(p, "text", "xml")
+    p.add_output()
     p.add_argument("-n", "--name", action="store_true", help="print its symbol, too")
     p.add_argument("-l", "--list", action="store_true", help="list all (the default without a code)")
-    kind = p.add_mutually_exclusive_group()
-    kind.add_argument("-X", "--exit", action="store_true", help="the codes are exit codes")
-    kind.add_argument("-r", "--rc", action="store_true", help="the codes are return codes of the library")
-    p.add_argument("-V", "--verbose", action="count", default=0)
+    p.add_command("exit", "-X", "--exit", help="the codes are exit codes")
+    p.add_command("rc", "-r", "--rc", help="the codes are return codes of the library")
+    p.add_argument("-V", "--verbose", action="count", default=0, help="print the code, too")
     p.add_argument("codes", nargs="*", metavar="CODE", help="after --, if negative")
     return p
 
@@ -87,8 +87,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         options = parser().parse_args(request)
     except SystemExit as ended:
-        return Exit.USAGE if ended.code else Exit.OK
-    kind = "exit" if options.exit else "rc" if options.rc else "legacy"
+        return exit_code_of(ended)
+    kind = options.command or "legacy"
     listing = options.list or not options.codes
     codes = list(known(kind)) if listing else [_number(text) for text in options.codes]
     lines, elements = [], []
@@ -96,11 +96,11 @@ def main(argv: Sequence[str] | None = None) -> int:
         name, description = meaning(kind, code)
         attributes = {"code": str(code), **({"name": name} if options.name else {}), "description": description}
         elements.append(("result-code", attributes))
-        if listing:
+        if listing or options.verbose:
             lines.append(f"{code:5}: {name:<27} {description}" if options.name else f"{code:5}: {description}")
         else:
             lines.append(f"{name} - {description}" if options.name else description)
-    return emit(options, [PROGRAM, *request], lines, elements)
+    return emit(options, [PROGRAM, *request], lines if options.output_as == "text" else [], elements)
 
 
 def _number(text: str) -> int:
@@ -128,18 +128,20 @@ def meaning(kind: str, code: int) -> tuple[str, str]:
     """(symbol, description) of a code."""
     if kind == "exit":
         if code not in WORDS:
-            return "CRM_EX_UNKNOWN", words(code)
+            return "CRM_EX_UNKNOWN", "Interrupted by signal" if 128 < code < 255 else words(code)
         ours = next(name for name, value in vars(Exit).items() if name.isupper() and value == code)
         return f"CRM_EX_{EXIT_NAMES.get(code, ours)}", words(code)
     if kind == "rc" and code in RETURN_CODES:
         name, description = RETURN_CODES[code]
         return f"pcmk_rc_{name}", description
     if code == 0:
-        return "pcmk_rc_ok" if kind == "rc" else "pcmk_ok", "OK"
+        return "pcmk_rc_ok", "OK"
+    if kind == "rc" and code < 0:
+        return "Unknown", "Error"
     code = abs(code)
     if kind == "legacy" and code in LEGACY_CODES:
         name, same_as = LEGACY_CODES[code]
         return f"pcmk_err_{name}", RETURN_CODES[same_as][1]
     if code in errno.errorcode:
         return errno.errorcode[code], os.strerror(code)
-    return "Unknown", "Error" if code == 1001 else "Unknown error"
+    return "Unknown", "Error" if code == 1001 else f"Unknown error {code}"

@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING
 
 from ha.cli.exit_codes import Exit, words
 from ha.cli.output.result import add_version
+from ha.cli.tool_options import HIDDEN, ToolParser, exit_code_of
+from ha.escaping import printable
 
 if TYPE_CHECKING:
     from ha.root import Root
@@ -18,13 +20,13 @@ PROGRAM = "crm_failcount"
 
 
 def parser() -> argparse.ArgumentParser:
-    p = argparse.ArgumentParser(prog=PROGRAM, description="Show or clear a resource's fail count.")
+    p = ToolParser(PROGRAM, "Show or clear a resource's fail count.")
     add_version(p)
-    p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
-    order = p.add_mutually_exclusive_group(required=True)
-    order.add_argument("-G", "--query", "--get-value", action="store_true", help="print the fail count")
-    order.add_argument("-D", "--delete", "--delete-attr", action="store_true", help="forget the failures")
-    order.add_argument("-v", "--update", "--attr-value", choices=["0"], help=argparse.SUPPRESS)
+    p.add_root()
+    p.add_command("query", "-G", "--query", "--get-value", help="print the fail count")
+    p.add_command("delete", "-D", "--delete", "--delete-attr", help="forget the failures")
+    p.add_argument("-v", "--update", "--attr-value", help=HIDDEN)
+    p.add_argument("-l", "--lifetime", "-i", "--attr-id", help=HIDDEN)
     p.add_argument("-r", "--resource", "--resource-id", metavar="ID", required=True)
     p.add_argument("-N", "--node", "-U", "--uname", metavar="NODE", help="where (default: this node)")
     p.add_argument("-n", "--operation", metavar="NAME", help="of this operation only")
@@ -38,58 +40,75 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         options = parser().parse_args(argv)
     except SystemExit as ended:
-        return Exit.USAGE if ended.code else Exit.OK
-    if options.interval and not options.operation:
-        print(f"{PROGRAM}: --interval needs --operation", file=sys.stderr)
+        return exit_code_of(ended)
+    if options.update == "0":
+        options.command = "delete"
+    elif options.update is not None:
+        _warn("a fail count can only be reset to 0; ignoring --attr-value")
+    if options.command is None:
+        _warn("give a command: --query or --delete")
         return Exit.USAGE
+    if not options.operation:
+        options.interval = None
     from ha.cli.source.cib import SourceError
-    from ha.pe.model.document import CibError
     from ha.root import Root, RootError
 
     try:
         root = Root.choose(options.root)
         node = options.node or root.node_name()
-        if options.query:
+        if options.command == "query":
             return query(root, node, options)
         return forget(root, node, options)
     except SourceError as error:
-        print(f"{PROGRAM}: {error}", file=sys.stderr)
+        _warn(str(error))
         print(f"Error performing operation: {words(error.code)}", file=sys.stderr)
         return error.code
-    except (CibError, RootError) as error:
-        print(f"{PROGRAM}: {error}", file=sys.stderr)
+    except RootError as error:
+        _warn(str(error))
         return Exit.DATA_ERROR
 
 
-def query(root: Root, node: str, options: argparse.Namespace) -> int:
-    """The sum over all operations, or one operation's count; what never failed has 0."""
-    from lxml import etree
+def _warn(text: str) -> None:
+    print(printable(f"{PROGRAM}: {text}"), file=sys.stderr)
 
-    from ha.cib.language.scores import parse, readable
-    from ha.cli.source.cib import read_cib
+
+def query(root: Root, node: str, options: argparse.Namespace) -> int:
+    """Print the sum over all operations, or one operation's count. Without either, the old per-resource count holds."""
+    from ha.cib.language.scores import INFINITY, readable
     from ha.cli.source.durations import DurationError, parse_duration
 
-    prefix = f"fail-count-{options.resource}"
-    wanted = ""
+    counts = _fail_counts(root, node)
+    name = of_resource = f"fail-count-{options.resource}"
     if options.operation:
         try:
-            interval_ms = int(parse_duration(options.interval or "0") * 1000)
+            name += f"#{options.operation}_{round(parse_duration(options.interval or '0') * 1000)}"
         except DurationError as error:
-            print(f"{PROGRAM}: --interval: {error}", file=sys.stderr)
+            _warn(f"--interval: {error}")
             return Exit.USAGE
-        wanted = f"{prefix}#{options.operation}_{interval_ms}"
-    count = 0
-    cib = etree.fromstring(read_cib(root, PROGRAM))
-    for state in cib.iterfind("status/node_state"):
-        if state.get("uname") != node:
-            continue
-        for pair in state.iterfind("transient_attributes/instance_attributes/nvpair"):
-            name = pair.get("name", "")
-            if name == wanted or (not wanted and (name == prefix or name.startswith(f"{prefix}#"))):
-                count = min(count + (parse(pair.get("value", "")) or 0), 1_000_000)
-    shown = readable(count)
-    print(shown if options.quiet else f"scope=status  name={prefix} value={shown}")
+        count = counts.get(name, 0)
+    else:
+        count = sum(value for each, value in counts.items() if each.startswith(f"{of_resource}#"))
+    if not count and counts.get(of_resource):
+        name, count = of_resource, counts[of_resource]
+    shown = readable(min(count, INFINITY))
+    print(shown if options.quiet else printable(f"scope=status  name={name} value={shown}"))
     return Exit.OK
+
+
+def _fail_counts(root: Root, node: str) -> dict[str, int]:
+    """Return the node's fail counts by attribute name. An unknown node has none, as in Pacemaker."""
+    from ha.cib.language.scores import parse
+    from ha.cli.source.cib import SourceError, open_cib
+    from ha.cli.source.pairs import Pairs
+
+    try:
+        pairs = Pairs(open_cib(root, PROGRAM), "status", node).find()
+    except SourceError as error:
+        if error.code != Exit.NO_SUCH_OBJECT:
+            raise
+        _warn(str(error))
+        return {}
+    return {pair.name: parse(pair.value) or 0 for pair in pairs if pair.name.startswith("fail-count-")}
 
 
 def forget(root: Root, node: str, options: argparse.Namespace) -> int:

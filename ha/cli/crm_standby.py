@@ -4,25 +4,31 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
+import io
 from collections.abc import Sequence
 
-from ha import __version__
 from ha.cli.exit_codes import Exit
+from ha.cli.output.result import add_version
+from ha.cli.tool_options import HIDDEN, ToolParser, exit_code_of
 
 PROGRAM = "crm_standby"
 
 
 def parser() -> argparse.ArgumentParser:
-    p = argparse.ArgumentParser(prog=PROGRAM, description="Take a node out of service (standby), or back.")
-    p.add_argument("-$", "--version", action="version", version=f"crm_standby (Heartbeat) {__version__}")
-    p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
+    p = ToolParser(PROGRAM, "Take a node out of service (standby), or back.", usage_code=Exit.ERROR)
+    add_version(p)
+    p.add_root()
+    p.add_command("query", "-G", "--query", "--get-value", help="print whether it is in standby (the default)")
+    p.add_command("update", "-v", "--update", "--attr-value", metavar="on|off", nargs="?", const="on")
+    p.add_command("delete", "-D", "--delete", "--delete-attr", help="back into service")
     p.add_argument("-N", "--node", help="which node (default: this one)")
-    p.add_argument("-l", "--lifetime", choices=["reboot", "forever"], default="forever")
-    p.add_argument("-q", "--quiet", action="store_true")
-    order = p.add_mutually_exclusive_group()
-    order.add_argument("-v", "--update", metavar="on|off", nargs="?", const="on")
-    order.add_argument("-D", "--delete", action="store_true", help="back into service")
-    order.add_argument("-G", "--query", action="store_true", help="print whether it is in standby")
+    p.add_argument("-U", "--uname", dest="node", help=HIDDEN)
+    p.add_argument("-l", "--lifetime", type=str.lower, choices=["reboot", "forever", "status", "nodes"],
+                   metavar="reboot|forever", help="default: forever to set, both to query and delete")  # fmt: skip
+    p.add_argument("-i", "--id", "--attr-id", metavar="ID", help="the id of the nvpair")
+    p.add_argument("-q", "--quiet", "-Q", action="store_true", help="print the value alone")
+    p.add_argument("-V", "--verbose", action="count", default=0)
     return p
 
 
@@ -30,20 +36,26 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         options = parser().parse_args(argv)
     except SystemExit as ended:
-        return Exit.USAGE if ended.code else Exit.OK
+        return exit_code_of(ended)
+    if options.command == "update":
+        return _call(options, options.lifetime or "forever", f"--update={options.operand}")
+    if options.command == "delete":
+        if options.lifetime:
+            return _call(options, options.lifetime, "--delete")
+        return _call(options, "forever", "--delete") or _call(options, "reboot", "--delete")
+    lifetime = options.lifetime or ("reboot" if _lacks_permanent_value(options) else "forever")
+    return _call(options, lifetime, "--query", "--default=off")
+
+
+def _lacks_permanent_value(options: argparse.Namespace) -> bool:
+    """Any other failure of this query is reported by the query that follows."""
+    with contextlib.redirect_stderr(io.StringIO()):
+        return _call(options, "forever", "--query", "--output-as=none") == Exit.NO_SUCH_OBJECT
+
+
+def _call(options: argparse.Namespace, lifetime: str, *command: str) -> int:
     from ha.cli import crm_attribute
 
-    call = ["--name", "standby", "--lifetime", options.lifetime]
-    if options.root:
-        call += ["--root", options.root]
-    if options.node:
-        call += ["--node", options.node]
-    if options.quiet:
-        call.append("--quiet")
-    if options.delete:
-        call.append("--delete")
-    elif options.update:
-        call += ["--update", options.update]
-    else:
-        call += ["--query", "--default", "off"]
-    return crm_attribute.main(call, program=PROGRAM)
+    passed = [f"--{name}={value}" for name in ("root", "node", "id") if (value := getattr(options, name))]
+    quiet = ["--quiet"] if options.quiet else []
+    return crm_attribute.main(["--name=standby", f"--lifetime={lifetime}", *passed, *quiet, *command], program=PROGRAM)

@@ -8,14 +8,18 @@ with its --attr-value, are one change of the CIB.
 from __future__ import annotations
 
 import argparse
+import re
 import sys
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from ha.cib.language.values import is_true
 from ha.cli.exit_codes import Exit
 from ha.cli.output.result import add_version
 from ha.cli.output.xml_text import quoteattr
+from ha.cli.tool_options import HIDDEN, ToolParser, exit_code_of
+from ha.escaping import printable, printable_lines
 
 if TYPE_CHECKING:
     from lxml import etree
@@ -29,20 +33,11 @@ STATE_FIRST = ("granted", "standby", *DATES)
 """Attributes of a ticket that have a meaning of their own; others are the site's (booth's)."""
 
 GRANT_WARNING = """\
-This command cannot help you verify whether '{ticket}' has been already granted elsewhere.
-If you really want to grant '{ticket}' to this site now, and you know what you are doing,
-please specify --force."""
+If another site holds '{ticket}', its resources would run at both sites, and crm_ticket cannot check that.
+Make sure that no other site holds it, then repeat the command with --force."""
 REVOKE_WARNING = """\
-Revoking '{ticket}' can trigger the specified 'loss-policy'(s) relating to '{ticket}'.
-
-You can check that with:
-crm_ticket --ticket {ticket} --constraints
-
-Otherwise before revoking '{ticket}', you may want to make '{ticket}' standby with:
-crm_ticket --ticket {ticket} --standby
-
-If you really want to revoke '{ticket}' from this site now, and you know what you are doing,
-please specify --force."""
+Revoking '{ticket}' applies the loss-policy of its constraints, which may fence nodes.
+List them with --constraints, or stop the resources first with --standby. Then repeat the command with --force."""
 
 
 class TicketError(Exception):
@@ -58,25 +53,25 @@ class Change(argparse.Action):
     """Collects grants, attributes to set and to delete in the order of the command line."""
 
     def __call__(self, parser, namespace, values, option_string=None):  # type: ignore[no-untyped-def]
-        changes = namespace.changes or []
-        if self.dest == "attr_value":
-            if not changes or changes[-1][1] != "":
-                parser.error("--attr-value goes behind the --set-attr it belongs to")
-            changes[-1] = (changes[-1][0], values)
+        if self.dest in ("set_attr", "attr_value"):  # either may come first
+            setattr(namespace, self.dest, values)
+            if namespace.set_attr is None or namespace.attr_value is None:
+                return
+            made = (namespace.set_attr, namespace.attr_value)
+            namespace.set_attr = namespace.attr_value = None
         else:
-            fixed = {"grant": ("granted", "true"), "revoke": ("granted", "false"), "standby": ("standby", "true"),
-                     "activate": ("standby", "false"), "delete_attr": (values, None)}  # fmt: skip
-            changes.append(fixed.get(self.dest, (values, "")))
-        namespace.changes = changes
+            made = {"grant": ("granted", "true"), "revoke": ("granted", "false"), "standby": ("standby", "true"),
+                    "activate": ("standby", "false"), "delete_attr": (values, None)}[self.dest]  # fmt: skip
+        namespace.changes = [*(namespace.changes or ()), made]
 
 
 def parser() -> argparse.ArgumentParser:
-    p = argparse.ArgumentParser(prog=PROGRAM, description="Show and change the tickets of this site.")
+    p = ToolParser(PROGRAM, "Show and change the tickets of this site.",
+                   ("queries", "commands", "advanced", "additional", "deprecated"))  # fmt: skip
     add_version(p)
-    p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
+    p.add_root()
     p.set_defaults(changes=None)
     p.add_argument("-t", "--ticket", metavar="ID")
-    look = p.add_argument_group("look")
     for short, name, text in (
         ("-l", "info", "the tickets, each with its state"),
         ("-L", "details", "with all attributes"),
@@ -84,9 +79,11 @@ def parser() -> argparse.ArgumentParser:
         ("-q", "query-xml", "their XML"),
         ("-c", "constraints", "the constraints that depend on them"),
     ):
-        look.add_argument(short, f"--{name}", action="store_true", help=text)
-    look.add_argument("-G", "--get-attr", metavar="ATTRIBUTE", help="one attribute of --ticket")
-    look.add_argument("-d", "--default", metavar="VALUE", help="what --get-attr prints when there is none")
+        p.add_command(name, short, f"--{name}", help=text)
+    p.add_command("get-attr", "-G", "--get-attr", metavar="ATTRIBUTE", help="one attribute of --ticket")
+    p.add_command("cleanup", "-C", "--cleanup", help="forget the state of --ticket")
+    p.add_argument("-x", "--xml-file", help=HIDDEN)
+    p.add_argument("-d", "--default", metavar="VALUE", help="what --get-attr prints when there is none")
     change = p.add_argument_group("change --ticket")
     for short, name, text in (
         ("-g", "grant", "this site has it (needs --force)"),
@@ -95,13 +92,12 @@ def parser() -> argparse.ArgumentParser:
         ("-a", "activate", "the end of standby"),
     ):
         change.add_argument(short, f"--{name}", action=Change, nargs=0, help=text)
-    change.add_argument("-S", "--set-attr", action=Change, metavar="ATTRIBUTE", help="needs --attr-value behind it")
+    change.add_argument("-S", "--set-attr", action=Change, metavar="ATTRIBUTE", help="needs --attr-value")
     change.add_argument("-v", "--attr-value", action=Change, metavar="VALUE")
     change.add_argument("-D", "--delete-attr", action=Change, metavar="ATTRIBUTE")
-    change.add_argument("-C", "--cleanup", action="store_true", help="forget the ticket's state")
     change.add_argument("-f", "--force", action="store_true")
     for short, name in (("-n", "set-name"), ("-i", "nvpair")):
-        p.add_argument(short, f"--{name}", help=argparse.SUPPRESS)
+        p.add_argument(short, f"--{name}", help=HIDDEN)
     p.add_argument("-Q", "--quiet", action="store_true", help="the value alone (it always is)")
     p.add_argument("-V", "--verbose", action="count", default=0)
     return p
@@ -109,9 +105,9 @@ def parser() -> argparse.ArgumentParser:
 
 def main(argv: Sequence[str] | None = None) -> int:
     try:
-        options = parser().parse_args(_joined(sys.argv[1:] if argv is None else argv))
+        options = parser().parse_args(argv)
     except SystemExit as ended:
-        return Exit.USAGE if ended.code else Exit.OK
+        return exit_code_of(ended)
     from ha.cli.source.cib import SourceError, open_cib
     from ha.root import Root, RootError
 
@@ -119,62 +115,73 @@ def main(argv: Sequence[str] | None = None) -> int:
         _check(options)
         return carry_out(open_cib(Root.choose(options.root), PROGRAM), options, int(time.time()))
     except TicketError as error:
-        print(f"{PROGRAM}: {error}", file=sys.stderr)
+        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
         if error.advice:
-            print(error.advice)
+            print(printable_lines(error.advice))
         return error.code
     except SourceError as error:
-        print(f"{PROGRAM}: {error}", file=sys.stderr)
+        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
         return error.code
     except RootError as error:
-        print(f"{PROGRAM}: {error}", file=sys.stderr)
+        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
         return Exit.USAGE
 
 
-def _joined(argv: Sequence[str]) -> Iterator[str]:
-    """`-v -3` as `-v-3`: booth's values may be negative, which argparse would take for an option."""
-    words = iter(argv)
-    for word in words:
-        if word in ("-v", "--attr-value"):
-            value = next(words, None)
-            if value is None:
-                yield word
-            else:
-                yield f"-v{value}" if word == "-v" else f"{word}={value}"
-        else:
-            yield word
-
-
 def _check(options: argparse.Namespace) -> None:
-    for name, value in options.changes or ():
-        if value == "":
-            raise TicketError(Exit.USAGE, f"Must supply value with -v for -S {name}")
-    if (options.changes or options.get_attr or options.cleanup) and not options.ticket:
-        raise TicketError(Exit.USAGE, "Must supply ticket ID with -t")
-    look = (options.info, options.details, options.raw, options.query_xml, options.constraints)
-    if not (any(look) or options.changes or options.get_attr or options.cleanup):
-        raise TicketError(Exit.USAGE, "Must supply a command")
+    if options.set_attr is not None:
+        raise TicketError(Exit.USAGE, f"--set-attr {options.set_attr} needs --attr-value")
+    if options.attr_value is not None:
+        raise TicketError(Exit.USAGE, "--attr-value needs --set-attr")
+    for name, _ in options.changes or ():
+        if name == "id" or not re.fullmatch(r"[^\W\d][\w.-]*", name):
+            raise TicketError(Exit.USAGE, f"invalid attribute name {name!r}: expected an XML name other than id")
+    if not options.command and not options.changes:
+        raise TicketError(Exit.USAGE, "give a command, such as --info or --grant; see --help")
+    if (options.changes or options.command in ("get-attr", "cleanup")) and not options.ticket:
+        code = Exit.NO_SUCH_OBJECT if options.command == "get-attr" else Exit.USAGE
+        raise TicketError(code, "name the ticket with --ticket")
 
 
 def carry_out(cib: CibSource, options: argparse.Namespace, now: int) -> int:
-    from lxml import etree
-
-    root = etree.fromstring(cib.read(), etree.XMLParser(remove_blank_text=True, huge_tree=True, resolve_entities=False))
     if options.changes:
-        return change(cib, root, options, now)
-    if options.cleanup:
-        return cleanup(cib, root, options)
-    if options.get_attr:
+        return change(cib, _parsed(cib.read()), options, now)
+    if options.command == "cleanup":
+        return cleanup(cib, _parsed(cib.read()), options)
+    from ha.cli.source.cib import read_file
+
+    root = _parsed(read_file(options.xml_file) if options.xml_file else cib.read())
+    if options.command == "get-attr":
         return get_attribute(root, options)
-    if options.constraints:
-        found = [c for c in root.iterfind("configuration/constraints/rsc_ticket") if _meant(c.get("ticket"), options)]
-        print("Constraints XML:\n")
-        for constraint in found:
-            print(etree.tostring(constraint, encoding="unicode", with_tail=False))
-        return Exit.OK
-    if options.query_xml:
+    if options.command == "constraints":
+        return constraints(root, options)
+    if options.command == "query-xml":
         return query_xml(root, options)
     return listing(root, options)
+
+
+def _parsed(data: bytes) -> etree._Element:
+    from ha.cib.language.parse import parse
+    from ha.cib.language.refusal import Refusal
+
+    try:
+        return parse(data, comments=False)
+    except Refusal as refusal:
+        raise TicketError(refusal.rc, str(refusal)) from refusal
+
+
+def constraints(root: etree._Element, options: argparse.Namespace) -> int:
+    """Print one constraint bare, and several inside <xpath-query>."""
+    from lxml import etree
+
+    found = [c for c in root.iterfind("configuration/constraints/rsc_ticket") if _meant(c.get("ticket"), options)]
+    if not found:
+        raise TicketError(Exit.NO_SUCH_OBJECT, f"no constraint depends on {options.ticket or 'a ticket'}")
+    several = etree.Element("xpath-query")
+    several.extend(found)
+    print("Constraints XML:\n")
+    shown = found[0] if len(found) == 1 else several
+    print(etree.tostring(shown, encoding="unicode", with_tail=False, pretty_print=True), end="")
+    return Exit.OK
 
 
 def _meant(ticket: str | None, options: argparse.Namespace) -> bool:
@@ -196,14 +203,14 @@ def listing(root: etree._Element, options: argparse.Namespace) -> int:
     if options.ticket and not found:
         raise TicketError(Exit.NO_SUCH_OBJECT, f"No such ticket '{options.ticket}'")
     for ticket, state in found.items():
-        print(ticket if options.raw else _line(ticket, state, details=options.details))
+        print(ticket if options.command == "raw" else _line(ticket, state, details=options.command == "details"))
     return Exit.OK
 
 
 def _line(ticket: str, state: dict[str, str], *, details: bool) -> str:
-    granted = "granted" if state.get("granted") == "true" else "revoked"
-    standby = "[standby]" if state.get("standby") == "true" else ""
-    line = f"{ticket}\t{granted} {standby:<9}"
+    granted = "granted" if is_true(state.get("granted")) else "revoked"
+    standby = "[standby]" if is_true(state.get("standby")) else ""
+    line = f"{printable(ticket)}\t{granted} {standby:<9}"
     if not details:
         date = state.get("last-granted")
         return line if date is None else f"{line} last-granted={_shown('last-granted', date)}"
@@ -213,7 +220,7 @@ def _line(ticket: str, state: dict[str, str], *, details: bool) -> str:
 
 def _shown(name: str, value: str) -> str:
     digits = value.isascii() and value.isdigit() and len(value) <= 11
-    return f"'{time.ctime(int(value))}'" if name in DATES and digits else value
+    return f"'{time.ctime(int(value))}'" if name in DATES and digits else printable(value)
 
 
 def query_xml(root: etree._Element, options: argparse.Namespace) -> int:
@@ -235,7 +242,7 @@ def _literal(text: str) -> str:
 
 
 def get_attribute(root: etree._Element, options: argparse.Namespace) -> int:
-    value = states(root).get(options.ticket, {}).get(options.get_attr, options.default)
+    value = states(root).get(options.ticket, {}).get(options.operand, options.default)
     if value is None:
         return Exit.NO_SUCH_OBJECT
     print(value)
@@ -245,10 +252,10 @@ def get_attribute(root: etree._Element, options: argparse.Namespace) -> int:
 def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, now: int) -> int:
     """All changes of the call in one write. Granting and revoking by hand need --force."""
     state = states(root).get(options.ticket, {})
-    was_granted = state.get("granted") == "true"
+    was_granted = is_true(state.get("granted"))
     for name, value in options.changes:
         if name == "granted" and not options.force:
-            warning = GRANT_WARNING if value == "true" else REVOKE_WARNING
+            warning = GRANT_WARNING if is_true(value) else REVOKE_WARNING
             raise TicketError(
                 Exit.NO_PRIVILEGE, "Ticket modification not allowed", warning.format(ticket=options.ticket)
             )
@@ -256,15 +263,17 @@ def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, no
             state.pop(name, None)
         else:
             state[name] = value
-    if state.get("granted") == "true" and not was_granted:
+    if is_true(state.get("granted")) and not was_granted:
         state["last-granted"] = str(now)
     _replace(cib, root, options.ticket, state)
     return Exit.OK
 
 
 def cleanup(cib: CibSource, root: etree._Element, options: argparse.Namespace) -> int:
-    state = states(root).get(options.ticket, {})
-    if state.get("granted") == "true" and not options.force:
+    known = states(root)
+    if options.ticket not in known and not options.force:
+        raise TicketError(Exit.NO_SUCH_OBJECT, f"No such ticket '{options.ticket}'")
+    if is_true(known.get(options.ticket, {}).get("granted")) and not options.force:
         raise TicketError(
             Exit.NO_PRIVILEGE, "Ticket cleanup not allowed",
             f"Cleaning up '{options.ticket}' can trigger its loss-policy while it is granted: revoke it, or --force",
@@ -282,7 +291,7 @@ def _replace(cib: CibSource, root: etree._Element, ticket: str, state: dict[str,
     element = f"<ticket_state id={quoteattr(ticket)}{attributes}/>"
     if root.find(f"status/tickets/ticket_state[@id={_literal(ticket)}]") is not None:
         _write(cib, "replace", xml=element)
-    else:
+    elif state:
         _write(cib, "modify", xml=f"<status><tickets>{element}</tickets></status>")
 
 

@@ -14,7 +14,8 @@ from collections.abc import Sequence
 
 from ha import __version__
 from ha.cli.exit_codes import Exit
-from ha.cli.output.result import add_output_options, emit
+from ha.cli.output.result import emit
+from ha.cli.tool_options import ToolParser, exit_code_of
 
 PROGRAM = "pacemakerd"
 COMPATIBLE_VERSION = "2.1.5"
@@ -24,19 +25,17 @@ FEATURES = ("acls", "lsb-agents", "monotonic")
 
 
 def parser() -> argparse.ArgumentParser:
-    p = argparse.ArgumentParser(
-        prog=PROGRAM, description="Versions of the cluster manager, and stopping it. It is started as rmd, by init."
-    )
-    order = p.add_mutually_exclusive_group()
-    order.add_argument("-$", "--version", action="store_true", help="the release whose commands these are")
-    order.add_argument("-F", "--features", action="store_true", help="the version with what it supports")
-    order.add_argument("-S", "--shutdown", action="store_true", help="stop the cluster manager on this node in order")
+    p = ToolParser(PROGRAM, "Versions of the cluster manager, and stopping it. It is started as rmd, by init.",
+                   ("output",))  # fmt: skip
+    p.add_argument("-$", "--version", action="store_true", help="the release whose commands these are")
+    p.add_argument("-F", "--features", action="store_true", help="the version with what it supports")
+    p.add_argument("-S", "--shutdown", action="store_true", help="stop the cluster manager on this node in order")
     p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
     p.add_argument("-V", "--verbose", action="count", default=0)
     for short, name in (("-f", "foreground"), ("-s", "standby")):
         p.add_argument(short, f"--{name}", action="store_true", help=argparse.SUPPRESS)
     p.add_argument("-p", "--pid-file", help=argparse.SUPPRESS)
-    add_output_options(p, "text", "xml")
+    p.add_output()
     return p
 
 
@@ -45,7 +44,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         options = parser().parse_args(request)
     except SystemExit as ended:
-        return Exit.USAGE if ended.code else Exit.OK
+        return exit_code_of(ended)
     request = [PROGRAM, *request]
     build = f"heartbeat-{__version__}"
     if options.version:

@@ -8,18 +8,26 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import math
 import os
 import sys
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, NoReturn, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from ha import __version__
+from ha.cib.language.node_names import node_key
 from ha.cli.exit_codes import Exit, words
 from ha.cli.fencing.history import moment
+from ha.cli.output.xml_text import as_xml
+from ha.cli.source.durations import DurationError, parse_duration
+from ha.cli.tool_options import ToolParser
+from ha.escaping import printable, printable_lines
 
 if TYPE_CHECKING:
+    from subprocess import CompletedProcess
+
     from ha.machine import Message
     from ha.root import Root
     from ha.stonith.msg import FenceAction, FenceEvent, FencingStatus
@@ -51,22 +59,15 @@ class Refused(Exception):
         self.code = code
 
 
-class Parser(argparse.ArgumentParser):
-    def error(self, message: str) -> NoReturn:
-        self.print_usage(sys.stderr)
-        self.exit(Exit.USAGE, f"{self.prog}: {message}\n")
-
-
 def parser() -> argparse.ArgumentParser:
-    parser = Parser(prog=PROGRAM, description="Fence devices, fencing by hand, the history of fences.", add_help=False)
-    parser.add_argument("--help", "--help-all", "-?", action="help", help="show this help")
-    for part in ("output", "definition", "queries", "fence", "additional"):
-        parser.add_argument(f"--help-{part}", action="help", help=argparse.SUPPRESS)
+    parser = ToolParser(PROGRAM, "Fence devices, fencing by hand, the history of fences.",
+                        ("output", "definition", "queries", "fence", "additional"), add_help=False)  # fmt: skip
+    parser.add_argument("--help", action="help", help="show this help")
     parser.add_argument("--version", "-$", action="version", version=f"Heartbeat {__version__}")
-    parser.add_argument("--root", help="the node's root directory (default: HA_ROOT, else the machine's own)")
+    parser.add_root()
     queries = parser.add_argument_group("queries")
     queries.add_argument("-L", "--list-registered", action="store_true", help="all devices of the configuration")
-    queries.add_argument("-l", "--list", metavar="HOST", help="devices that can fence HOST")
+    queries.add_argument("-l", "--list", metavar="HOST", type=node_key, help="devices that can fence HOST")
     queries.add_argument("-s", "--list-targets", metavar="DEVICE", help="nodes that DEVICE can fence")
     queries.add_argument("-Q", "--query", metavar="DEVICE", help="try DEVICE from this node, harmlessly")
     queries.add_argument("-I", "--list-installed", action="store_true", help="fence agents on this machine")
@@ -75,10 +76,10 @@ def parser() -> argparse.ArgumentParser:
     queries.add_argument("-h", "--last", metavar="NODE", help="when NODE was last fenced")
     queries.add_argument("-K", "--validate", action="store_true", help="check a device's options; needs --agent")
     fencing = parser.add_argument_group("fencing")
-    fencing.add_argument("-F", "--fence", metavar="HOST", help="cut the power of HOST")
-    fencing.add_argument("-B", "--reboot", metavar="HOST", help="power-cycle HOST")
-    fencing.add_argument("-U", "--unfence", metavar="HOST", help="switch HOST on")
-    fencing.add_argument("-C", "--confirm", metavar="HOST", help="vouch that HOST is down")
+    fencing.add_argument("-F", "--fence", metavar="HOST", type=node_key, help="cut the power of HOST")
+    fencing.add_argument("-B", "--reboot", metavar="HOST", type=node_key, help="power-cycle HOST")
+    fencing.add_argument("-U", "--unfence", metavar="HOST", type=node_key, help="switch HOST on")
+    fencing.add_argument("-C", "--confirm", metavar="HOST", type=node_key, help="vouch that HOST is down")
     definition = parser.add_argument_group(
         "definition", "Devices and levels are part of the configuration; these refuse and say which command changes it."
     )
@@ -96,22 +97,29 @@ def parser() -> argparse.ArgumentParser:
     more.add_argument("-c", "--cleanup", action="store_true", help="with --history: forget it")
     more.add_argument("-b", "--broadcast", action="store_true", help="no effect: every node knows the whole history")
     more.add_argument("-t", "--timeout", type=_seconds, default=DEFAULT_TIMEOUT_S, help="seconds (default 120)")
-    more.add_argument("-y", "--delay", type=_seconds, default=0, help="seconds before a fence begins")
+    more.add_argument("-y", "--delay", type=_delay, default=0, help="seconds before a fence begins")
     more.add_argument("--tolerance", type=_seconds, default=0, help="do nothing if done in the last so many seconds")
     more.add_argument("-T", "--tag", default="", help="names who asks, in logs and history")
-    more.add_argument("-n", "--as-node-id", action="store_true", help=argparse.SUPPRESS)
+    more.add_argument("-n", "--as-node-id", action="store_true", help="with --last: NODE is an id")
     more.add_argument("-q", "--quiet", action="store_true", help="print values only")
     more.add_argument("-V", "--verbose", action="count", default=0, help="more detail")
-    more.add_argument("--output-as", choices=("text", "xml", "none"), default="text")
-    more.add_argument("--output-to", metavar="FILE", default="-", help='"-" is standard output')
+    parser.add_output()
     return parser
 
 
 def _seconds(text: str) -> int:
-    number = text[:-1] if text.endswith("s") else text
-    if not number.isascii() or not number.isdigit() or int(number) > MAX_TIMEOUT_S:
-        raise argparse.ArgumentTypeError(f"{text!r} is no number of seconds up to {MAX_TIMEOUT_S}")
-    return int(number)
+    try:
+        seconds = parse_duration(text)
+    except DurationError as error:
+        raise argparse.ArgumentTypeError(f"invalid duration {text!r}: {error}") from error
+    if seconds > MAX_TIMEOUT_S:
+        raise argparse.ArgumentTypeError(f"invalid duration {text!r}: the limit is {MAX_TIMEOUT_S} s")
+    return math.ceil(seconds)
+
+
+def _delay(text: str) -> int:
+    """Pacemaker's -1 asks for no delay at all. The delays that devices configure still apply here."""
+    return 0 if text == "-1" else _seconds(text)
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -148,7 +156,7 @@ def _run(options: argparse.Namespace, argv: Sequence[str] | None) -> int:
     if result is not None:
         print(result.finish(code, words(code), [error] if error else []), end="")
     elif error:
-        print(f"{PROGRAM}: {error}", file=sys.stderr)
+        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
     return code
 
 
@@ -249,7 +257,7 @@ class _Command:
         from ha.stonith.msg import Devices, ListDevices
 
         answer = self._ask(Devices, lambda number: ListDevices(request_id=number, target=target))
-        self._print_list(answer.devices, "fence device")
+        self._print_list(answer.devices, "fence device", "Registered fence devices", "device")
         return Exit.OK
 
     def _targets(self, device: str) -> int:
@@ -262,7 +270,7 @@ class _Command:
         if device not in known(""):
             raise Refused(Exit.NO_SUCH_OBJECT, f"there is no fence device {device}")
         nodes = [node.node for node in self._status().nodes]
-        self._print_list([node for node in nodes if device in known(node)], "fence target")
+        self._print_list([node for node in nodes if device in known(node)], "fence target", "Fence Targets")
         return Exit.OK
 
     def _status(self) -> FencingStatus:
@@ -297,22 +305,39 @@ class _Command:
         from ha.stonith.io.plugins import list_external
 
         agents = list_agents(AgentPlaces.choose(self.root).fence, prefix="fence_")
-        self._print_list([*agents, *list_external(self.root)], "fence device")
+        self._print_list([*agents, *list_external(self.root)], "fence device", "Installed fence devices", "device")
         return Exit.OK
 
-    def _print_list(self, names: Sequence[str], what: str) -> None:
+    def _print_list(self, names: Sequence[str], what: str, title: str, item: str = "") -> None:
         for name in names:
-            self.say(name if self.options.quiet else f" {name}")
+            self.say(name if self.options.quiet else f" {printable(name)}")
         if not self.options.quiet:
             self.say(f"{len(names) or 'No'} {what}{'' if len(names) == 1 else 's'} found")
         if self.xml is not None:
             from lxml import etree
 
-            listed = etree.SubElement(self.xml.root, "list", {"name": f"{what}s", "count": str(len(names))})
+            listed = etree.SubElement(self.xml.root, "list", {"name": title, "count": str(len(names))})
             for name in names:
-                etree.SubElement(listed, "item").text = name
+                etree.SubElement(listed, "item", {"name": item} if item else {}).text = name
 
     def _metadata(self) -> int:
+        from ha.ipc.client import NotConnected
+
+        try:
+            xml = self._metadata_from_executor()
+        except NotConnected:
+            done = self._run_agent(["action=metadata"])
+            if done.returncode != 0:
+                raise Refused(Exit.ERROR, f"{self.options.agent}: metadata failed: {done.stderr.strip()}") from None
+            xml = done.stdout
+        self.say(xml.rstrip("\n"))
+        if self.xml is not None:
+            from lxml import etree
+
+            etree.SubElement(self.xml.root, "metadata").text = as_xml(xml)
+        return Exit.OK
+
+    def _metadata_from_executor(self) -> str:
         from ha.lrm.msg import GetMetadata, Metadata
 
         agent = self.options.agent
@@ -323,15 +348,10 @@ class _Command:
         )
         if answer.rc != 0:
             raise Refused(Exit.NOT_INSTALLED if answer.rc == 5 else Exit.ERROR, f"{agent}: {answer.reason}")
-        self.say(answer.xml.rstrip("\n"))
-        if self.xml is not None:
-            from lxml import etree
+        return answer.xml
 
-            etree.SubElement(self.xml.root, "metadata").text = answer.xml
-        return Exit.OK
-
-    def _validate(self) -> int:
-        """By the agent itself, here and now: it needs no cluster."""
+    def _run_agent(self, lines: Sequence[str]) -> CompletedProcess[str]:
+        """Run the fence agent with these lines as its input. This needs no cluster."""
         import subprocess
 
         from ha.runner.places import AgentPlaces, agent_environment, find
@@ -340,24 +360,27 @@ class _Command:
         path = find(AgentPlaces.choose(self.root).fence, agent)
         if path is None:
             raise Refused(Exit.NOT_INSTALLED, f"there is no fence agent {agent} on this machine")
+        try:
+            return subprocess.run(
+                [str(path)], input="\n".join([*lines, ""]), capture_output=True, text=True, errors="replace",
+                check=False, timeout=VALIDATE_TIMEOUT_S, env=agent_environment(self.root, self.root.node_name()),
+            )  # fmt: skip
+        except subprocess.TimeoutExpired as error:
+            raise Refused(Exit.TIMEOUT, f"{agent} did not answer within {VALIDATE_TIMEOUT_S} s") from error
+
+    def _validate(self) -> int:
+        agent = self.options.agent
         asked = self.options.option + [
             f"{name}={os.environ.get(f'OCF_RESKEY_{name}', '')}" for name in self.options.env_option
         ]
         given = [option for option in asked if "=" in option and "\n" not in option]
         if given != asked:
             raise Refused(Exit.USAGE, "--option takes NAME=VALUE, of one line")
-        lines = "\n".join(["action=validate-all", *given, ""])
-        try:
-            done = subprocess.run(
-                [str(path)], input=lines, capture_output=True, text=True, errors="replace", check=False,
-                timeout=VALIDATE_TIMEOUT_S, env=agent_environment(self.root, self.root.node_name()),
-            )  # fmt: skip
-        except subprocess.TimeoutExpired as error:
-            raise Refused(Exit.TIMEOUT, f"{agent} did not answer within {VALIDATE_TIMEOUT_S} s") from error
+        done = self._run_agent(["action=validate-all", *given])
         valid = done.returncode == 0
         if not self.options.quiet:
             self.say(f"Validation of {agent} {'succeeded' if valid else 'failed'}")
-            self.say((done.stdout + done.stderr).rstrip("\n"))
+            self.say(printable_lines(done.stdout + done.stderr).rstrip("\n"))
         if self.xml is not None:
             _validation(self.xml.root, agent, valid, done)
         return Exit.OK if valid else Exit.ERROR
@@ -367,7 +390,7 @@ class _Command:
     def _events(self, target: str, *, forget: bool = False) -> list[FenceEvent]:
         from ha.stonith.msg import FenceHistory, ForgetFenceHistory, GetFenceHistory
 
-        node = "" if target == "*" else target.lower()
+        node = "" if target == "*" else node_key(target)
         kind = ForgetFenceHistory if forget else GetFenceHistory
         answer = self._ask(FenceHistory, lambda number: kind(request_id=number, target=node))
         return answer.events
@@ -385,19 +408,36 @@ class _Command:
                 self.say(str(event.at_s))
             return Exit.OK
         for event in events:
-            self.say(_sentence(event))
+            self.say(printable(_sentence(event)))
         self.say(f"{len(events) or 'No'} event{'' if len(events) == 1 else 's'} found")
         if self.xml is not None:
             _events_as_xml(self.xml.root, events)
         return Exit.OK
 
     def _last(self, target: str) -> int:
-        done = [event for event in self._events(target) if event.state == "success" and event.action != "on"]
+        name = self._name_for_id(target) if self.options.as_node_id else target
+        done = [event for event in self._events(name) if event.state == "success" and event.action != "on"]
         if not done:
-            self.say(f"Node {target} has never been fenced")
+            self.say(printable(f"Node {target} has never been fenced"))
             return Exit.OK
-        self.say(f"Node {target} last fenced at: {moment(done[-1].at_s)}")
+        self.say(printable(f"Node {target} last fenced at: {moment(done[-1].at_s)}"))
+        if self.xml is not None:
+            from lxml import etree
+
+            etree.SubElement(self.xml.root, "last-fenced", target=target, when=moment(done[-1].at_s))
         return Exit.OK
+
+    def _name_for_id(self, node_id: str) -> str:
+        from ha.cli.source.cib import SourceError, open_cib
+        from ha.cli.source.nodes import node_entries
+
+        try:
+            names = {node.id: node.name for node in node_entries(open_cib(self.root, PROGRAM))}
+        except SourceError as error:
+            raise Refused(error.code, str(error)) from error
+        if node_id not in names:
+            raise Refused(Exit.NO_SUCH_OBJECT, f"no node has the id {node_id} (crm_node -l lists them)")
+        return names[node_id]
 
 
 def _sentence(event: FenceEvent) -> str:

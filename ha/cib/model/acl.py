@@ -29,6 +29,7 @@ from msgspec import Struct
 
 from ha.cib.language.parse import describe, line_of
 from ha.cib.language.refusal import Rc, Refusal
+from ha.cib.language.values import is_true
 from ha.cib.model import acl_xpath
 from ha.cib.model.document import attributes_of
 from ha.cib.model.query import select
@@ -37,7 +38,6 @@ from ha.cib.model.sections import SECTIONS
 Right = Literal["", "read", "write", "deny"]
 _STRENGTH: dict[str, int] = {"": 0, "read": 1, "write": 2, "deny": 3}
 _switches = etree.XPath("configuration/crm_config//nvpair[@name='enable-acl']/@value", smart_strings=False)
-_TRUE = ("true", "on", "yes", "y", "1")
 _PLACES = {*SECTIONS, "cluster_property_set", "instance_attributes", "meta_attributes", "utilization"} - {"acls"}
 _COUNTED = ("epoch", "num_updates")
 """Attributes of <cib> that every change raises."""
@@ -56,7 +56,7 @@ WORKER = User(privileged=True)
 
 def is_judged(root: etree._Element, user: User) -> bool:
     """Whether ACLs are on and this user is one of those they are for."""
-    return not user.privileged and any(value.lower() in _TRUE for value in cast("list[str]", _switches(root)))
+    return not user.privileged and any(is_true(value) for value in cast("list[str]", _switches(root)))
 
 
 def breaches(root: etree._Element, line: Callable[[etree._Element], int] = line_of) -> dict[tuple[str, str], Refusal]:
@@ -94,6 +94,9 @@ class Permissions:
             above = element.getparent()
             inherited: Right = "" if above is None else self._rights[above]
             self._rights[element] = chosen.get(element, inherited)
+
+    def right_on(self, element: etree._Element) -> Right:
+        return self._rights[element]
 
     def may_see(self, element: etree._Element) -> bool:
         return self._rights.get(element, "read") in ("read", "write")

@@ -19,13 +19,22 @@ ANSWER_TIMEOUT_MS = 500
 
 
 def told_waits(root: Root) -> list[str]:
-    """Lines under a heading. None where the DC is idle or does not answer, or a file is looked at instead."""
+    """Return the lines of `wait_lines` for the DC's present state."""
+    return wait_lines(dc_state(root))
+
+
+def dc_state(root: Root) -> object | None:
+    """Return the DC's State, or None if it does not answer or a file is read instead."""
     if chosen_file() is not None:
-        return []
+        return None
     try:
         with connect(root, "crmd", "ha", ANSWER_TIMEOUT_MS) as crmd:
-            state = crmd.ask(GetState(request_id=crmd.new_request_id(), node="dc"), ANSWER_TIMEOUT_MS)
+            return crmd.ask(GetState(request_id=crmd.new_request_id(), node="dc"), ANSWER_TIMEOUT_MS)
     except NotConnected:
-        return []
+        return None
+
+
+def wait_lines(state: object | None) -> list[str]:
+    """Return what the DC waits for, under a heading. An idle DC gives no lines."""
     waits = getattr(state, "waits", ())  # the crmd may be of an older release
     return ["", "The DC is waiting:", *(f"  - {wait}" for wait in waits)] if waits else []

@@ -3,17 +3,18 @@
 
 from __future__ import annotations
 
+import contextlib
+
 import pytest
 
 from ha.cli import attrd_updater, crm_attribute
 
 
-def test_attributes_are_of_the_node_whatever_its_host_is_called(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_attrd_gets_the_node_in_lower_case(monkeypatch: pytest.MonkeyPatch) -> None:
     assert attrd_updater.parser().parse_args(["-n", "x", "-U", "1", "-N", "Alpha"]).node == "alpha"
     nodes: list[str] = []
-    monkeypatch.setattr(crm_attribute, "open_cib", lambda *arguments: None)
-    monkeypatch.setattr(crm_attribute, "carry_out", lambda root, cib, place, options: nodes.append(place.node) or 0)
-    for file in ("", "pacemakers.xml"):
-        monkeypatch.setenv("CIB_file", file)
-        assert crm_attribute.main(["-N", "Alpha", "-l", "reboot", "-n", "x", "-v", "1"]) == 0
-    assert nodes == ["alpha", "Alpha"]
+    monkeypatch.delenv("CIB_file", raising=False)
+    monkeypatch.setattr(crm_attribute, "connect", lambda *arguments: contextlib.nullcontext())
+    monkeypatch.setattr(crm_attribute, "_change_transient", lambda attrd, node, options: nodes.append(node))
+    assert crm_attribute.main(["-N", "Alpha", "-l", "reboot", "-n", "x", "-v", "1"]) == 0
+    assert nodes == ["alpha"]

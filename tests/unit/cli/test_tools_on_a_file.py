@@ -181,7 +181,13 @@ def test_move_writes_the_constraint_that_clients_expect_and_clear_drops_it(cib: 
     assert run(crm_resource, "--move -r web -N n2") == 0
     found = etree.parse(cib).find(".//rsc_location")
     assert found is not None
-    assert dict(found.attrib) == {"id": "cli-prefer-web", "rsc": "web", "node": "n2", "score": "INFINITY"}
+    assert dict(found.attrib) == {
+        "id": "cli-prefer-web",
+        "role": "Started",
+        "rsc": "web",
+        "node": "n2",
+        "score": "INFINITY",
+    }
     assert run(crm_resource, "--clear -r web") == 0
     assert etree.parse(cib).find(".//rsc_location") is None
 
@@ -195,7 +201,7 @@ def test_an_order_takes_back_only_what_stands_against_it(cib: Path) -> None:
     assert run(crm_resource, "--ban -r web -N n1") == 0
     assert run(crm_resource, "--move -r web -N n2") == 0
     assert set(constraints(cib)) == {"cli-ban-web-on-n1", "cli-prefer-web"}
-    assert run(crm_resource, "--move -r web -N n1 --lifetime P1M") == 2
+    assert run(crm_resource, "--move -r web -N n1 --lifetime soon") == 64
     assert set(constraints(cib)) == {"cli-ban-web-on-n1", "cli-prefer-web"}, "a mistake changes nothing"
     assert run(crm_resource, "--move -r web -N n1") == 0
     assert set(constraints(cib)) == {"cli-prefer-web"}
@@ -272,7 +278,7 @@ def test_ban_with_a_lifetime_is_a_rule_that_ends(cib: Path) -> None:
         ("--move -r absent -N n1", 105),
         ("--move -r web -N absent", 105),
         ("--move -r web", 64),
-        ("--ban -r web -N n1 --lifetime soon", 2),
+        ("--ban -r web -N n1 --lifetime soon", 64),
         ("--locate", 64),
         ("--locate -r web", 0),
         ("--move --ban -r web -N n1", 64),
@@ -497,11 +503,11 @@ def agent(cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         ("--force-check -r web", 7, "returned 7 (not running)\nmonitor of web with joy in 20000 ms\n"),
         ("--force-check -r web -T 5s", 7, "returned 7 (not running)\nmonitor of web with joy in 5000 ms\n"),
         ("--force-check -r many", 7, "returned 7 (not running)\nmonitor of many with joy in 20000 ms\n"),
-        ("--force-check -r cl", 3, ""),
+        ("--force-check -r cl", 7, ""),
         ("--force-check -r db", 5, ""),
         ("--force-check -r absent", 105, ""),
         ("--force-check", 64, ""),
-        ("--force-promote -r web -T 1s", 124, ""),
+        ("--force-promote -r web -T 1s", 1, ""),
         ("--force-demote -r web", 1, ""),
         ("--force-check -r web -T nonsense", 2, ""),
     ],
