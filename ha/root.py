@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 MAX_NODE_NAME_LENGTH = 100  # heartbeat's own limit
+MAX_NODEINFO_BYTES = 64 * 1024
 NAME_IN_USE = "node"
 """In the run directory: what the node is called until rmd ends."""
 # A unix socket's path must fit sun_path (108 bytes with the NUL, unix(7)); the longest name below the root is
@@ -126,7 +127,7 @@ class Root:
         return f"/ha-{os.fsencode(self.prefix or '/').hex()}-{name}"
 
     def node_name(self, *, anew: bool = False) -> str:
-        """The first line of nodeinfo if there is one, else the host's name; lower case, as in ha.cf. A node that runs
+        """The name in nodeinfo if there is one, else the host's name; lower case, as in ha.cf. A node that runs
         keeps the name with which it has begun, whatever becomes of the host's (DHCP, hostnamectl), unless `anew`.
 
         Source: Heartbeat 3.0.6, /etc/ha.d/nodeinfo. Raises RootError for a name that is unreadable, empty or long.
@@ -135,8 +136,7 @@ class Root:
         name = os.uname().nodename
         for path in (nodeinfo,) if anew else (f"{self.prefix}/run/heartbeat/{NAME_IN_USE}", nodeinfo):
             try:
-                with open(path, encoding="utf-8") as file:
-                    name = file.readline().strip()
+                name = _read_name(path)
                 break
             except FileNotFoundError:
                 continue
@@ -157,6 +157,22 @@ class Root:
             return (self.run_dir / "boot_id").read_text(encoding="ascii").strip()
         except FileNotFoundError:
             return kernel_boot_id()
+
+
+def _read_name(path: str) -> str:
+    """Return the first line of a file that is neither empty nor a comment. Raises OSError, RootError."""
+    with open(path, "rb") as file:
+        data = file.read(MAX_NODEINFO_BYTES + 1)
+    if data.isascii() and b"\0" not in data and b"\r" not in data and len(data) <= MAX_NODEINFO_BYTES:
+        text = data.decode()  # every command comes here, and the usual file needs no import
+    else:
+        from ha.saved_text import ConfigError, decoded
+
+        try:
+            text = decoded(data, path, MAX_NODEINFO_BYTES)
+        except ConfigError as error:
+            raise RootError(str(error)) from error
+    return next(filter(None, (line.partition("#")[0].strip() for line in text.split("\n"))), "")
 
 
 def kernel_boot_id() -> str:

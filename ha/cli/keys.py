@@ -138,7 +138,7 @@ def _load(root: Root) -> AuthKeys:
 def _write(path: Path, made: AuthKeys) -> None:
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
-        whole_file.replace(path, (HEADER + render(made)).encode())
+        whole_file.replace(path, (HEADER + render(made)).encode("utf-8", "surrogateescape"))
     except OSError as error:
         _fail(f"{path}: {error.strerror}", Exit.CANNOT_CREATE)
 

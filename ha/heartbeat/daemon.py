@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Mapping
 
 # Loaded into rmd's image, from which this worker is forked: loading it at each restart would take longer than half of
 # a short deadtime.
@@ -12,8 +13,8 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM, ChaCha20Poly1305
 from msgspec.structs import replace
 
 from ha.heartbeat.core import build
-from ha.heartbeat.io import identity
-from ha.heartbeat.io.config import load, load_authkeys, numeric_apiauth
+from ha.heartbeat.io import cut_keys, host_names, identity
+from ha.heartbeat.io.config import load_as_member, load_authkeys, numeric_apiauth, read_key_file
 from ha.heartbeat.io.keyfile import KeyFile
 from ha.heartbeat.io.media import Media
 from ha.heartbeat.io.realtime import Punctual
@@ -21,6 +22,7 @@ from ha.heartbeat.io.register import Register
 from ha.heartbeat.io.reload import Reload
 from ha.heartbeat.io.udp import is_own_line
 from ha.heartbeat.model import AuthKeysError, HaCf, HaCfError
+from ha.heartbeat.model.addresses import is_host_name
 from ha.ipc.journal import Journal
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root
@@ -37,13 +39,16 @@ for _method in (AESGCM, ChaCha20Poly1305):
 def main(root: Root) -> int:
     """Runs until SIGTERM. Exit status 78 (EX_CONFIG) when the configuration cannot be used: the log says why."""
     node = root.node_name()
-    identity.share(root)
     try:
-        ha_cf, keys = _of_this_node(load(root), node), load_authkeys(root)
+        written = load_as_member(root)
+        addresses = host_names.resolve(root, written, update_cache=True)
+        ha_cf, keys = _of_this_node(written, addresses), load_authkeys(root)
+        _record_cut_keys(root)
     except (HaCfError, AuthKeysError) as error:
         print(f"heartbeat: {error}", file=sys.stderr)
         Journal("heartbeat", node, root).write("critical", str(error), boot_time_ms())
         return os.EX_CONFIG
+    identity.share(root)
     boot, pair = root.boot_id(), os.environ.get(PAIR_VARIABLE, "")
     machine = build(node=node, ha_cf=ha_cf, keys=keys, boot_id=boot, pair_id=pair, watch_keys=True)
     settings = {"node": node, "ha_cf": ha_cf, "keys": keys, "boot_id": boot, "pair_id": pair, "watch_keys": True}
@@ -52,25 +57,45 @@ def main(root: Root) -> int:
         Media([*ha_cf.media, *(medium for ping in ha_cf.ping for medium in ping.media())]),
         Register(root),
         KeyFile(root),
-        Reload(lambda: _of_this_node(load(root), node)),
+        Reload(lambda: _of_this_node(load_as_member(root), addresses)),
     ]
     return run_worker("heartbeat", machine, root=root, adapters=adapters, beat=_beat(ha_cf), settings=settings)
 
 
 def check(root: Root) -> None:
-    """Whether `main` could begin now. Raises HaCfError, AuthKeysError."""
-    _of_this_node(load(root), root.node_name())
-    load_authkeys(root)
+    """Raise HaCfError with every reason, in ha.cf or authkeys, why `main` could not start."""
+    problems = []
+    for read in (lambda: host_names.resolve(root, load_as_member(root)), lambda: load_authkeys(root)):
+        try:
+            read()
+        except (HaCfError, AuthKeysError) as error:
+            problems.append(str(error))
+    if problems:
+        raise HaCfError(tuple(problems))
 
 
-def _of_this_node(ha_cf: HaCf, node: str) -> HaCf:
-    """Without the lines that name this very host. Raises HaCfError when this node is not in the cluster."""
-    if node not in ha_cf.nodes and ha_cf.autojoin != "any":
-        raise HaCfError(
-            (f"this node calls itself {node}, which is none of the nodes of ha.cf: {', '.join(ha_cf.nodes)}",)
-        )
-    others = tuple(medium for medium in ha_cf.media if not is_own_line(medium))
-    return replace(ha_cf, media=others, apiauth=numeric_apiauth(ha_cf.apiauth))
+def _record_cut_keys(root: Root) -> None:
+    """Raises AuthKeysError if the next start could read the keys differently for want of the record."""
+    content = read_key_file(root)
+    try:
+        cut_keys.record(root, content)
+    except OSError as error:
+        problem = f"cannot write {root.state('heartbeat') / cut_keys.RECORD}: {error.strerror}"
+        if content.cut and load_authkeys(root) == content.keys:
+            raise AuthKeysError(problem) from error
+        print(f"heartbeat: {problem}; trying again at the next start", file=sys.stderr)
+
+
+def _of_this_node(written: HaCf, addresses: Mapping[host_names.Host, str]) -> HaCf:
+    """Return ha.cf with these addresses for its host names, and without the lines that name this very host."""
+    ha_cf = host_names.with_addresses(written, addresses)
+    others = (
+        medium
+        for line, medium in zip(written.media, ha_cf.media, strict=True)
+        # A name that is new at a reload stays unresolved: changed media need a restart anyway.
+        if is_host_name(medium.address) or not (is_own_line(medium) or host_names.is_own_name(line, medium))
+    )
+    return replace(ha_cf, media=tuple(dict.fromkeys(others)), apiauth=numeric_apiauth(ha_cf.apiauth))
 
 
 def _beat(ha_cf: HaCf) -> BeatTimes:

@@ -39,6 +39,11 @@ def main(root: Root) -> int:
     )
 
 
+def check(root: Root) -> None:
+    """Raise ConfigError if `main` could not start."""
+    read_settings(root)
+
+
 def targets(root: Root, settings: Settings) -> dict[Target, File | Syslog]:
     found: dict[Target, File | Syslog] = {}
     if settings.logfile:

@@ -14,6 +14,7 @@ import msgspec
 from msgspec.structs import replace
 
 from ha.directives import ConfigError, absolute_path, directives
+from ha.escaping import printable
 from ha.logd.msg import Record
 from ha.machine import Level
 
@@ -55,7 +56,7 @@ _UNUSED_OF_LOGD_CF = frozenset({"entity", "syslogprefix", "useapphbd", "sendqlen
 
 def read_ha_cf(text: str, source: str, settings: Settings) -> Settings:
     """The directives of the log; all others are heartbeat's to judge. Raises ConfigError."""
-    for directive in directives(text, source):
+    for directive in (line.last_word for line in directives(text, source) if line.value):
         value, where = directive.value, directive.where
         match directive.name:
             case "logfile":
@@ -67,7 +68,7 @@ def read_ha_cf(text: str, source: str, settings: Settings) -> Settings:
             case "logformat":
                 settings = replace(settings, format=log_format(value, where))
             case "debug":
-                settings = replace(settings, level="info" if value == "0" else "debug")
+                settings = replace(settings, level="debug" if value.lstrip("+-0")[:1].isdigit() else "info")
     return settings
 
 
@@ -94,17 +95,20 @@ def read_logd_cf(text: str, source: str, settings: Settings) -> Settings:
 
 
 def _facility(value: str, where: str) -> str:
-    if value == "none":
+    name = value.lower()
+    if name == "none":
         return ""
-    if value not in FACILITIES:
+    if name not in FACILITIES:
         raise ConfigError(f"{where}: logfacility is none or one of {', '.join(FACILITIES)}, not {value!r}")
-    return value
+    return name
 
 
 def log_format(value: str, where: str) -> Format:
-    match value:
-        case "text" | "json":
-            return value
+    match value.lower():
+        case "text":
+            return "text"
+        case "json":
+            return "json"
     raise ConfigError(f"{where}: the log's format is text or json, not {value!r}")
 
 
@@ -150,13 +154,6 @@ def syslog_line(record: Record, facility: str) -> str:
     priority = FACILITIES[facility] * 8 + SEVERITY[record.level]
     name = printable(record.module)[:MAX_NAME_CHARACTERS]
     return f"<{priority}>ha-{name}[{record.pid}]: {record.level}: {shortened(printable(record.text))}"
-
-
-def printable(text: str) -> str:
-    """A log line must not forge another, nor reach the terminal of who reads it."""
-    if text.isprintable():
-        return text
-    return "".join(c if c.isprintable() else c.encode("unicode_escape").decode("ascii") for c in text)
 
 
 def shortened(text: str) -> str:

@@ -51,6 +51,19 @@ READY_TIMEOUT_S = 30
 
 def main_cli(arguments: Sequence[str] | None = None) -> int:
     try:
+        try:
+            return _run(arguments)
+        finally:
+            if sys.stdout is not None:  # None if the caller has closed it
+                sys.stdout.flush()
+    except BrokenPipeError:
+        # The reader has gone. Python flushes once more at exit, and would report the same error then.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
+        return 128 + signal.SIGPIPE
+
+
+def _run(arguments: Sequence[str] | None) -> int:
+    try:
         options = parser().parse_args(arguments)
         root = Root.choose(options.root)
         os.environ["HA_ROOT"] = root.prefix
@@ -74,7 +87,7 @@ def main_cli(arguments: Sequence[str] | None = None) -> int:
         print(f"rmd: configuration: {error}", file=sys.stderr)
         return EXIT_CONFIG
     except BrokenPipeError:
-        return 128 + signal.SIGPIPE  # whoever read us has seen enough
+        raise
     except OSError as error:
         print(f"rmd: {error.filename or 'system'}: {error.strerror}", file=sys.stderr)
         return EXIT_FAILED

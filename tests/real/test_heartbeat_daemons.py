@@ -364,7 +364,7 @@ def test_a_medium_that_cannot_be_opened_is_tried_again(short_path: Path) -> None
     ("name", "text", "says"),
     [
         ("ha.cf", "node n1 n2\nbcast lo\nkeepalive 1s\n", "ha.cf:3: keepalive: '1s' is no time"),
-        ("ha.cf", "node other\nbcast lo\n", "n1, which is none of the nodes of ha.cf"),
+        ("ha.cf", "node other\nbcast lo\n", "'n1' and no node line names it"),
         ("authkeys", "auth 1\n", "auth names key 1"),
     ],
 )

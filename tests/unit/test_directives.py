@@ -5,7 +5,8 @@ from __future__ import annotations
 
 import pytest
 
-from ha.directives import INI_COMMENT, ConfigError, decoded, directives
+from ha.directives import directives
+from ha.saved_text import INI_COMMENT, ConfigError, decoded
 from ha.whole_file import read_text
 
 TEXT = "node alpha # für alle\nnode beta\n"

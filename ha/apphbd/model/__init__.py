@@ -6,6 +6,8 @@ Source: apphbd(8) of Heartbeat 3.0.6; `watchdog_timeout_ms` and `watchdog_pretim
 
 from __future__ import annotations
 
+import re
+
 from msgspec import Struct
 from msgspec.structs import replace
 
@@ -42,7 +44,8 @@ class Settings(Struct, frozen=True):
 def read_apphbd_cf(text: str, source: str) -> Settings:
     """Raises ConfigError for unknown directives and values out of range."""
     settings = Settings()
-    for directive in directives(text, source):
+    for line in directives(text, source):
+        directive = replace(line, value=re.split(r"[\s,]", line.value)[0])  # Heartbeat ignores further words here
         match directive.name:
             case "realtime":
                 settings = replace(settings, realtime=boolean(directive))
@@ -66,8 +69,8 @@ def watchdog_of_ha_cf(text: str, source: str) -> str:
     """The device of ha.cf's `watchdog DEV`, "" without one. Everything else there is heartbeat's to judge."""
     device = ""
     for directive in directives(text, source):
-        if directive.name == "watchdog":
-            device = absolute_path(directive)
+        if directive.name == "watchdog" and directive.value:
+            device = absolute_path(directive.last_word)
     return device
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import click
 
+from ha.cib.language.node_names import node_key
 from ha.cib.schema import load as load_schema
 from ha.cli.cib_findings import fences
 from ha.cli.cluster import plan
@@ -20,7 +21,9 @@ from ha.cli.cluster.placing import NewFile, PlacingError, in_the_way, place
 from ha.cli.cluster.plan import Node, PlanError
 from ha.cli.exit_codes import Exit
 from ha.cli.keys import HEADER, new_keys
+from ha.cli.source.cib import SourceError, read_file
 from ha.cli.source.cluster import view_of
+from ha.heartbeat.io import cut_keys, host_names
 from ha.heartbeat.io.config import load, load_authkeys
 from ha.heartbeat.io.udp import is_own_address
 from ha.heartbeat.model.authkeys import AuthKeysError, render
@@ -28,8 +31,9 @@ from ha.heartbeat.model.ha_cf import HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
 from ha.rmd.io.directories import DirectoryError, cluster_owner, prepare
 from ha.root import Root, RootError
+from ha.saved_text import ConfigError, decoded
+from ha.whole_file import read_text
 
-MAX_CIB_BYTES = 64 * 1024 * 1024
 SSH_TIMEOUT_S = 60
 
 _root = click.option("--root", "prefix", help="The node's root directory (default: HA_ROOT, else this machine's own).")
@@ -123,7 +127,7 @@ def init(
 
 
 def _own(members: Sequence[Node], name: str) -> Node:
-    own = next((node for node in members if node.name == name.lower()), None)
+    own = next((node for node in members if node.name == node_key(name)), None)
     if own is None:
         known = " ".join(node.name for node in members)
         raise PlanError(f"this node is {name!r} and none of {known}: say --self NAME, or run it on one of them")
@@ -137,13 +141,9 @@ def _read(path: Path | None) -> str:
     if path is None:
         return ""
     try:
-        with path.open("rb") as file:
-            data = file.read(MAX_CIB_BYTES + 1)
-        if len(data) > MAX_CIB_BYTES:
-            raise PlanError(f"{path} is larger than a CIB can be ({MAX_CIB_BYTES} bytes)")
-        return data.decode()
-    except (OSError, UnicodeDecodeError) as error:
-        raise PlanError(f"{path} cannot be read: {error}") from error
+        return read_file(path).decode()
+    except SourceError as error:
+        raise PlanError(str(error)) from error
 
 
 @cluster.command(name="invite")
@@ -172,10 +172,10 @@ def invite_command(prefix: str | None, output: Path | None) -> None:
 def _invitation(root: Root) -> Invitation:
     try:
         ha_cf, keys = load(root), load_authkeys(root)
-        return invite(ha_cf.cluster, root.ha_cf.read_text(), HEADER + render(keys))
+        return invite(ha_cf.cluster, read_text(root.ha_cf), HEADER + render(keys))
     except HaCfError as error:
         raise Failed("\n".join(error.problems), Exit.CONFIGURATION) from error
-    except (AuthKeysError, OSError) as error:
+    except (AuthKeysError, ConfigError, InvitationError, OSError) as error:
         raise Failed(str(error), Exit.CONFIGURATION) from error
 
 
@@ -205,14 +205,17 @@ def join(
         _compare(invitation, fingerprint, by_ssh=host is not None, has_stdin=file != "-")
         content = invitation.content
         ha_cf = parse(content.ha_cf, "the invitation's ha.cf")
-        name = (self_name or root.node_name()).lower()
+        name = node_key(self_name or root.node_name())
         if (name in ha_cf.nodes) == is_new:
             raise PlanError(f"this node is {name!r} and the cluster's nodes are {' '.join(ha_cf.nodes)}: say --self "
                             "NAME, and --new if it is to be one more")  # fmt: skip
         address = plan.read_address(bind) if bind else None
+        ha_cf = host_names.with_addresses(ha_cf, host_names.resolve(root, ha_cf))
         text = (adapt_to_newcomer if is_new else adapt)(content.ha_cf, ha_cf, address)
     except InvitationError as error:
         raise Failed(str(error), Exit.DATA_ERROR) from error
+    except HaCfError as error:
+        raise Failed(str(error), Exit.CONFIGURATION) from error
     except (PlanError, RootError) as error:
         raise Failed(str(error), Exit.USAGE) from error
     _write(root, _node_files(root, name, text, content.authkeys), dry_run)
@@ -227,10 +230,11 @@ def _given(file: str) -> str:
 
     try:
         if file == "-":
-            return sys.stdin.read(MAX_TEXT_BYTES + 1)
-        with open(file, encoding="ascii") as opened:
-            return opened.read(MAX_TEXT_BYTES + 1)
-    except (OSError, UnicodeDecodeError) as error:
+            return decoded(sys.stdin.buffer.read(MAX_TEXT_BYTES + 1), "standard input", MAX_TEXT_BYTES)
+        return read_text(file, MAX_TEXT_BYTES)
+    except ConfigError as error:
+        raise InvitationError(f"this is no invitation: {error}") from error
+    except OSError as error:
         raise Failed(f"{file} cannot be read: {error}", Exit.NO_INPUT) from error
 
 
@@ -293,8 +297,11 @@ def _write(root: Root, files: list[NewFile], dry_run: bool) -> None:
         return
     try:
         prepare(root)
+        cut_keys.forget(root)
         place(files)
     except (DirectoryError, PlacingError) as error:
         raise Failed(str(error), Exit.CANNOT_CREATE) from error
+    except OSError as error:
+        raise Failed(f"{error.filename}: {error.strerror}; nothing was written", Exit.CANNOT_CREATE) from error
     for file in files:
         click.echo(f"wrote {file.path}")

@@ -50,13 +50,18 @@ class Invitation(msgspec.Struct, frozen=True):
 
 
 def invite(cluster: str, ha_cf: str, authkeys: str) -> Invitation:
+    """Raises InvitationError for files that an invitation cannot hold."""
     content = Content(cluster=cluster, ha_cf=ha_cf, authkeys=authkeys)
-    return Invitation(content, _fingerprint(msgspec.json.encode(content)))
+    try:
+        data = msgspec.json.encode(content)
+    except UnicodeEncodeError as error:
+        raise InvitationError("a key is not UTF-8: rotate the keys first (ha keys --help)") from error
+    return Invitation(content, _fingerprint(data))
 
 
 def read_invitation(text: str) -> Invitation:
     """Raises InvitationError for anything but an invitation that is whole and whose files can be used."""
-    text = "".join(text.split())  # mail breaks lines
+    text = "".join("".join(line.partition("#")[0].split()) for line in text.split("\n"))  # mail breaks lines
     if len(text) > MAX_TEXT_BYTES or not text.startswith(PREFIX):
         raise InvitationError(f"this is no invitation: it begins with {PREFIX} and is one line of `ha cluster invite`")
     try:

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import ipaddress
 import json
+import re
 import socket
 import subprocess
 
@@ -35,7 +36,12 @@ def interface_of(address: Address) -> str:
 def own_line(ha_cf: HaCf) -> Medium | None:
     """The first line of a ha.cf that names this machine by an address of its own."""
     lines = (medium for medium in ha_cf.media if medium.kind in ("ucast", "ucast6"))
-    return next((medium for medium in lines if is_own_address(medium.address)), None)
+    return next((medium for medium in lines if is_own_address(medium.address) or _is_alias(medium)), None)
+
+
+def _is_alias(medium: Medium) -> bool:
+    """Return True for the loopback address that /etc/hosts may give to this machine's own name."""
+    return medium.interface != LOOPBACK and ipaddress.ip_address(medium.address).is_loopback
 
 
 def adapt(text: str, ha_cf: HaCf, bind: Address | None) -> str:
@@ -47,7 +53,7 @@ def adapt(text: str, ha_cf: HaCf, bind: Address | None) -> str:
         if not any((medium.address, medium.port) == (bind.host, bind.port or medium.port) for medium in ha_cf.media):
             raise PlanError(f"no line of the cluster's ha.cf has the address {bind}")
         return "".join(f"bindaddr {bind}\n" if line.split()[:1] == ["bindaddr"] else line
-                       for line in text.splitlines(keepends=True))  # fmt: skip
+                       for line in _lines(text))  # fmt: skip
     if any(medium.bind_address for medium in ha_cf.media):
         raise PlanError("the cluster's ha.cf binds to addresses: say this node's with --bind ADDRESS[:PORT]")
     unicast = [medium for medium in ha_cf.media if medium.kind in ("ucast", "ucast6")]
@@ -55,8 +61,8 @@ def adapt(text: str, ha_cf: HaCf, bind: Address | None) -> str:
         known = ", ".join(medium.address for medium in unicast)
         raise PlanError(f"this machine has none of the cluster's addresses ({known}): set it up first")
     ours = {medium.interface: interface_of(Address(medium.address))
-            for medium in unicast if is_own_address(medium.address)}  # fmt: skip
-    return "".join(_renamed(line, ours) for line in text.splitlines(keepends=True))
+            for medium in unicast if is_own_address(medium.address) and not _is_alias(medium)}  # fmt: skip
+    return "".join(_renamed(line, ours) for line in _lines(text))
 
 
 def adapt_to_newcomer(text: str, ha_cf: HaCf, bind: Address | None) -> str:
@@ -66,13 +72,13 @@ def adapt_to_newcomer(text: str, ha_cf: HaCf, bind: Address | None) -> str:
     """
     if bind is not None:
         text = "".join(f"bindaddr {bind}\n" if line.split()[:1] == ["bindaddr"] else line
-                       for line in text.splitlines(keepends=True))  # fmt: skip
+                       for line in _lines(text))  # fmt: skip
     elif any(medium.bind_address for medium in ha_cf.media):
         raise PlanError("the cluster's ha.cf binds to addresses: say this node's with --bind ADDRESS[:PORT]")
     else:
         ours = {medium.interface: _interface_towards(medium.address)
                 for medium in ha_cf.media if medium.kind in ("ucast", "ucast6")}  # fmt: skip
-        text = "".join(_renamed(line, ours) for line in text.splitlines(keepends=True))
+        text = "".join(_renamed(line, ours) for line in _lines(text))
     return text.rstrip("\n") + "\nautojoin any\n"
 
 
@@ -85,6 +91,11 @@ def _interface_towards(address: str) -> str:
         except OSError as error:
             raise PlanError(f"this machine has no way to {address}, a node of the cluster: {error.strerror}") from error
         return interface_of(Address(str(probe.getsockname()[0])))
+
+
+def _lines(text: str) -> list[str]:
+    """Unlike `str.splitlines`, this does not end a line at a form feed in a comment."""
+    return re.findall(r".*\n|.+", text)
 
 
 def _renamed(line: str, ours: dict[str, str]) -> str:

@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 
 from msgspec import Struct
 
+from ha.cib.language.node_names import node_key
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import Document
 from ha.cib.model.judge import apply_write
@@ -70,9 +71,9 @@ def read_node(text: str) -> Node:
     name, equals, addresses = text.partition("=")
     if not equals or not addresses:
         raise PlanError(f"{text!r}: say NAME=ADDRESS, such as alpha=192.0.2.11")
-    if not NODE_NAME.fullmatch(name.lower()):
+    if not NODE_NAME.fullmatch(node_key(name)):
         raise PlanError(f"{name!r} is no node name: letters, digits, '-', '_' and '.', as `uname -n` says it")
-    return Node(name.lower(), tuple(read_address(word) for word in addresses.split(",")))
+    return Node(node_key(name), tuple(read_address(word) for word in addresses.split(",")))
 
 
 def check_nodes(nodes: Sequence[Node]) -> None:
@@ -136,7 +137,10 @@ def first_cib(name: str, configuration: str, schema: Schema, nodes: Sequence[Nod
         for xml in (f"<configuration>{named}{SETTLED}</configuration>", configuration):
             if xml:
                 apply_write(document, Write(request_id="init", operation="modify", xml=xml, allow_create=True), schema)
-        ours = " or ".join(f"@uname='{node.name}'" for node in nodes) or "false()"
+        names = {node.name for node in nodes}
+        listed = document.root.iterfind("configuration/nodes/node")
+        spellings = [name for node in listed if node_key(name := node.get("uname", "")) in names]
+        ours = " or ".join(f"@uname='{name}'" for name in spellings) or "false()"
         for former in ("/cib/status/*", f"/cib/configuration/nodes/node[not({ours})]"):
             if document.root.xpath(former):
                 apply_write(document, Write(request_id="init", operation="delete-all", xpath=former), schema)

@@ -23,13 +23,14 @@ from ha.cli.exit_codes import Exit
 from ha.cli.source.cib import SourceError, chosen_file, read_cib
 from ha.cli.source.disks import disk_findings
 from ha.directives import ConfigError
-from ha.heartbeat.io.config import load, load_authkeys
+from ha.escaping import printable
+from ha.heartbeat.io.config import check_membership, load, load_key_file
 from ha.heartbeat.model import hostcache
 from ha.heartbeat.model.authkeys import LEGACY, AuthKeys, AuthKeysError
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
 from ha.rmd.io.mode import haresources_mode
-from ha.root import Root
+from ha.root import Root, RootError
 
 PACEMAKER = "pacemakerd"
 """As the kernel calls its first process. Our command of that name lives for milliseconds."""
@@ -59,16 +60,30 @@ def check(prefix: str | None) -> None:
     root = Root.choose(prefix)
     findings = list(examine(root))
     for finding in findings:
-        click.echo(f"{finding.weight}: {finding.what}")
+        click.echo(f"{finding.weight}: {printable(finding.what)}")
         if finding.remedy:
-            click.echo(f"    {finding.remedy}")
+            click.echo(f"    {printable(finding.remedy)}")
     errors = sum(f.weight == "error" for f in findings)
     click.echo(f"errors: {errors}, warnings: {len(findings) - errors}")
     raise SystemExit(Exit.CONFIGURATION if errors else Exit.OK)
 
 
 def examine(root: Root) -> Iterator[Finding]:
-    """All findings, those of ha.cf first."""
+    """Yield all findings, each once: those of ha.cf first, and last what else would keep a worker from starting."""
+    from ha.rmd.io.trial import problems
+
+    try:
+        root.node_name()
+    except RootError as error:
+        yield Finding("error", str(error))
+        return
+    findings = list(dict.fromkeys(_findings(root)))
+    yield from findings
+    errors = [finding.what for finding in findings if finding.weight == "error"]
+    yield from (Finding("error", problem) for problem in problems(root, errors))
+
+
+def _findings(root: Root) -> Iterator[Finding]:
     ha_cf: HaCf | None = None
     try:
         ha_cf = load(root)
@@ -81,11 +96,12 @@ def examine(root: Root) -> Iterator[Finding]:
             yield from _tie_breaker(root, ha_cf.tie_breaker)
         yield from _workers_are_kept_out(root)
     try:
-        keys = load_authkeys(root)
+        key_file = load_key_file(root)
     except AuthKeysError as error:
         yield Finding("error", str(error))
     else:
-        yield from _keys(root, keys)
+        yield from (Finding("warning", warning) for warning in key_file.warnings)
+        yield from _keys(root, key_file.keys)
     timing = (
         Timing()
         if ha_cf is None
@@ -99,7 +115,8 @@ def examine(root: Root) -> Iterator[Finding]:
     try:
         timing = _with_the_root_pair(root, timing)
     except ConfigError as error:
-        yield Finding("error", str(error))
+        if ha_cf is not None or not str(error).startswith(f"{root.ha_cf}:"):  # else it is reported above
+            yield Finding("error", str(error))
     data: bytes | None = None
     try:
         if haresources_mode(root):
@@ -232,11 +249,11 @@ def _agreed_nodes(root: Root, ha_cf: HaCf) -> set[str]:
 def _ha_cf(root: Root, ha_cf: HaCf) -> Iterator[Finding]:
     for warning in ha_cf.warnings:
         yield Finding("warning", warning)
-    if root.node_name() not in ha_cf.nodes and ha_cf.autojoin != "any":
-        yield Finding(
-            "error", f"{root.ha_cf}: this node is {root.node_name()!r} and no node line names it",
-            f"add it: node {root.node_name()}; or put its name into {root.config_dir / 'nodeinfo'}",
-        )  # fmt: skip
+    try:
+        check_membership(root, ha_cf)
+    except HaCfError as error:
+        remedy = f"add it: node {root.node_name()}; or put its name into {root.config_dir / 'nodeinfo'}"
+        yield Finding("error", str(error), remedy)
     if not ha_cf.nodes:
         yield Finding("warning", f"{root.ha_cf}: no node line: this node has no quorum until a cluster takes it in",
                       "on the first node of a new cluster name it: node NAME")  # fmt: skip

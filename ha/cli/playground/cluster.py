@@ -7,10 +7,11 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from lxml import etree
-
+from ha.cib.language.node_names import node_key
+from ha.cib.language.parse import parse_own
 from ha.cib.msg import Write, Written
 from ha.cli.idle import await_idle
+from ha.cli.output.xml_text import quoteattr
 from ha.cli.playground import control, layout
 from ha.cli.playground.layout import Layout, PlaygroundError
 from ha.cli.source.cib import SourceError, connect
@@ -32,7 +33,7 @@ BASE_CONFIGURATION = """\
   <resources>
     <primitive id="power-switch" class="stonith" type="fence_playground">
       <instance_attributes id="power-switch-parameters">
-        <nvpair id="power-switch-socket" name="socket" value="{socket}"/>
+        <nvpair id="power-switch-socket" name="socket" value={socket}/>
         <nvpair id="power-switch-hosts" name="pcmk_host_list" value="{hosts}"/>
         <nvpair id="power-switch-check" name="pcmk_host_check" value="static-list"/>
       </instance_attributes>
@@ -58,7 +59,7 @@ def up(folder: Path, count: int, profile: layout.Profile, tell: Callable[[str], 
     tell(f"{count} nodes have power (profile {profile})")
     await_cluster(place, place.nodes)
     tell(f"they form a cluster after {time.monotonic() - began:.1f} s; the DC is {dc(place)}")
-    base = BASE_CONFIGURATION.format(socket=place.hub_socket, hosts=" ".join(place.nodes))
+    base = BASE_CONFIGURATION.format(socket=quoteattr(str(place.hub_socket)), hosts=" ".join(place.nodes))
     load_configuration(place, base.encode(), "the playground's own configuration")
     return place
 
@@ -86,8 +87,8 @@ def are_in_one_cluster(place: Layout, nodes: tuple[str, ...]) -> bool:
     except SourceError:
         return False
     online = {
-        entry.get("uname")
-        for entry in etree.fromstring(f"<all>{status}</all>").iter("node_state")
+        node_key(entry.get("uname", ""))
+        for entry in parse_own(f"<all>{status}</all>").iter("node_state")
         if entry.get("join") == "member" and entry.get("crmd") == "online"
     }
     return online >= set(nodes)

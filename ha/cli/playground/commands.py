@@ -11,6 +11,7 @@ import click
 
 from ha.cli.playground import cluster, control, demo, layout
 from ha.cli.playground.layout import PlaygroundError
+from ha.cli.source.cib import SourceError, read_file
 
 EXIT_FAILED = 1
 
@@ -56,9 +57,13 @@ def playground() -> None:
 )
 def up(folder: Path, nodes: int, profile: layout.Profile, cib_file: Path | None) -> None:
     """Make the nodes and start them; wait until they form a cluster."""
+    try:
+        xml = b"" if cib_file is None else read_file(cib_file)
+    except SourceError as error:
+        raise PlaygroundError(str(error)) from error
     place = cluster.up(folder, nodes, profile, click.echo)
     if cib_file is not None:
-        cluster.load_configuration(place, cib_file.read_bytes(), str(cib_file))
+        cluster.load_configuration(place, xml, str(cib_file))
         click.echo(f"loaded {cib_file}")
     click.echo(f"the cluster is up: HA_ROOT={place.root(place.nodes[0]).prefix} crm_mon -1")
 

@@ -22,7 +22,7 @@ def order(layout: Layout, line: str) -> str:
         link.settimeout(ORDER_TIMEOUT_S)
         try:
             link.connect(str(layout.hub_socket))
-            link.sendall(line.encode() + b"\n")
+            link.sendall(line.encode(errors="replace") + b"\n")
             answer = link.makefile("rb").readline().decode().strip()
         except (FileNotFoundError, ConnectionRefusedError):
             raise PlaygroundError("the playground is down: begin with 'ha playground up'") from None

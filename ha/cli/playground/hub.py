@@ -17,6 +17,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from ha.cib.language.node_names import node_key
 from ha.cli.playground import layout as layouts
 from ha.cli.playground.layout import Layout, PlaygroundError
 from ha.cli.playground.node import become_subreaper
@@ -107,11 +108,11 @@ class Hub:
         count, carry_out = order
         if len(names) != count:
             return f"error {verb} takes {count} node names"
-        unknown = [name for name in names if name not in self._layout.nodes]
+        unknown = [name for name in names if node_key(name) not in self._layout.nodes]
         if unknown:
             return f"error there is no node {unknown[0]!r}"
         try:
-            answer = carry_out(*names)
+            answer = carry_out(*map(node_key, names))
         except OSError as error:  # a full disk; without the hub nobody could end the nodes
             return f"error {verb}: {error}"
         if verb not in ("status", "list", "pids"):

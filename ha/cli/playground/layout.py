@@ -12,8 +12,10 @@ from typing import Literal
 import msgspec
 from msgspec.structs import asdict
 
+from ha.cib.language.node_names import node_key
 from ha.cli.keys import new_keys
 from ha.heartbeat.model.authkeys import render
+from ha.rmd.io.directories import DirectoryError, check_root_name
 from ha.root import MAX_ROOT_LENGTH, Root, RootError
 
 MAX_NODES = 16
@@ -48,9 +50,9 @@ class Layout(msgspec.Struct, frozen=True):
         return Path(self.folder) / "hub.log"
 
     def root(self, node: str) -> Root:
-        if node not in self.nodes:
+        if node_key(node) not in self.nodes:
             raise PlaygroundError(f"there is no node {node!r}: the nodes are {' '.join(self.nodes)}")
-        return Root.choose(Path(self.folder) / node)
+        return Root.choose(Path(self.folder) / node_key(node))
 
 
 def default_folder() -> Path:
@@ -66,6 +68,12 @@ def create(folder: Path, count: int, profile: Profile) -> Layout:
     folder = folder.absolute()
     if len(os.fsencode(folder)) + len("/n16") > MAX_ROOT_LENGTH:
         raise PlaygroundError(f"{folder} is too long for unix sockets below it: choose a shorter --dir")
+    if not str(folder).isprintable():
+        raise PlaygroundError(f"{str(folder)!r} has control characters or is not UTF-8: choose another --dir")
+    try:
+        check_root_name(Root(str(folder)))
+    except DirectoryError as error:
+        raise PlaygroundError(f"{error}: choose another --dir") from error
     _claim(folder)
     nodes = tuple(f"n{i + 1}" for i in range(count))
     ports = free_udp_ports(count + count * (count - 1))

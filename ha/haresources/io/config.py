@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import os
 
-from ha.directives import ConfigError, decoded
+from ha.directives import ConfigError
 from ha.haresources.core.settings import Settings
 from ha.haresources.model.execution import FenceDevice
 from ha.haresources.model.haresources import MAX_HARESOURCES_BYTES, Haresources, HaresourcesError, parse
@@ -14,15 +14,14 @@ from ha.rmd.io.configuration import read_node_settings
 from ha.rmd.model import Reset
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root
+from ha.whole_file import read_text
 
 
 def load_haresources(root: Root) -> Haresources:
     """Raises HaresourcesError, also when there is no such file."""
     path = root.config_dir / "haresources"
     try:
-        with path.open("rb") as file:
-            data = file.read(MAX_HARESOURCES_BYTES + 1)
-        return parse(decoded(data, str(path), MAX_HARESOURCES_BYTES), str(path))
+        return parse(read_text(path, MAX_HARESOURCES_BYTES), str(path))
     except OSError as error:
         raise HaresourcesError((f"{path}: {error.strerror}",)) from error
     except ConfigError as error:

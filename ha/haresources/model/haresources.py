@@ -139,4 +139,4 @@ def parse_resource(text: str) -> Resource:
     script, *arguments = text.split("::")
     if not _SCRIPT.fullmatch(script):
         raise ValueError(f"{script!r} is no name of a script")
-    return Resource(text, script, tuple(arguments))
+    return Resource(text, script, tuple(filter(None, arguments)))  # in Heartbeat the shell drops empty ones

@@ -9,39 +9,63 @@ import pwd
 import stat
 from collections.abc import Mapping
 
-from ha.directives import ConfigError, decoded
+from ha.heartbeat.io import cut_keys
 from ha.heartbeat.model.api import DEFAULT_APIAUTH
-from ha.heartbeat.model.authkeys import FORBIDDEN_MODE, MAX_AUTHKEYS_BYTES, AuthKeys, AuthKeysError
-from ha.heartbeat.model.authkeys import parse as parse_authkeys
+from ha.heartbeat.model.authkeys import (
+    FORBIDDEN_MODE,
+    MAX_AUTHKEYS_BYTES,
+    AuthKeys,
+    AuthKeysError,
+    KeyFileContent,
+    parse_file,
+)
 from ha.heartbeat.model.ha_cf import MAX_HA_CF_BYTES, ApiAuth, HaCf, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
 from ha.root import Root
+from ha.saved_text import ConfigError, decoded_with_raw_bytes
+from ha.whole_file import read_text
 
 
 def load(root: Root) -> HaCf:
     """The node's ha.cf. Raises HaCfError naming file and line, also when there is no such file."""
     path = root.ha_cf
     try:
-        with path.open("rb") as file:
-            data = file.read(MAX_HA_CF_BYTES + 1)
+        return parse(read_text(path, MAX_HA_CF_BYTES), str(path))
     except OSError as error:
         raise HaCfError((f"{path}: {error.strerror}",)) from error
-    try:
-        return parse(decoded(data, str(path), MAX_HA_CF_BYTES), str(path))
     except ConfigError as error:
         raise HaCfError((str(error),)) from error
 
 
 def load_as_member(root: Root) -> HaCf:
     """The node's ha.cf, in which this very node must be named, or allowed to join. Raises HaCfError."""
-    ha_cf, node = load(root), root.node_name()
-    if node not in ha_cf.nodes and ha_cf.autojoin != "any":
-        raise HaCfError((f"{root.ha_cf}: this node, {node}, is not among its nodes: {' '.join(ha_cf.nodes)}",))
+    ha_cf = load(root)
+    check_membership(root, ha_cf)
     return ha_cf
+
+
+def check_membership(root: Root, ha_cf: HaCf) -> None:
+    """Raise HaCfError unless ha.cf names this node or lets it join."""
+    node = root.node_name()
+    if node not in ha_cf.nodes and ha_cf.autojoin != "any":
+        raise HaCfError((f"{root.ha_cf}: this node is {node!r} and no node line names it",))
 
 
 def load_authkeys(root: Root) -> AuthKeys:
     """The cluster's keys. Raises AuthKeysError, also when group or others may use the file."""
+    return load_key_file(root).keys
+
+
+def load_key_file(root: Root) -> KeyFileContent:
+    """Return the keys as this node uses them (see `cut_keys`), with warnings. Raises AuthKeysError."""
+    try:
+        return cut_keys.apply(root, read_key_file(root))
+    except OSError as error:
+        raise AuthKeysError(f"{error.filename}: {error.strerror}") from error
+
+
+def read_key_file(root: Root) -> KeyFileContent:
+    """Return the keys as the file has them. Raises AuthKeysError."""
     path = root.authkeys
     try:
         with path.open("rb") as file:
@@ -52,7 +76,7 @@ def load_authkeys(root: Root) -> AuthKeys:
     if mode & FORBIDDEN_MODE:
         raise AuthKeysError(f"{path}: mode {mode:04o} lets others at the keys: chmod 600 {path}")
     try:
-        return parse_authkeys(decoded(data, str(path), MAX_AUTHKEYS_BYTES), str(path))
+        return parse_file(decoded_with_raw_bytes(data, str(path), MAX_AUTHKEYS_BYTES), str(path))
     except ConfigError as error:
         raise AuthKeysError(str(error)) from error
 

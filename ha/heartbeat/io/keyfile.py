@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ha.heartbeat.io.config import load_authkeys
+from ha.heartbeat.io.config import load_key_file
 from ha.heartbeat.model.authkeys import AuthKeysError, WatchKeys
 from ha.root import Root
 
@@ -24,6 +24,7 @@ class KeyFile:
         self._root = root
         self._seen: tuple[int, int, int] | None = None
         self._problem = ""
+        self._warnings: tuple[str, ...] = ()
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
@@ -40,15 +41,19 @@ class KeyFile:
         if state is not None and state != self._seen:
             self._seen = state
             try:
-                keys = load_authkeys(self._root)
+                content = load_key_file(self._root)
             except AuthKeysError as error:
                 if str(error) != self._problem:
                     self._problem = str(error)
                     self._loop.note("error", f"{error}; the keys that we have stay in force")
             else:
                 self._problem = ""
-                if keys != request.known:
-                    self._loop.finish(operation, keys)
+                if content.warnings != self._warnings:
+                    self._warnings = content.warnings
+                    for warning in content.warnings:
+                        self._loop.note("warning", warning)
+                if content.keys != request.known:
+                    self._loop.finish(operation, content.keys)
                     return
         self._loop.call_at(self._loop.now() + LOOK_EVERY_MS, lambda: self._look(operation, request))
 

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The keys of the cluster and the signatures made with them.
 
-File format (Heartbeat's authkeys): `auth N` names the signing key and stands before it; `N METHOD [KEY]` declares one.
+File format (Heartbeat's authkeys): `auth N` names the signing key; `N METHOD [KEY]` declares one. KEY is one word of
+any bytes, `#` included, and further words are ignored.
 Methods: crc (no key, authenticates nothing), md5, sha1 as in Heartbeat 3.0.6; our own hmac-sha256 (also `sha256`);
 and chacha20-poly1305 and aes-256-gcm, which encrypt too (`wire.sealed`) and take 32 random bytes in hexadecimal, as
 `ha keys generate` writes them. A signature is the text "N DIGEST". md5, sha1 and hmac-sha256 are HMAC (RFC 2104) in
@@ -14,6 +15,7 @@ add it everywhere, then name it in `auth` everywhere, then take the old one out.
 from __future__ import annotations
 
 import hmac
+import re
 import zlib
 from typing import Literal, Protocol, TypeAlias
 
@@ -42,6 +44,8 @@ LEGACY: tuple[Method, ...] = ("crc", "md5", "sha1")
 SECRET_BYTES = 32
 """Of a key that encrypts."""
 _HASHES: dict[Method, str] = {"md5": "md5", "sha1": "sha1", "hmac-sha256": "sha256"}
+_AUTH_LINE = re.compile(r"auth\s*\+?([0-9]{1,9})(?:[\s#].*)?")
+_KEY_LINE = re.compile(r"\s*\+?([0-9]{1,9})\s*([^\s#]*)(\s*)([^ \t\f\v]*)(.*)")
 
 
 class AuthKeysError(ValueError):
@@ -115,6 +119,15 @@ class AuthKeys(Struct, frozen=True):
         )
 
 
+class KeyFileContent(Struct, frozen=True):
+    """What an authkeys file declares, and what its reader should be told."""
+
+    keys: AuthKeys
+    warnings: tuple[str, ...] = ()
+    cut: tuple[Key, ...] = ()
+    """The keys that release 0.1.0 read differently, as it read them: it cut a key at `#`."""
+
+
 class WatchKeys(Struct, frozen=True):
     """Execute: finishes with an AuthKeys when the file says something else than `known`. A file that cannot be used
     is noted, and waited out."""
@@ -136,64 +149,81 @@ _MIRRORED = bytes(int(f"{byte:08b}"[::-1], 2) for byte in range(256))
 
 
 def parse(text: str, filename: str) -> AuthKeys:
-    """Parse the content of an authkeys file. Raises AuthKeysError naming file and line."""
+    """Return the keys of an authkeys file. Raises AuthKeysError naming file and line."""
+    return parse_file(text, filename).keys
+
+
+def parse_file(text: str, filename: str) -> KeyFileContent:
+    """Parse an authkeys file, whose bytes that are not UTF-8 are surrogates. Raises AuthKeysError."""
     if len(text) > MAX_AUTHKEYS_BYTES:
         raise AuthKeysError(f"{filename}: longer than {MAX_AUTHKEYS_BYTES} bytes")
+    named: int | None = None
     signing: int | None = None
     keys: dict[int, Key] = {}
+    cut: dict[int, Key | None] = {}
+    warnings: list[str] = []
     for line_number, line in enumerate(text.split("\n"), start=1):
-        words = line.split("#", 1)[0].split()
         where = f"{filename}:{line_number}"
-        if not words:
+        if line.lstrip()[:1] in ("", "#"):
             continue
-        if words[0] == "auth":
-            if signing is not None:
-                raise AuthKeysError(f"{where}: auth is given twice")
-            signing = _parse_auth(words, where)
+        if line.lstrip().startswith("auth"):
+            named = _parse_auth(line, where)
             continue
-        key = _parse_key(words, where)
+        key = _parse_key(line, where, warnings)
         if key.number in keys:
-            raise AuthKeysError(f"{where}: key {key.number} is given twice")
-        if key.number == signing or signing is not None:
-            keys[key.number] = key
-        else:
-            raise AuthKeysError(f"{where}: auth must name the signing key before the keys: begin with a line `auth N`")
-    if signing is None:
+            warnings.append(f"{where}: key {key.number} is given twice; this line counts")
+        keys[key.number], cut[key.number] = key, _cut_key(key, line)
+        if key.number == named:  # as in Heartbeat, an auth line takes effect when its key follows it
+            signing = named
+    if named is None:
         raise AuthKeysError(f"{filename}: no line `auth N` names the signing key")
-    if signing not in keys:
-        raise AuthKeysError(f"{filename}: auth names key {signing}, but there is no line for it")
-    return AuthKeys(signing, tuple(keys.values()))
+    if signing is None and named not in keys:
+        raise AuthKeysError(f"{filename}: auth names key {named}, but there is no line for it")
+    if signing not in (None, named):
+        warnings.append(f"{filename}: `auth {named}` is ignored, as no line for that key follows; key {signing} signs")
+    found = AuthKeys(named if signing is None else signing, tuple(keys.values()))
+    return KeyFileContent(found, tuple(warnings), tuple(key for key in cut.values() if key is not None))
 
 
-def _parse_auth(words: list[str], where: str) -> int:
-    if len(words) != 2:
-        raise AuthKeysError(f"{where}: auth takes exactly one number")
-    return _parse_number(words[1], where)
+def _parse_auth(line: str, where: str) -> int:
+    match = _AUTH_LINE.fullmatch(line.strip())
+    if match is None or int(match[1]) >= MAX_KEYS:
+        raise AuthKeysError(f"{where}: auth takes a key number, 0 to {MAX_KEYS - 1}")
+    return int(match[1])
 
 
-def _parse_number(word: str, where: str) -> int:
-    if not word.isascii() or not word.isdigit() or int(word[:4]) >= MAX_KEYS or len(word) > 2:
+def _parse_key(line: str, where: str, warnings: list[str]) -> Key:
+    match = _KEY_LINE.fullmatch(line)
+    if match is None or int(match[1]) >= MAX_KEYS:
         raise AuthKeysError(f"{where}: a key number is 0 to {MAX_KEYS - 1}")
-    return int(word)
-
-
-def _parse_key(words: list[str], where: str) -> Key:
-    number = _parse_number(words[0], where)
-    if len(words) < 2 or words[1] not in _METHODS:
+    number, method, word, rest = int(match[1]), _METHODS.get(match[2].lower()), match[4], match[5].strip()
+    if method is None:
         raise AuthKeysError(f"{where}: the method of a key is one of {', '.join(_METHODS)}")
-    method = _METHODS[words[1]]
     if method == "crc":
-        if len(words) > 2:
+        if word[:1] not in ("", "#"):
             raise AuthKeysError(f"{where}: crc takes no key")
         return Key(number, method)
-    if len(words) != 3:
-        raise AuthKeysError(f"{where}: {method} takes exactly one key, a word without blanks")
+    if not word or not match[3] or (word == "#" and method not in LEGACY):
+        raise AuthKeysError(f"{where}: {method} takes a key, a word without blanks")
     if method in ENCRYPTING:
-        return Key(number, method, _parse_random(words[2], method, where))
-    secret = words[2].encode()
+        return Key(number, method, _parse_random(word.partition("#")[0].rstrip(), method, where))
+    secret = word.encode("utf-8", "surrogateescape")
     if len(secret) > MAX_SECRET_BYTES:
         raise AuthKeysError(f"{where}: a key is at most {MAX_SECRET_BYTES} bytes")
+    if word == "#":
+        warnings.append(f"{where}: the key is missing, so the comment sign is used as the key, as by Heartbeat")
+    elif rest[:1] not in ("", "#"):
+        warnings.append(f"{where}: only the first word after {method} is the key; the rest of the line is ignored")
     return Key(number, method, secret)
+
+
+def _cut_key(key: Key, line: str) -> Key | None:
+    """Return the key that release 0.1.0 read from this line, if it accepted the line and read another one."""
+    words = line.partition("#")[0].split()
+    if key.encrypts or len(words) != 3:
+        return None
+    former = Key(key.number, key.method, words[2].encode("utf-8", "surrogateescape"))
+    return former if former != key else None
 
 
 def _parse_random(word: str, method: Method, where: str) -> bytes:
@@ -204,9 +234,9 @@ def _parse_random(word: str, method: Method, where: str) -> bytes:
 
 
 def render(keys: AuthKeys) -> str:
-    """The content of an authkeys file; `parse` reads it back."""
+    """The content of an authkeys file, to be encoded with `surrogateescape`; `parse` reads it back."""
     lines = [f"auth {keys.signing}"]
     for key in keys.keys:
-        secret = key.secret.hex() if key.encrypts else key.secret.decode()
-        lines.append(f"{key.number} {key.method} {secret}".rstrip())
+        secret = key.secret.hex() if key.encrypts else key.secret.decode("utf-8", "surrogateescape")
+        lines.append(f"{key.number} {key.method} {secret}".rstrip(" "))
     return "\n".join(lines) + "\n"

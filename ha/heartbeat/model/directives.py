@@ -2,7 +2,8 @@
 """The directives of ha.cf, one function each, in a table. A new directive is a new line of the table.
 
 Each function reads the words after the directive into the Draft and raises ValueError, with a text for people, for
-nonsense. The file is read from top to bottom: udpport, baud and bindaddr hold for what follows.
+nonsense. The file is read from top to bottom: udpport, baud and bindaddr hold for what follows. A form that Heartbeat
+3.0.6 accepts has the same meaning here, with a warning if it is probably a mistake.
 """
 
 from __future__ import annotations
@@ -14,6 +15,14 @@ from typing import Any, Literal, get_args
 
 from msgspec import Struct
 
+from ha.heartbeat.model.addresses import (
+    is_host_name,
+    parse_host,
+    parse_host_and_port,
+    parse_ipv4,
+    parse_ipv6,
+    parse_port,
+)
 from ha.heartbeat.model.ha_cf import (
     DEFAULT_PORT,
     MAX_MEDIA,
@@ -39,6 +48,7 @@ MAX_WEIGHT = 1000  # of a node in the quorum
 MAX_STONITH_PARAMETERS_BYTES = 1022  # what the program stonith reads of a line, without its end
 MIN_FRAGMENT_BYTES, MAX_FRAGMENT_BYTES = 256, 60_000
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+-]*", re.ASCII)
+_ASSIGNMENT = re.compile(r"[A-Za-z_][A-Za-z0-9_]*=")
 _INTERFACE = re.compile(r"[A-Za-z0-9_.:@-]{1,15}", re.ASCII)
 
 
@@ -58,7 +68,10 @@ class Draft(Struct):
     baud: int = DEFAULT_BAUD
     bind: dict[int, tuple[str, int]] = {}
     """By IP version: the address and port (0: udpport) of the last bindaddr line."""
-    port_users: list[str] = []
+    ports: dict[MediumKind, int] = {}
+    """The udpport at the first line of each kind of medium. Heartbeat keeps it for all lines of that kind."""
+    warnings: list[str] = []
+    """About the line that is being read."""
 
 
 Reader = Callable[[Draft, list[str]], None]
@@ -73,6 +86,11 @@ class Directive(Struct, frozen=True):
     most: int | None = 1
     acted_on: bool | Literal["on", "off"] = True
     once: bool = False
+    words: Literal["each", "text", "fields", "exact"] = "each"
+    """How a line is split. "each": at blanks and commas, and each word counts like a line of its own. "text": the same,
+    at blanks only. "fields": at blanks, and words after `most` are ignored. "exact": they are an error."""
+    is_number: bool = False
+    """Text after the digits is ignored, as by atoi(3)."""
 
 
 def _name(word: str, what: str) -> str:
@@ -92,43 +110,15 @@ def _interface(word: str) -> str:
     return word
 
 
-def _port(word: str) -> int:
-    return parse_number(word, 1, 65535)
-
-
 def _one_of(word: str, choices: tuple[str, ...]) -> str:
-    if word not in choices:
+    if word.lower() not in choices:
         raise ValueError(f"{word!r} is none of {', '.join(choices)}")
-    return word
+    return word.lower()
 
 
-def _ipv4(word: str) -> str:
-    try:
-        return str(ipaddress.IPv4Address(word))
-    except ValueError as error:
-        raise ValueError(f"{word!r} is no IPv4 address") from error
-
-
-def _ipv6(word: str) -> str:
-    try:
-        return str(ipaddress.IPv6Address(word))
-    except ValueError as error:
-        raise ValueError(f"{word!r} is no IPv6 address") from error
-
-
-def _ip(word: str) -> str:
-    return _ipv6(word) if ":" in word else _ipv4(word)
-
-
-def _address_and_port(word: str) -> tuple[str, int]:
-    """ADDRESS or ADDRESS:PORT, for IPv6 ADDRESS or [ADDRESS]:PORT; the port 0 when absent."""
-    if word.startswith("[") and "]:" in word:
-        address, _, port = word[1:].partition("]:")
-        return _ipv6(address), _port(port)
-    if word.count(":") > 1:
-        return _ipv6(word.strip("[]")), 0
-    address, colon, port = word.partition(":")
-    return _ipv4(address), _port(port) if colon else 0
+def _warn_of_octal(draft: Draft, word: str, address: str) -> None:
+    if ":" not in address and re.search(r"(^|\.)0+[1-9][0-9]", word) and not is_host_name(address):
+        draft.warnings.append(f"{word} is read as {address}: a leading zero means octal")
 
 
 # Readers -------------------------------------------------------------------------------------------------------------
@@ -138,7 +128,8 @@ def _read_node(draft: Draft, words: list[str]) -> None:
     for word in words:
         name = _name(word, "node").lower()
         if name in draft.nodes:
-            raise ValueError(f"node {name} is listed twice")
+            draft.warnings.append(f"node {name} is listed twice")
+            continue
         if len(draft.nodes) >= MAX_NODES:
             raise ValueError(f"more than {MAX_NODES} nodes")
         draft.nodes.append(name)
@@ -198,37 +189,43 @@ def _any_words(_draft: Draft, _words: list[str]) -> None:
 
 
 def _read_udpport(draft: Draft, words: list[str]) -> None:
-    port = _port(words[0])
-    if draft.port_users:
-        raise ValueError(f"udpport must stand above the media that use it: {draft.port_users[0]} is above")
+    port = parse_port(words[0])
+    for kind in (kind for kind, used in draft.ports.items() if used != port):
+        draft.warnings.append(
+            f"{kind} stays on port {draft.ports[kind]}, as in Heartbeat, because a {kind} line stands above this one"
+        )
     draft.udpport = port
     draft.settings["udpport"] = port
 
 
 def _read_bindaddr(draft: Draft, words: list[str]) -> None:
-    address, port = _address_and_port(words[0])
+    address, port = parse_host_and_port(words[0])
+    if is_host_name(address):
+        raise ValueError(f"invalid IP address {address!r}")
     draft.bind[6 if ":" in address else 4] = (address, port)
 
 
 def _add_medium(draft: Draft, kind: MediumKind, interface: str, **where: Any) -> None:
+    bind_address, bind_port = draft.bind.get(6 if kind in ("ucast6", "mcast6") else 4, ("", 0))
+    bind_port = bind_port or draft.ports.get(kind, draft.udpport)
+    medium = Medium(kind, interface, bind_address=bind_address, bind_port=bind_port, **where)
+    if medium in draft.media:
+        draft.warnings.append("this medium is listed twice")
+        return
     if len(draft.media) >= MAX_MEDIA:
         raise ValueError(f"more than {MAX_MEDIA} media")
-    bind_address, bind_port = draft.bind.get(6 if kind in ("ucast6", "mcast6") else 4, ("", 0))
-    medium = Medium(kind, interface, bind_address=bind_address, bind_port=bind_port or draft.udpport, **where)
-    if medium in draft.media:
-        raise ValueError("this medium is listed twice")
     draft.media.append(medium)
 
 
 def _read_bcast(draft: Draft, words: list[str]) -> None:
+    port = draft.ports.setdefault("bcast", draft.udpport)
     for word in words:
-        _add_medium(draft, "bcast", _interface(word), port=draft.udpport)
-    draft.port_users.append("bcast")
+        _add_medium(draft, "bcast", _interface(word), port=port)
 
 
 def _read_mcast(draft: Draft, words: list[str]) -> None:
     interface, group, port, ttl, loop = words
-    group = _ipv4(group)
+    group = parse_ipv4(group)
     if not ipaddress.IPv4Address(group).is_multicast:
         raise ValueError(f"{group} is no multicast group")
     _add_medium(
@@ -236,7 +233,7 @@ def _read_mcast(draft: Draft, words: list[str]) -> None:
         "mcast",
         _interface(interface),
         address=group,
-        port=_port(port),
+        port=parse_port(port),
         ttl=parse_number(ttl, 1, 255),
         loop=bool(parse_number(loop, 0, 1)),
     )
@@ -244,7 +241,7 @@ def _read_mcast(draft: Draft, words: list[str]) -> None:
 
 def _read_mcast6(draft: Draft, words: list[str]) -> None:
     interface, group, port, hops, loop = words
-    group = _ipv6(group)
+    group = parse_ipv6(group)
     if not ipaddress.IPv6Address(group).is_multicast:
         raise ValueError(f"{group} is no multicast group")
     _add_medium(
@@ -252,26 +249,27 @@ def _read_mcast6(draft: Draft, words: list[str]) -> None:
         "mcast6",
         _interface(interface),
         address=group,
-        port=_port(port),
+        port=parse_port(port),
         ttl=parse_number(hops, 0, 4),
         loop=bool(parse_number(loop, 0, 1)),
     )
 
 
 def _read_ucast(draft: Draft, words: list[str]) -> None:
-    address, port = _address_and_port(words[1])
+    address, port = parse_host_and_port(words[1])
     if ":" in address:
-        raise ValueError(f"{words[1]!r} is no IPv4 address: write ucast6")
-    _add_medium(draft, "ucast", _interface(words[0]), address=address, port=port or draft.udpport)
-    draft.port_users.append("ucast")
+        raise ValueError(f"invalid IPv4 address {words[1]!r}: write ucast6")
+    _warn_of_octal(draft, words[1], address)
+    udpport = draft.ports.setdefault("ucast", draft.udpport)
+    _add_medium(draft, "ucast", _interface(words[0]), address=address, port=port or udpport)
 
 
 def _read_ucast6(draft: Draft, words: list[str]) -> None:
-    address, port = _address_and_port(words[1])
-    if ":" not in address:
-        raise ValueError(f"{words[1]!r} is no IPv6 address")
-    _add_medium(draft, "ucast6", _interface(words[0]), address=address, port=port or draft.udpport)
-    draft.port_users.append("ucast6")
+    address, port = parse_host_and_port(words[1])
+    if ":" not in address and not is_host_name(address):
+        raise ValueError(f"invalid IPv6 address {words[1]!r}")
+    udpport = draft.ports.setdefault("ucast6", draft.udpport)
+    _add_medium(draft, "ucast6", _interface(words[0]), address=address, port=port or udpport)
 
 
 def _read_serial(draft: Draft, words: list[str]) -> None:
@@ -282,16 +280,23 @@ def _read_serial(draft: Draft, words: list[str]) -> None:
 
 
 def _read_baud(draft: Draft, words: list[str]) -> None:
-    if any(medium.kind == "serial" for medium in draft.media):
-        raise ValueError("baud must stand above the serial lines that use it")
     if parse_number(words[0], 1, 10**6) not in BAUD_RATES:
         raise ValueError(f"{words[0]!r} is none of {', '.join(map(str, BAUD_RATES))}")
-    draft.baud = int(words[0])
+    if not any(medium.kind == "serial" for medium in draft.media):
+        draft.baud = int(words[0])
+    elif draft.baud != int(words[0]):
+        draft.warnings.append(f"the rate stays {draft.baud}, as in Heartbeat, because a serial line stands above")
 
 
 def _add_ping(draft: Draft, name: str, addresses: tuple[str, ...]) -> None:
-    if any(ping.name == name for ping in draft.ping):
-        raise ValueError(f"ping node {name} is listed twice")
+    for number, ping in enumerate(draft.ping):
+        if ping.name == name:
+            draft.warnings.append(f"ping node {name} is listed twice")
+            addresses = tuple(dict.fromkeys((*ping.addresses, *addresses)))
+            del draft.ping[number]
+            break
+    if len({":" in address for address in addresses}) > 1:
+        raise ValueError("a group has addresses of one IP version: make two groups")
     if len(draft.ping) >= MAX_MEDIA:
         raise ValueError(f"more than {MAX_MEDIA} ping nodes")
     draft.ping.append(PingNode(name, addresses))
@@ -299,14 +304,19 @@ def _add_ping(draft: Draft, name: str, addresses: tuple[str, ...]) -> None:
 
 def _read_ping(draft: Draft, words: list[str]) -> None:
     for word in words:
-        address = _ip(word)
+        address = parse_host(word)
+        _warn_of_octal(draft, word, address)
         _add_ping(draft, address, (address,))
 
 
+def _read_ping6(draft: Draft, words: list[str]) -> None:
+    _read_ping(draft, [parse_ipv6(word) for word in words])
+
+
 def _read_ping_group(draft: Draft, words: list[str]) -> None:
-    addresses = tuple(_ip(word) for word in words[1:])
-    if len({":" in address for address in addresses}) > 1:
-        raise ValueError("a group has addresses of one IP version: make two groups")
+    addresses = tuple(map(parse_host, words[1:]))
+    for word, address in zip(words[1:], addresses, strict=True):
+        _warn_of_octal(draft, word, address)
     _add_ping(draft, _name(words[0], "ping group"), addresses)
 
 
@@ -342,10 +352,12 @@ def _read_crm(draft: Draft, words: list[str]) -> None:
 
 
 def _read_env(draft: Draft, words: list[str]) -> None:
-    name, equals, value = " ".join(words).partition("=")
-    if not equals or not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", name, re.ASCII):
-        raise ValueError("env takes NAME=VALUE")
-    draft.environment[name] = value
+    """Several assignments set several variables, as in Heartbeat. Otherwise the value is the rest of the line."""
+    for assignment in words if all(map(_ASSIGNMENT.match, words)) else [" ".join(words)]:
+        if not _ASSIGNMENT.match(assignment):
+            raise ValueError("env takes NAME=VALUE")
+        name, _, value = assignment.partition("=")
+        draft.environment[name] = value
 
 
 def _read_watchdog(draft: Draft, words: list[str]) -> None:
@@ -370,13 +382,22 @@ def _read_stonith_host(draft: Draft, words: list[str]) -> None:
     draft.stonith_hosts.append(StonithHost(words[0].lower(), words[1], parameters))
 
 
-def _read_nice_failback(_draft: Draft, words: list[str]) -> None:
+def _read_nice_failback(draft: Draft, words: list[str]) -> None:
+    """Heartbeat 3.0.6 ignores the value: the line means `off` below auto_failback on or off, and `legacy` elsewhere."""
     remedy = "auto_failback off" if parse_boolean(words[0]) else "auto_failback on"
-    raise ValueError(f"nice_failback is obsolete: write `{remedy}`")
+    meaning = "legacy" if draft.settings.get("auto_failback", "legacy") == "legacy" else "off"
+    draft.settings["auto_failback"] = meaning
+    draft.warnings.append(f"obsolete, and read as `auto_failback {meaning}`: write `{remedy}`")
 
 
 def _autofailback(word: str) -> str:
-    return word if word == "legacy" else "on" if parse_boolean(word) else "off"
+    return "legacy" if word.lower() == "legacy" else "on" if parse_boolean(word) else "off"
+
+
+def _cluster_name(word: str) -> str:
+    if not word.isprintable() or len(word) > MAX_NAME_LENGTH:
+        raise ValueError(f"invalid cluster name {word!r}: expected at most {MAX_NAME_LENGTH} printable characters")
+    return word
 
 
 def _numbered(least: int, most: int) -> Callable[[str], int]:
@@ -387,67 +408,71 @@ _BOOLEAN = _checked(parse_boolean)
 
 DIRECTIVES: dict[str, Directive] = {
     "node": Directive(_read_node, most=None),
-    "node_weight": Directive(_read_node_weight, 2, 2),
-    "tie_breaker": Directive(_read_tie_breaker, 2, 3, once=True),
+    "node_weight": Directive(_read_node_weight, 2, 2, words="exact"),
+    "tie_breaker": Directive(_read_tie_breaker, 2, 3, once=True, words="exact"),
     "autojoin": Directive(_setting("autojoin", lambda word: _one_of(word, get_args(Autojoin)))),
-    "profile": Directive(_setting("profile", lambda word: _one_of(word, get_args(Profile))), once=True),
+    "profile": Directive(_setting("profile", lambda word: _one_of(word, get_args(Profile))), once=True, words="exact"),
     "keepalive": Directive(_time("keepalive_ms")),
     "deadtime": Directive(_time("deadtime_ms")),
-    "detector": Directive(_read_detector, 1, 2, once=True),
+    "detector": Directive(_read_detector, 1, 2, once=True, words="exact"),
     "warntime": Directive(_time("warntime_ms")),
     "initdead": Directive(_time("initdead_ms")),
     "deadping": Directive(_time("deadping_ms")),
-    "udpport": Directive(_read_udpport),
-    "bindaddr": Directive(_read_bindaddr),
+    "udpport": Directive(_read_udpport, is_number=True),
+    "bindaddr": Directive(_read_bindaddr, words="exact"),
     "bcast": Directive(_read_bcast, most=None),
-    "mcast": Directive(_read_mcast, 5, 5),
-    "mcast6": Directive(_read_mcast6, 5, 5),
-    "ucast": Directive(_read_ucast, 2, 2),
-    "ucast6": Directive(_read_ucast6, 2, 2),
+    "udp": Directive(_read_bcast, most=None),
+    "mcast": Directive(_read_mcast, 5, 5, words="fields"),
+    "mcast6": Directive(_read_mcast6, 5, 5, words="fields"),
+    "ucast": Directive(_read_ucast, 2, 2, words="fields"),
+    "ucast6": Directive(_read_ucast6, 2, 2, words="fields"),
     "serial": Directive(_read_serial, most=None),
-    "baud": Directive(_read_baud),
+    "baud": Directive(_read_baud, is_number=True),
     "ping": Directive(_read_ping, most=None),
-    "ping_group": Directive(_read_ping_group, 2, None),
+    "ping6": Directive(_read_ping6, most=None),
+    "ping_group": Directive(_read_ping_group, 2, None, words="exact"),
     "hbaping": Directive(_any_words, most=None, acted_on=False),
-    "hopfudge": Directive(_setting("hopfudge", _numbered(0, 255))),
+    "hopfudge": Directive(_setting("hopfudge", _numbered(0, 255)), is_number=True),
     "auto_failback": Directive(_setting("auto_failback", _autofailback), acted_on="off"),
-    "unfenced_takeover": Directive(_setting("unfenced_takeover_ms", parse_time_ms), acted_on="off"),
+    "unfenced_takeover": Directive(_setting("unfenced_takeover_ms", parse_time_ms), acted_on="off", words="exact"),
     "nice_failback": Directive(_read_nice_failback),
     "pacemaker": Directive(_read_crm),
     "crm": Directive(_read_crm),
-    "crm_daemon_dir": Directive(_any_words, acted_on=False),
+    "crm_daemon_dir": Directive(_any_words, acted_on=False, words="text"),
     "crmd_spawns_pengine": Directive(_BOOLEAN, acted_on=False),
-    "respawn": Directive(_respawn(failfast=False), 2, None, acted_on="off"),
-    "failfast": Directive(_respawn(failfast=True), 2, None, acted_on="off"),
-    "apiauth": Directive(_read_apiauth, 2, None),
-    "stonith": Directive(_read_stonith, 2, 2, acted_on="off"),
-    "stonith_host": Directive(_read_stonith_host, 2, None, acted_on="off"),
-    "watchdog": Directive(_read_watchdog),
-    "cluster": Directive(_setting("cluster", lambda word: _name(word, "cluster"))),
+    "respawn": Directive(_respawn(failfast=False), 2, None, acted_on="off", words="exact"),
+    "failfast": Directive(_respawn(failfast=True), 2, None, acted_on="off", words="exact"),
+    "apiauth": Directive(_read_apiauth, 2, None, words="exact"),
+    "stonith": Directive(_read_stonith, 2, 2, acted_on="off", words="exact"),
+    "stonith_host": Directive(_read_stonith_host, 2, None, acted_on="off", words="exact"),
+    "watchdog": Directive(_read_watchdog, words="text"),
+    "cluster": Directive(_setting("cluster", _cluster_name), words="text"),
     "quorum_server": Directive(_any_words, acted_on=False),
     "compression": Directive(_setting("compression", lambda word: _one_of(word, ("zlib", "bz2")))),
-    "compression_threshold": Directive(_setting("compression_threshold_kib", _numbered(1, 2048))),
+    "compression_threshold": Directive(_setting("compression_threshold_kib", _numbered(1, 2048)), is_number=True),
     "traditional_compression": Directive(_setting("traditional_compression", parse_boolean)),
     "msgfmt": Directive(_setting("framing", lambda word: _one_of(word, FRAMINGS))),
     "hbgenmethod": Directive(_checked(lambda word: _one_of(word, ("file", "time"))), acted_on=False),
     "uuidfrom": Directive(_checked(lambda word: _one_of(word, ("file", "nodename"))), acted_on=False),
     "realtime": Directive(_setting("realtime", parse_boolean)),
-    "rtprio": Directive(_setting("rtprio", _numbered(1, 99))),
-    "memreserve": Directive(_checked(_numbered(0, 1_000_000)), acted_on=False),
-    "max_rexmit_delay": Directive(_setting("max_rexmit_delay_ms", _numbered(1, 60_000))),
-    "fragment_size": Directive(_setting("fragment_bytes", _numbered(MIN_FRAGMENT_BYTES, MAX_FRAGMENT_BYTES))),
-    "logfile": Directive(_any_words),
-    "debugfile": Directive(_any_words),
+    "rtprio": Directive(_setting("rtprio", _numbered(1, 99)), is_number=True),
+    "memreserve": Directive(_checked(_numbered(0, 1_000_000)), acted_on=False, is_number=True),
+    "max_rexmit_delay": Directive(_setting("max_rexmit_delay_ms", _numbered(1, 60_000)), is_number=True),
+    "fragment_size": Directive(
+        _setting("fragment_bytes", _numbered(MIN_FRAGMENT_BYTES, MAX_FRAGMENT_BYTES)), words="exact"
+    ),
+    "logfile": Directive(_any_words, words="text"),
+    "debugfile": Directive(_any_words, words="text"),
     "logfacility": Directive(_setting("logfacility", lambda word: _name(word, "facility").lower())),
     "use_logd": Directive(_setting("use_logd", parse_boolean)),
     "conn_logd_time": Directive(_checked(parse_time_ms), acted_on=False),
     "syslogmsgfmt": Directive(_BOOLEAN, acted_on=False),
     "log_badpack": Directive(_setting("log_badpack", parse_boolean)),
     "coredumps": Directive(_BOOLEAN, acted_on=False),
-    "coreroot": Directive(_any_words, acted_on=False),
-    "debug": Directive(_checked(_numbered(0, 255))),
+    "coreroot": Directive(_any_words, acted_on=False, words="text"),
+    "debug": Directive(_checked(_numbered(0, 255)), is_number=True),
     "use_apphbd": Directive(_BOOLEAN, acted_on=False),
-    "env": Directive(_read_env, 1, None, acted_on="off"),
+    "env": Directive(_read_env, 1, None, acted_on="off", words="exact"),
     "record_config_changes": Directive(_BOOLEAN, acted_on=False),
     "record_pengine_inputs": Directive(_BOOLEAN, acted_on=False),
     "enable_config_writes": Directive(_BOOLEAN, acted_on=False),

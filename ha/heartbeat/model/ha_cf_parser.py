@@ -3,10 +3,16 @@
 
 from __future__ import annotations
 
-from ha.heartbeat.model.directives import DIRECTIVES, Draft
+import re
+
+from msgspec.structs import replace
+
+from ha.heartbeat.model.directives import DIRECTIVES, Directive, Draft
 from ha.heartbeat.model.ha_cf import MAX_HA_CF_BYTES, PROFILES, HaCf, HaCfError, Times
 
 SAFE_INITDEAD_MS = 10_000  # below this a node that is slow to boot may be taken for dead
+HEARTBEAT_DEADTIME_MS = 30_000  # the default of Heartbeat 3.0.6
+UNSUPPORTED_MEDIA = ("rds", "tipc")
 
 WITH_SECRETS = ("stonith_host", "tie_breaker")
 """Directives that may hold passwords: clients and resource scripts are not told of them."""
@@ -20,7 +26,7 @@ def parse(text: str, filename: str) -> HaCf:
     problems: list[str] = []
     warnings: list[str] = []
     lines: dict[str, int] = {}
-    values: dict[str, str] = {}
+    values: dict[str, list[str]] = {}
     passive: list[tuple[str, str]] = []
     for number, line in enumerate(text.split("\n"), start=1):
         words = line.split("#", 1)[0].split()
@@ -28,14 +34,23 @@ def parse(text: str, filename: str) -> HaCf:
             continue
         name, where = words[0], f"{filename}:{number}"
         try:
-            _read_line(draft, name, words[1:], lines)
+            words = _read_line(draft, name, words[1:], lines)
         except ValueError as error:
             problems.append(f"{where}: {name}: {error}")
             continue
+        finally:
+            warnings += [f"{where}: {name}: {warning}" for warning in dict.fromkeys(draft.warnings)]
+            draft.warnings.clear()
+        if not words:
+            continue
         lines[name] = number
-        values[name] = f"{values[name]} {' '.join(words[1:])}" if name in values else " ".join(words[1:])
+        if DIRECTIVES[name].most == 1:
+            values[name] = words[-1:]
+        else:
+            values.setdefault(name, []).extend(words)
         passive += [(name, where)] if DIRECTIVES[name].acted_on is not True else []
     warnings += _passive(passive, has_crm=draft.settings.get("crm", "off") != "off")
+    warnings += _adjust_times(draft, filename, lines)
     times = _times(draft)
     problems += _check_times(times, draft, filename, lines)
     problems += _check_whole(draft, filename, lines)
@@ -56,7 +71,7 @@ def parse(text: str, filename: str) -> HaCf:
         stonith_hosts=tuple(draft.stonith_hosts),
         ping=tuple(draft.ping),
         environment=draft.environment,
-        parameters={name: value for name, value in values.items() if name not in WITH_SECRETS},
+        parameters={name: " ".join(words) for name, words in values.items() if name not in WITH_SECRETS},
         warnings=tuple(warnings),
         **draft.settings,
     )
@@ -73,21 +88,73 @@ def _passive(found: list[tuple[str, str]], has_crm: bool) -> list[str]:
     return said
 
 
-def _read_line(draft: Draft, name: str, words: list[str], lines: dict[str, int]) -> None:
+def _read_line(draft: Draft, name: str, words: list[str], lines: dict[str, int]) -> list[str]:
+    """Read one line into the draft, and return the words that counted."""
     directive = DIRECTIVES.get(name)
+    if name in UNSUPPORTED_MEDIA:
+        raise ValueError("this medium is not supported: use ucast, mcast or bcast")
     if directive is None:
         raise ValueError("no such directive")
-    if len(words) < directive.least or (directive.most is not None and len(words) > directive.most):
-        raise ValueError(f"takes {_count(directive.least, directive.most)}, not {len(words)}")
     if directive.once and name in lines:
         raise ValueError(f"is given twice, first in line {lines[name]}")
+    if directive.words in ("each", "text"):
+        return _read_each(draft, directive, words)
+    if directive.words == "fields" and directive.most is not None and len(words) > directive.most:
+        draft.warnings.append(f"takes {_count(directive.least, directive.most)}; the rest of the line is ignored")
+        words = words[: directive.most]
+    if len(words) < directive.least or (directive.most is not None and len(words) > directive.most):
+        raise ValueError(f"takes {_count(directive.least, directive.most)}, not {len(words)}")
     directive.read(draft, words)
+    return words
+
+
+def _read_each(draft: Draft, directive: Directive, words: list[str]) -> list[str]:
+    if directive.words == "each":
+        words = " ".join(words).replace(",", " ").split()
+    if directive.is_number:
+        words = [_leading_number(draft, word) for word in words]
+    for word in words:
+        directive.read(draft, [word])
+    if not words:
+        draft.warnings.append("the line has no value and is ignored")
+    elif len(words) > 1 and directive.most == 1:
+        draft.warnings.append(f"takes one value; the last one counts: {words[-1]}")
+    return words
+
+
+def _leading_number(draft: Draft, word: str) -> str:
+    digits = re.match(r"\+?([0-9]+)", word)
+    if digits is None:
+        return word
+    if digits[1] != word:
+        draft.warnings.append(f"{word!r} is read as {digits[1]}")
+    return digits[1]
 
 
 def _count(least: int, most: int | None) -> str:
     if most is None:
         return f"at least {least} word{'s'[: least > 1]}"
     return f"{least} word{'s'[: least > 1]}" if least == most else f"{least} to {most} words"
+
+
+def _adjust_times(draft: Draft, filename: str, lines: dict[str, int]) -> list[str]:
+    """Make times that Heartbeat 3.0.6 accepts fit together, and return a warning for each change."""
+    warnings, times = [], _times(draft)
+    needs_longer = times.deadtime_ms <= 2 * times.keepalive_ms or times.deadtime_ms < times.warntime_ms
+    if needs_longer and "deadtime" not in lines and "profile" not in lines:
+        draft.times["deadtime_ms"] = HEARTBEAT_DEADTIME_MS
+        times = _times(draft)
+        warnings.append(
+            f"{filename}: no deadtime line, and keepalive or warntime is too long for the default: using Heartbeat's "
+            f"deadtime of {HEARTBEAT_DEADTIME_MS // 1000} s"
+        )
+    if times.warntime_ms > times.deadtime_ms:
+        draft.times["warntime_ms"] = times.deadtime_ms // 2
+        warnings.append(
+            f"{filename}:{lines['warntime']}: warntime ({times.warntime_ms} ms) exceeds deadtime "
+            f"({times.deadtime_ms} ms): using half of deadtime"
+        )
+    return warnings
 
 
 def _times(draft: Draft) -> Times:
@@ -120,11 +187,6 @@ def _check_times(times: Times, draft: Draft, filename: str, lines: dict[str, int
             f"{where('deadtime', 'keepalive', 'profile')}: deadtime ({times.deadtime_ms} ms) must be more than twice "
             f"keepalive ({times.keepalive_ms} ms): set both"
         )
-    if times.warntime_ms > times.deadtime_ms:
-        problems.append(
-            f"{where('warntime', 'deadtime')}: warntime ({times.warntime_ms} ms) must not exceed "
-            f"deadtime ({times.deadtime_ms} ms)"
-        )
     if times.initdead_ms < times.deadtime_ms:
         problems.append(
             f"{where('initdead', 'deadtime')}: initdead ({times.initdead_ms} ms) must not be less than "
@@ -153,8 +215,10 @@ def _check_whole(draft: Draft, filename: str, lines: dict[str, int]) -> list[str
         problems.append(f"{filename}: node_weight of {', '.join(strangers)}: not in a `node` line")
     tie_breaker = draft.settings.get("tie_breaker")
     if tie_breaker is not None and tie_breaker.kind == "ping":
-        names = [ping.name for ping in draft.ping]
-        if tie_breaker.target not in names:
+        names = {ping.name.lower(): ping.name for ping in draft.ping} | {ping.name: ping.name for ping in draft.ping}
+        if name := names.get(tie_breaker.target) or names.get(tie_breaker.target.lower()):
+            draft.settings["tie_breaker"] = replace(tie_breaker, target=name)
+        else:
             where = f"{filename}:{lines['tie_breaker']}"
             problems.append(f"{where}: tie_breaker ping {tie_breaker.target}: no line ping or ping_group names it")
     if draft.nodes and all(weights.get(name, 1) == 0 for name in draft.nodes):

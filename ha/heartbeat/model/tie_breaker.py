@@ -31,7 +31,7 @@ class TieBreakerConfig(Struct, frozen=True):
 
 def parse(words: list[str]) -> TieBreakerConfig:
     """`ping NAME`, `lease FOLDER [TIME]`, `http URL [TIME]`. Raises ValueError with a text for people."""
-    kind, target = words[0], words[1]
+    kind, target = words[0].lower(), words[1]
     if kind == "ping":
         if len(words) > 2:
             raise ValueError("ping takes no time: deadping says when a ping node is out of reach")

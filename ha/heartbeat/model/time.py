@@ -5,11 +5,11 @@ from __future__ import annotations
 
 import re
 
+from ha.directives import FALSE_WORDS, TRUE_WORDS
+
 MAX_TIME_MS = 7 * 24 * 3600 * 1000
-_TIME = re.compile(r"(\d{1,12}(?:\.\d{0,9})?|\.\d{1,9})(ms|msec|us|usec)?", re.ASCII)
+_TIME = re.compile(r"(\d{1,12}(?:\.\d{0,9})?|\.\d{1,9})(?:(ms|us)(?:ec(?:ond)?s?)?)?", re.ASCII)
 _NUMBER = re.compile(r"-?\d{1,10}", re.ASCII)
-_TRUE = ("yes", "y", "1", "true", "on")
-_FALSE = ("no", "n", "0", "false", "off")
 
 
 def parse_time_ms(word: str) -> int:
@@ -17,12 +17,12 @@ def parse_time_ms(word: str) -> int:
 
     The result is whole milliseconds, rounded up, so that a positive time never becomes none.
     """
-    match = _TIME.fullmatch(word)
+    match = _TIME.fullmatch(word.lower())
     if match is None:
         raise ValueError(f"{word!r} is no time: a number of seconds, or with ms or us after it (2, 0.5, 500ms)")
     whole, _, fraction = match[1].partition(".")
     nanounits = int(whole or "0") * 10**9 + int(fraction.ljust(9, "0")[:9] or "0")
-    per_ms = {None: 10**6, "ms": 10**9, "msec": 10**9, "us": 10**12, "usec": 10**12}[match[2]]
+    per_ms = {None: 10**6, "ms": 10**9, "us": 10**12}[match[2]]
     milliseconds = -(-nanounits // per_ms)
     if milliseconds > MAX_TIME_MS:
         raise ValueError(f"{word!r} is longer than a week")
@@ -31,11 +31,11 @@ def parse_time_ms(word: str) -> int:
 
 def parse_boolean(word: str) -> bool:
     lowered = word.lower()
-    if lowered in _TRUE:
+    if lowered in TRUE_WORDS:
         return True
-    if lowered in _FALSE:
+    if lowered in FALSE_WORDS:
         return False
-    raise ValueError(f"{word!r} is neither {'/'.join(_TRUE)} nor {'/'.join(_FALSE)}")
+    raise ValueError(f"{word!r} is neither yes nor no")
 
 
 def parse_number(word: str, least: int, most: int) -> int:

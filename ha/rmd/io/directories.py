@@ -13,7 +13,7 @@ import stat
 from pathlib import Path
 
 from ha.ipc.credentials import CLUSTER_GROUP, CLUSTER_USER
-from ha.rmd.io.mode import ha_cf_lines, haresources_mode
+from ha.rmd.io.mode import ha_cf_directives, haresources_mode
 from ha.root import Root, shipped
 
 KEPT_STANZAS = "stanzas"
@@ -42,10 +42,15 @@ def cluster_owner(root: Root) -> tuple[int, int] | None:
         return None
 
 
-def prepare(root: Root, *, takeover: bool = False) -> None:
-    """In a takeover it is the workers' matter whether they can read ha.cf. Raises DirectoryError."""
+def check_root_name(root: Root) -> None:
+    """Raise DirectoryError if supervisor's configuration cannot hold the path of this root."""
     if _UNSAFE & set(root.prefix):
         raise DirectoryError(f"root directory {root.prefix!r}: blanks, quotes and any of ; # % , cannot be used in it")
+
+
+def prepare(root: Root, *, takeover: bool = False) -> None:
+    """In a takeover it is the workers' matter whether they can read ha.cf. Raises DirectoryError."""
+    check_root_name(root)
     owner = cluster_owner(root)
     wanted = (
         (root.run_dir, 0o751),  # programs of any user pass it on their way to apphb.comm
@@ -116,8 +121,8 @@ def _prepare_for_agents(root: Root) -> None:
 
 def _prepare_logs(root: Root, uid: int, gid: int) -> None:
     """logd, which is not root, cannot make a file in /var/log, where ha.cf of Heartbeat 3.0.6 usually has it."""
-    for words in ha_cf_lines(root):
-        path = Path(words[1]) if len(words) > 1 and words[0] in ("logfile", "debugfile") else None
+    for line in ha_cf_directives(root):
+        path = Path(line.last_word.value) if line.name in ("logfile", "debugfile") else None
         if path is None or not path.is_absolute() or not path.parent.is_dir():
             continue
         try:
@@ -126,7 +131,7 @@ def _prepare_logs(root: Root, uid: int, gid: int) -> None:
         except FileExistsError:
             _take_over_log(path, uid, gid)
         except OSError as error:
-            raise DirectoryError(f"{path} (ha.cf: {words[0]}) cannot be made: {error.strerror}") from error
+            raise DirectoryError(f"{path} (ha.cf: {line.name}) cannot be made: {error.strerror}") from error
 
 
 def _take_over_log(path: Path, uid: int, gid: int) -> None:

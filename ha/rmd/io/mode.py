@@ -7,9 +7,8 @@ import os
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from ha.directives import Directive
     from ha.root import Root
-
-MAX_HA_CF_BYTES = 1024 * 1024
 
 
 def haresources_mode(root: Root) -> bool:
@@ -20,15 +19,21 @@ def haresources_mode(root: Root) -> bool:
     folder = f"{root.prefix}/etc/ha.d"
     if not os.path.isfile(f"{folder}/haresources") or not os.path.isfile(f"{folder}/ha.cf"):
         return False
-    modes = [words[1].lower() for words in ha_cf_lines(root) if len(words) > 1 and words[0] in ("crm", "pacemaker")]
-    return not modes or modes[0] in ("off", "no", "false", "n", "0")
+    from ha.directives import FALSE_WORDS
+
+    modes = [line.value.split()[0].lower() for line in ha_cf_directives(root) if line.name in ("crm", "pacemaker")]
+    return not modes or modes[0] in FALSE_WORDS
 
 
-def ha_cf_lines(root: Root) -> list[list[str]]:
-    """The words of ha.cf's lines; none when it cannot be read."""
+def ha_cf_directives(root: Root) -> list[Directive]:
+    """Return the lines of ha.cf that have a value, or none if it cannot be read: the heartbeat worker reports that."""
+    from ha.directives import directives
+    from ha.saved_text import MAX_CONFIG_BYTES, ConfigError, decoded_with_raw_bytes
+
+    path = f"{root.prefix}/etc/ha.d/ha.cf"
     try:
-        with open(f"{root.prefix}/etc/ha.d/ha.cf", "rb") as file:
-            lines = file.read(MAX_HA_CF_BYTES).decode("utf-8-sig", "replace").splitlines()
-    except OSError:
+        with open(path, "rb") as file:
+            text = decoded_with_raw_bytes(file.read(MAX_CONFIG_BYTES + 1), path)
+        return [line for line in directives(text.encode(errors="replace").decode(), path) if line.value]
+    except (OSError, ConfigError):
         return []
-    return [line.split("#", 1)[0].split() for line in lines]

@@ -12,6 +12,7 @@ Defaults of a stanza that differ from supervisor's own, so that stanzas stay sho
 from __future__ import annotations
 
 import contextlib
+import glob
 import os
 import pwd
 import signal
@@ -20,6 +21,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from supervisor import loggers
+from supervisor import options as supervisor_options
 from supervisor.options import ProcessConfig, ServerOptions, UnhosedConfigParser
 
 from ha import whole_file
@@ -31,6 +33,7 @@ from ha.rmd.io.respawn import respawn_stanzas
 from ha.rmd.model import recovery, worker_function
 from ha.rmd.model.notify import NotifySettings, notify_settings, refuse_for_worker
 from ha.root import Root
+from ha.saved_text import INI_COMMENT
 
 if TYPE_CHECKING:
     from ha.rmd.io.loop import RootSupervisor
@@ -86,15 +89,15 @@ _DEFAULTS = {
 }
 
 
-def write_configuration(root: Root, stanzas: Path, folder: Path | None = None) -> Path:
-    """Returns the server's file. `folder`: where, instead of the run directory. Raises OSError."""
-    folder = folder or root.run_dir
+def write_configuration(root: Root, stanzas: Path, folder: Path | None = None, log_dir: Path | None = None) -> Path:
+    """Return the server's file. A check gives stand-ins for the run and log directories. Raises OSError."""
+    folder, log_dir = folder or root.run_dir, log_dir or root.log_dir
     names = {
-        "run": root.run_dir,
-        "log_dir": root.log_dir,
-        "log": root.log_dir / LOG,
-        "socket": root.socket(SOCKET),
-        "stanzas": stanzas,
+        "run": folder,
+        "log_dir": log_dir,
+        "log": log_dir / LOG,
+        "socket": folder / root.socket(SOCKET).name,
+        "stanzas": glob.escape(str(stanzas)),
     }
     server = _SERVER.format(**names) + respawn_stanzas(root)
     texts = {CONFIGURATION: server, CLIENT_CONFIGURATION: _CLIENT.format(**names)}
@@ -119,6 +122,21 @@ class PatientLog(loggers.RotatingFileHandler):
 
 
 loggers.RotatingFileHandler = PatientLog
+
+
+class StanzaParser(UnhosedConfigParser):
+    """supervisor's parser, reading stanzas like every other configuration file instead of in the locale's encoding."""
+
+    def read(self, filename: str) -> None:
+        """Raises ConfigError."""
+        if not os.path.isfile(filename):  # editors leave dangling links
+            return
+        known = set(self.sections())
+        self.read_string(whole_file.config_text(Path(filename), comment=INI_COMMENT), filename)
+        self.section_to_file.update(dict.fromkeys(set(self.sections()) - known, filename))
+
+
+supervisor_options.UnhosedConfigParser = StanzaParser
 
 
 class WorkerConfig(ProcessConfig):
@@ -191,8 +209,9 @@ class RootOptions(ServerOptions):
     supervisor: RootSupervisor
     spawning: Worker
 
-    def __init__(self, root: Root, *, foreground: bool) -> None:
+    def __init__(self, root: Root, *, foreground: bool, log_dir: Path | None = None) -> None:
         super().__init__()
+        self.log_dir = log_dir or root.log_dir
         self.root = root
         self.foreground = foreground
 
@@ -207,7 +226,7 @@ class RootOptions(ServerOptions):
             if not parser.has_option(section, option):
                 parser.set(section, option, value)
         if not parser.has_option(section, "stdout_logfile"):
-            parser.set(section, "stdout_logfile", str(self.root.log_dir / f"{name}.log"))
+            parser.set(section, "stdout_logfile", str(self.log_dir / f"{name}.log"))
         self._judge_user(parser, section)
         configs: list[ProcessConfig] = super()._processes_from_section(
             parser, section, group_name, WorkerConfig if klass in (None, ProcessConfig) else klass

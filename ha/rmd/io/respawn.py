@@ -13,7 +13,7 @@ import shlex
 import sys
 
 from ha.ipc.links import WITHOUT_CRM
-from ha.rmd.io.mode import ha_cf_lines, haresources_mode
+from ha.rmd.io.mode import ha_cf_directives, haresources_mode
 from ha.root import Root
 
 MAX_PROGRAMS = 50
@@ -33,8 +33,10 @@ def respawn_stanzas(root: Root) -> str:
     if not haresources_mode(root):
         return ""
     taken, found = set(WITHOUT_CRM), []
-    lines = [words for words in ha_cf_lines(root) if len(words) > 2 and words[0] in _ENVIRONMENT]
-    for directive, user, program, *arguments in lines[:MAX_PROGRAMS]:
+    lines = [line for line in ha_cf_directives(root) if line.name in _ENVIRONMENT and len(line.value.split()) > 1]
+    for line in lines[:MAX_PROGRAMS]:
+        user, command = line.value.split(None, 1)
+        directive, program = line.name, command.split()[0]
         if not _exists(user):
             print(f"rmd: {root.ha_cf}: {directive} {program}: there is no user {user}: not started", file=sys.stderr)
             continue
@@ -46,14 +48,23 @@ def respawn_stanzas(root: Root) -> str:
         taken.add(name)
         found.append(
             _STANZA.format(
-                line=" ".join((directive, user, program, *arguments)),
+                line=" ".join((directive, user, *command.split())),
                 name=name,
-                command=shlex.join((program, *arguments)).replace("%", "%%"),
+                command=_for_supervisor(command),
                 user=user,
                 environment=_ENVIRONMENT[directive],
             )
         )
     return "".join(found)
+
+
+def _for_supervisor(command: str) -> str:
+    """Return the stanza's command. Heartbeat runs it through the shell, so quotes, variables and redirections work."""
+    words = command.split()
+    if any(shlex.quote(word) != word for word in words):
+        words = ["/bin/sh", "-c", f"exec {command}"]
+    # In a stanza a semicolon after a blank begins a comment; the empty quotes separate the two.
+    return shlex.join(words).replace("%", "%%").replace(";", "'';")
 
 
 def _exists(user: str) -> bool:

@@ -8,10 +8,12 @@ start, costs the node its workers, and at worst the services their only copy.
 from __future__ import annotations
 
 import os
+import re
 import signal
 import sys
 import tempfile
-from collections.abc import Iterator, MutableMapping
+from collections.abc import Callable, Iterable, Iterator, MutableMapping
+from functools import partial
 from pathlib import Path
 
 from ha.apphbd.daemon import check_device
@@ -19,7 +21,7 @@ from ha.apphbd.daemon import read_settings as read_apphbd_settings
 from ha.apphbd.io import in_force
 from ha.directives import ConfigError
 from ha.rmd.io.configuration import read_settings
-from ha.rmd.io.directories import prepare, stanzas
+from ha.rmd.io.directories import DirectoryError, check_root_name, prepare, stanzas
 from ha.rmd.io.loading import LoadError, load
 from ha.rmd.io.options import RootOptions, write_configuration
 from ha.rmd.io.pidfile import holder
@@ -28,33 +30,80 @@ from ha.rmd.model import WorkerFunction, worker_function
 from ha.root import Root
 
 MAX_REASON_BYTES = 4_000
+_PLACE = re.compile(r".+?:\d+: ")
 
 
-def verify(root: Root) -> None:
-    """Reads every file that rmd and its workers need to begin, and loads their code: for a process that ends soon.
-
-    A worker's module may have a function `check(root)`, which raises ValueError. Raises ConfigError, DirectoryError.
-    """
-    read_settings(root)
-    apphbd_settings = read_apphbd_settings(root)
+def verify(root: Root, *, is_starting: bool = False) -> None:
+    """Prepare the node's directories, and raise ConfigError with all its `problems`. Raises DirectoryError too."""
     prepare(root)
-    if (running := in_force.load(root)) is not None and holder(root.run_dir / "rmd.pid") is not None:
-        check_device(running.settings, apphbd_settings)
-    for name, function in _workers(root):
+    if found := problems(root, is_starting=is_starting):
+        raise ConfigError("\n".join(found))
+
+
+def problems(root: Root, known: Iterable[str] = (), *, is_starting: bool = False) -> list[str]:
+    """Return every reason why rmd or a worker could not start, each once and except those already `known`.
+
+    This loads the code of all workers, so call it in a process that ends soon. A worker's module may have a function
+    `check(root)`, which reads its files as the worker does and raises ValueError. If the node `is_starting`, a
+    missing watchdog is left for apphbd to report.
+    """
+    seen, found = set(map(_subject, known)), []
+    for name, text in _failures(root, is_starting):
+        new = [line for line in text.split("\n") if _subject(line) not in seen]
+        seen.update(map(_subject, new))
+        found += [f"{name}: {line}" if name else line for line in new]
+    return found
+
+
+def _subject(problem: str) -> str:
+    """Return FILE:LINE if the problem has one: two workers that read the same line word its mistake differently."""
+    place = _PLACE.match(problem)
+    return place[0] if place else problem
+
+
+def _failures(root: Root, is_starting: bool) -> Iterator[tuple[str, str]]:
+    """Yield (worker, or "" for rmd and apphbd; the error of its check)."""
+    checks: list[tuple[str, Callable[[Root], object]]] = [("", read_settings), ("", _check_apphbd)]
+    if not is_starting:
+        checks.append(("", _check_watchdog_exists))
+    try:
+        checks += [(name, partial(_check_worker, function)) for name, function in _workers(root)]
+    except (ConfigError, DirectoryError) as error:
+        yield "", str(error)
+    for name, check in checks:
         try:
-            load(function)
-            check = getattr(sys.modules[function.module], "check", None)
-            if check is not None:
-                check(root)
+            check(root)
         except (LoadError, ValueError) as error:
-            raise ConfigError(f"{name}: {error}") from error
+            yield name, str(error)
+
+
+def _check_apphbd(root: Root) -> None:
+    settings = read_apphbd_settings(root)
+    if (running := in_force.load(root)) is not None and holder(root.run_dir / "rmd.pid") is not None:
+        check_device(running.settings, settings)
+
+
+def _check_watchdog_exists(root: Root) -> None:
+    """The device is not opened: that would arm it."""
+    device = read_apphbd_settings(root).watchdog_device
+    if device and (not os.path.exists(device) or os.path.isdir(device)):
+        raise ConfigError(f"watchdog {device}: no such device: load its driver, or remove it from the configuration")
+
+
+def _check_worker(function: WorkerFunction, root: Root) -> None:
+    load(function)
+    check = getattr(sys.modules[function.module], "check", None)
+    if check is not None:
+        check(root)
 
 
 def _workers(root: Root) -> Iterator[tuple[str, WorkerFunction]]:
+    check_root_name(root)
     # On a read-only system nothing else is writable.
-    with tempfile.TemporaryDirectory(dir=root.run_dir if root.run_dir.is_dir() else None) as place:
-        path = write_configuration(root, stanzas(root), Path(place))
-        options = RootOptions(root, foreground=True)
+    with tempfile.TemporaryDirectory(dir=root.run_dir if os.access(root.run_dir, os.W_OK) else None) as place:
+        log_dir = root.log_dir if os.path.isdir(root.log_dir) else Path(place)
+        path = write_configuration(root, stanzas(root), Path(place), log_dir)
+        options = RootOptions(root, foreground=True, log_dir=log_dir)
         options.realize(["-c", str(path)], doc="rmd", progname="rmd")
     for config in (config for group in options.process_group_configs for config in group.process_configs):
         if (function := worker_function(config.command)) is not None:
@@ -67,7 +116,7 @@ def refused(root: Root) -> bool:
     if pid == 0:
         status = 1
         try:
-            verify(root)
+            verify(root, is_starting=True)
             status = 0
         except Exception as error:
             os.write(2, f"rmd: configuration: {error}\n".encode())

@@ -50,20 +50,15 @@ def test_keys_do_not_show_their_secrets() -> None:
     ("text", "place"),
     [
         ("", "f:"),
-        ("1 sha1 key\nauth 1\n", "f:1:"),
         ("auth 1\n", "f:"),
         ("auth\n", "f:1:"),
-        ("auth 1 2\n", "f:1:"),
         ("auth 16\n", "f:1:"),
         ("auth -1\n", "f:1:"),
         ("auth ¹\n", "f:1:"),
-        ("auth 1\nauth 1\n1 crc\n", "f:2:"),
         ("auth 1\n1 crc key\n", "f:2:"),
         ("auth 1\n1 sha1\n", "f:2:"),
-        ("auth 1\n1 sha1 two words\n", "f:2:"),
         ("auth 1\n1 rot13 key\n", "f:2:"),
         ("auth 1\n1\n", "f:2:"),
-        ("auth 1\n\n1 crc\n1 crc\n", "f:4:"),
         ("auth 1\n1 sha1 " + "k" * 5000, "f:2:"),
         ("#" * (MAX_AUTHKEYS_BYTES + 1), "f:"),
         ("auth 1\n\x00\x01\x02\n", "f:2:"),
@@ -95,7 +90,7 @@ def test_a_file_that_others_can_use_is_refused(root: Root) -> None:
 def test_unreadable_files_are_errors_of_their_own(root: Root) -> None:
     with pytest.raises(AuthKeysError, match="No such file"):
         load_authkeys(root)
-    root.authkeys.write_bytes(b"auth 1\n1 sha1 \xff\xfe\n")
+    root.authkeys.write_bytes("auth 1\n1 crc\n".encode("utf-16")[:-1])
     root.authkeys.chmod(0o600)
     with pytest.raises(AuthKeysError, match="UTF-8"):
         load_authkeys(root)

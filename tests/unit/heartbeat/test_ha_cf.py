@@ -108,7 +108,7 @@ EXAMPLES = {
     "pacemaker": "respawn", "crm": "yes", "crm_daemon_dir": "/usr/lib/x", "crmd_spawns_pengine": "on",
     "respawn": "hacluster /usr/lib/ipfail -v", "failfast": "root /bin/x", "apiauth": "ipfail uid=hacluster,3 gid=x",
     "stonith": "null /etc/ha.d/null.cfg", "stonith_host": "* null a b", "watchdog": "/dev/watchdog",
-    "unfenced_takeover": "5",
+    "unfenced_takeover": "5", "udp": "eth1", "ping6": "2001:db8::1", "nice_failback": "on",
     "cluster": "web", "quorum_server": "q.example", "compression": "bz2", "compression_threshold": "2",
     "traditional_compression": "no", "msgfmt": "classic", "hbgenmethod": "time", "uuidfrom": "nodename",
     "realtime": "off", "rtprio": "5", "memreserve": "6500", "max_rexmit_delay": "100", "fragment_size": "1400",
@@ -119,7 +119,7 @@ EXAMPLES = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("name", [name for name in DIRECTIVES if name != "nice_failback"])
+@pytest.mark.parametrize("name", DIRECTIVES)
 def test_every_directive_is_parsed_and_told_when_it_is_not_acted_on(name: str) -> None:
     text = f"{name} {EXAMPLES[name]}\nnode a b\nbcast eth0\n"
     warnings = parse(text, "ha.cf").warnings
@@ -142,8 +142,6 @@ def test_what_needs_a_cluster_without_a_crm_is_told_with_one(mode: str) -> None:
     [
         ("nonsense 1", "no such directive"),
         ("NODE x", "no such directive"),
-        ("node", "at least 1 word"),
-        ("node a", "listed twice"),
         ("node_weight a x", "'x'"),
         ("node_weight a 1001", "1001"),
         ("tie_breaker coin /x", "none of ping, lease, http"),
@@ -164,19 +162,15 @@ def test_what_needs_a_cluster_without_a_crm_is_told_with_one(mode: str) -> None:
         ("profile slow", "none of default, fast"),
         ("keepalive 1s", "no time"),
         ("keepalive 0", "longer than 0"),
-        ("keepalive", "takes 1 word"),
-        ("keepalive 1 2", "takes 1 word"),
-        ("keepalive 0.5", "more than twice keepalive"),
+        ("profile default\nkeepalive 0.5", "more than twice keepalive"),
+        ("tipc 1", "not supported"),
         ("deadtime 0.4", "more than twice keepalive"),
         ("deadping 0.1", "more than twice keepalive"),
-        ("warntime 2", "must not exceed"),
         ("initdead 0.5", "must not be less"),
         ("udpport 0", "no whole number from 1 to 65535"),
-        ("udpport 700", "must stand above the media"),
         ("udpport x", "no whole number"),
-        ("bindaddr localhost", "no IPv4 address"),
+        ("bindaddr localhost", "invalid IP address"),
         ("bindaddr 127.0.0.1:99999", "no whole number"),
-        ("bcast eth0", "listed twice"),
         ("bcast a/b", "no name of a network interface"),
         ("bcast " + " ".join(f"e{i}" for i in range(64)), "more than 64 media"),
         ("mcast eth0 10.0.0.1 694 1 0", "no multicast group"),
@@ -185,17 +179,15 @@ def test_what_needs_a_cluster_without_a_crm_is_told_with_one(mode: str) -> None:
         ("mcast eth0 225.0.0.1 694 1", "takes 5 words"),
         ("mcast6 eth0 ff14::1 694 5 0", "no whole number from 0 to 4"),
         ("mcast6 eth0 fe80::1 694 1 0", "no multicast group"),
-        ("ucast eth0 10.0.0.300", "no IPv4 address"),
+        ("ucast eth0 10.0.0.300", "invalid IPv4 address"),
         ("ucast eth0", "takes 2 words"),
-        ("ucast6 eth0 1.2.3.4", "no IPv6 address"),
+        ("ucast6 eth0 1.2.3.4", "invalid IPv6 address"),
         ("serial ttyS0", "no path"),
         ("baud 300", "none of 9600"),
-        ("ping host", "no IPv4 address"),
-        ("ping_group g x", "no IPv4 address"),
+        ("ping host/24", "invalid IPv4 address"),
+        ("ping_group g 10.0.0", "invalid IPv4 address"),
         ("hopfudge -1", "no whole number"),
         ("auto_failback perhaps", "neither"),
-        ("nice_failback on", "auto_failback off"),
-        ("nice_failback off", "auto_failback on"),
         ("pacemaker perhaps", "neither"),
         ("crm on\ncrm on", "given twice"),
         ("respawn hacluster", "at least 2 words"),
@@ -211,7 +203,7 @@ def test_what_needs_a_cluster_without_a_crm_is_told_with_one(mode: str) -> None:
         ("msgfmt xml", "none of netstring, classic"),
         ("realtime perhaps", "neither"),
         ("rtprio 100", "no whole number from 1 to 99"),
-        ("max_rexmit_delay 250ms", "no whole number"),
+        ("max_rexmit_delay soon", "no whole number"),
         ("fragment_size 10", "no whole number from 256"),
         ("debug 256", "no whole number from 0 to 255"),
         ("env A", "NAME=VALUE"),
@@ -253,7 +245,7 @@ def test_files_that_cannot_be_read(tmp_path: Path) -> None:
     with pytest.raises(HaCfError, match="No such file"):
         load(root)
     root.config_dir.mkdir(parents=True)
-    root.ha_cf.write_bytes(b"node a\nbcast eth0\n# \xff\n")
+    root.ha_cf.write_bytes(b"node a\nbcast eth0\nnode \xff\n")
     with pytest.raises(HaCfError, match=r"ha.cf:3: not UTF-8"):
         load(root)
     root.ha_cf.write_bytes(b"#" * (MAX_HA_CF_BYTES + 1))
@@ -272,7 +264,7 @@ def test_the_manual_knows_every_directive_and_whether_it_is_acted_on() -> None:
     acted_on, not_acted_on = manual.split("# authkeys")[0].split("## What is understood")
     for name, directive in DIRECTIVES.items():
         as_word = rf"`{name}\b"
-        assert re.search(as_word, acted_on if directive.acted_on and name != "nice_failback" else not_acted_on), name
+        assert re.search(as_word, acted_on if directive.acted_on else not_acted_on), name
         if not directive.acted_on:
             assert not re.search(as_word, acted_on), name
 

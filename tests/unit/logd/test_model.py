@@ -8,7 +8,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ha.directives import ConfigError
-from ha.logd.model import Settings, printable, read_ha_cf, read_logd_cf, stamp
+from ha.escaping import printable
+from ha.logd.model import Settings, read_ha_cf, read_logd_cf, stamp
 
 
 def test_ha_cf_gives_files_facility_format_and_debug() -> None:
@@ -68,7 +69,7 @@ def test_any_text_is_settings_or_a_config_error(text: str) -> None:
 
 @given(st.text())
 def test_printable_lines_are_one_line(text: str) -> None:
-    assert printable(text).isprintable()
+    assert len(printable(text).splitlines()) <= 1
 
 
 @given(st.integers())

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import shlex
+import subprocess
 from configparser import RawConfigParser
 from pathlib import Path
 
@@ -38,10 +40,18 @@ def test_each_line_is_a_program(short_path: Path) -> None:
         "command": "/opt/a/heartbeat --rate 5%%", "user": "root", "priority": "50",
         "environment": 'HA_ESCALATION="keep"',
     }  # fmt: skip
-    assert parser["program:watch"]["command"] == "/opt/b/watch '[x]'"
+    assert parser["program:watch"]["command"] == "/bin/sh -c 'exec /opt/b/watch [x]'"
     assert "reset" in parser["program:needed"]["environment"]
 
 
 @pytest.mark.parametrize("ha_cf", ["crm respawn\n" + LINES, "", "respawn\nrespawn root\n"])
 def test_nothing_runs_with_a_crm_or_without_a_program(short_path: Path, ha_cf: str) -> None:
     assert respawn_stanzas(root_with(short_path, ha_cf)) == ""
+
+
+def test_arguments_are_read_by_the_shell(short_path: Path) -> None:
+    line = """respawn root /usr/bin/printf '<%s>' -d "5 s"  'a  ;b' $((1+1)) # comment\n"""
+    parser = RawConfigParser(inline_comment_prefixes=(";", "#"))  # as supervisor's
+    parser.read_string(respawn_stanzas(root_with(short_path, line)))
+    command = shlex.split(parser["program:printf"]["command"] % {})
+    assert subprocess.run(command, capture_output=True, text=True, check=True).stdout == "<-d><5 s><a  ;b><2>"
