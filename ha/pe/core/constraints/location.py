@@ -7,7 +7,7 @@ import re
 
 from ha.cib.language import scores
 from ha.cib.language.element import Element, children
-from ha.cib.language.rules import RuleInput, evaluate, with_submatches
+from ha.cib.language.rules import RuleInput, evaluate, is_within_lifetime, with_submatches
 from ha.cib.language.values import is_true
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.constraints.sets import constrained_resource, has_sets, is_known, members_of_tag, read_sets
@@ -128,21 +128,13 @@ def _for_resource(
         node = cluster.node(name)
         value = scores.parse(score)
         wanted = location_role(role if role is not None else constraint.get("role"))
-        if node is not None and value is not None and wanted is not None and _alive(constraint, given):
+        if node is not None and value is not None and wanted is not None and is_within_lifetime(constraint, given):
             new_location(constraint.get("id") or "", resource, value, discovery, node).role = wanted
     else:
         for rule in children(constraint, "rule"):
             _for_rule(constraint, rule, resource, discovery, given)
     if given.next_change is not None:
         cluster.recheck_at(given.next_change)
-
-
-def _alive(constraint: Element, given: RuleInput) -> bool:
-    # The older way to limit a constraint in time: any of the rules of its lifetime.
-    lifetime = constraint.find("lifetime")
-    if lifetime is None:
-        return True
-    return any(evaluate(rule, given) for rule in children(lifetime, "rule"))
 
 
 def _for_rule(constraint: Element, rule: Element, resource: Resource, discovery: str | None, given: RuleInput) -> None:
@@ -168,7 +160,7 @@ def _for_rule(constraint: Element, rule: Element, resource: Resource, discovery:
     for node in cluster.nodes:
         given.node_attributes = node.attributes
         given.resource_parameters = parameters(resource, node)
-        if not evaluate(resolved, given) or not _alive(constraint, given):
+        if not evaluate(resolved, given) or not is_within_lifetime(constraint, given):
             continue
         if attribute is not None:
             text = attribute_for(resource, node, attribute)
