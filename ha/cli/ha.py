@@ -68,12 +68,13 @@ def main() -> None:
 
 @click.command()
 @click.option("--root", "prefix", help="The node's root directory (default: HA_ROOT, else this machine's own).")
-def status(prefix: str | None) -> None:
+@click.option("--json", "as_json", is_flag=True, help="Print the status as JSON, for programs.")
+def status(prefix: str | None, as_json: bool) -> None:
     """What runs where, what is wrong, and what to do about it."""
     from ha.cli.status import show
     from ha.root import Root
 
-    raise SystemExit(show(Root.choose(prefix)))
+    raise SystemExit(show(Root.choose(prefix), as_json=as_json))
 
 
 if __name__ == "__main__":

@@ -8,15 +8,18 @@ import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ha.cib.language.element import children
+from ha.cib.language.node_names import node_key
 from ha.cli.exit_codes import Exit
 from ha.cli.fencing import history
 from ha.cli.fencing.arming import disarmed_for_s
 from ha.cli.output.findings import told_findings
+from ha.cli.output.status_text import is_in_maintenance
 from ha.cli.source.cib import SourceError, chosen_file, read_cib
 from ha.cli.source.cluster import is_there, primitives, reason_of, view_of
 from ha.cli.source.disks import disk_findings
 from ha.cli.source.strangers import stranger_findings
-from ha.cli.source.waits import told_waits
+from ha.cli.source.waits import dc_state, wait_lines
+from ha.escaping import printable
 from ha.ipc.client import NotConnected
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.status.failcounts import fail_count
@@ -30,13 +33,14 @@ from ha.root import Root
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from ha.crm.msg import RestartLoop
     from ha.stonith.msg import FenceEvent
 
 
-def show(root: Root) -> int:
+def show(root: Root, *, as_json: bool = False) -> int:
     """Print it. Returns the exit code."""
     if chosen_file() is None and haresources_mode(root):
-        return _show_without_crm(root)
+        return _show_without_crm(root, as_json)
     try:
         cluster = view_of(read_cib(root, "ha"), int(time.time()))
     except SourceError as error:
@@ -46,25 +50,36 @@ def show(root: Root) -> int:
     found = list(disk_findings(root))
     if not cluster.quorate or not all(node.online for node in cluster.nodes):  # else they are another cluster's
         found += stranger_findings(root)
-    for line in (*describe(cluster, found, last_fences(root, cluster)), *told_waits(root)):
-        print(line)
+    state, fences = dc_state(root), last_fences(root, cluster)
+    loops = getattr(state, "restart_loops", ())  # the DC may be of an older release
+    found = [*restart_findings(loops), *found]
+    if as_json:
+        import json  # most calls print text
+
+        record = as_record(cluster, [*problems(cluster, fences), *found], loops, getattr(state, "waits", ()))
+        print(json.dumps(record, indent=2))
+        return Exit.OK
+    for line in (*describe(cluster, found, fences), *wait_lines(state)):
+        print(printable(line))
     return Exit.OK
 
 
-def _show_without_crm(root: Root) -> int:
+def _show_without_crm(root: Root, as_json: bool) -> int:
     from ha.cli import groups
 
+    if as_json:
+        return _fail("--json needs a CRM, and this node runs with haresources", Exit.USAGE, root)
     try:
         holding = groups.ask(root)
     except NotConnected as error:
         return _fail(str(error), Exit.NOT_CONNECTED, root)
     for line in groups.describe(holding):
-        print(line)
+        print(printable(line))
     return Exit.OK
 
 
 def _fail(text: str, code: int, root: Root) -> int:
-    print(f"ha status: {text}", file=sys.stderr)
+    print(f"ha status: {printable(text)}", file=sys.stderr)
     if code == Exit.NOT_CONNECTED and "no permission" not in text:  # who may not ask cannot know whether it runs
         print(f"  start it: systemctl start heartbeat; why it ended: {root.log_dir}/rmd.log", file=sys.stderr)
     return code
@@ -99,14 +114,75 @@ def describe(
     yield from told_findings(findings)
 
 
+def as_record(
+    cluster: Cluster, findings: Sequence[tuple[str, str]], loops: Sequence[RestartLoop], waits: Sequence[str]
+) -> dict[str, object]:
+    """Return what `ha status --json` prints."""
+    return {
+        "dc": cluster.dc.name if cluster.dc else None,
+        "quorum": cluster.quorate,
+        "nodes": [
+            {
+                "name": node.name,
+                "online": is_there(node),
+                "flags": _node_flags(node),
+                "resources": [each.printable_id for each in node.running],
+            }
+            for node in cluster.nodes
+        ],
+        "not_running": [each.id for each in cluster.resources if not each.is_active(False)],
+        "restarting": [
+            {
+                "resource": loop.resource_id,
+                "node": loop.node,
+                "restarts": loop.restarts,
+                "within_ms": loop.within_ms,
+                "failed_operation": loop.failed_operation or None,
+            }
+            for loop in loops
+        ],
+        "findings": [{"problem": problem, "remedy": remedy} for problem, remedy in findings],
+        "waiting": list(waits),
+    }
+
+
+def restart_findings(loops: Sequence[RestartLoop]) -> Iterator[tuple[str, str]]:
+    """Yield one finding for each resource that keeps restarting, on whichever nodes."""
+    by_resource: dict[str, list[RestartLoop]] = {}
+    for loop in loops:
+        by_resource.setdefault(loop.resource_id.partition(":")[0], []).append(loop)
+    for name, own in by_resource.items():
+        nodes = ", ".join(sorted({loop.node for loop in own}))
+        within_s = max(loop.within_ms for loop in own) // 1000 + 1
+        problem = f"{name} keeps restarting on {nodes}: {sum(loop.restarts for loop in own)} times in {within_s} s"
+        if failed := next((loop.failed_operation for loop in own if loop.failed_operation), ""):
+            problem += f", last after a failed {failed}"
+            cause = "fix the cause of the failure (see ha-log there)."
+        else:
+            problem += ", without a failure of its own"
+            cause = "see ha-log on the DC: do its parameters keep changing, or does a resource that it needs restart?"
+        yield problem, f"{cause} To leave it alone meanwhile: crm_resource -r {name} --meta -p is-managed -v false"
+
+
 def _with_role(resource: Resource) -> str:
     return f"{resource.printable_id} (promoted)" if resource.orig_role == Role.PROMOTED else resource.printable_id
 
 
 def node_state(node: Node) -> str:
     """One or two words for a node."""
-    words = [word for word in ("unclean", "pending", "standby", "maintenance", "shutdown") if getattr(node, word)]
-    return " ".join(["online" if is_there(node) else "OFFLINE", *words])
+    return " ".join(["online" if is_there(node) else "OFFLINE", *_node_flags(node)])
+
+
+def _node_flags(node: Node) -> list[str]:
+    flags = {
+        "unclean": node.unclean,
+        "pending": node.pending,
+        "standby": node.standby,
+        "maintenance": is_in_maintenance(node),
+        "shutdown": node.shutdown,
+        "pending-recovery": node.out_of_reach,
+    }
+    return [flag for flag, is_set in flags.items() if is_set]
 
 
 def problems(cluster: Cluster, fences: Mapping[str, FenceEvent] | None = None) -> Iterator[tuple[str, str]]:
@@ -119,6 +195,12 @@ def problems(cluster: Cluster, fences: Mapping[str, FenceEvent] | None = None) -
     waited_for = _waited_for(cluster)
     if waited_for:
         yield _half_of_two(cluster, waited_for)
+    elif not cluster.quorate and cluster.no_quorum_policy == "ignore":
+        yield (
+            "this partition has no quorum and runs resources anyway (no-quorum-policy is ignore)",
+            "bring the other nodes back; if only the network has failed, they may be running the same resources"
+            + _without_those_lost(cluster),
+        )
     elif not cluster.quorate:
         yield (
             f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy})",
@@ -149,7 +231,7 @@ def problems(cluster: Cluster, fences: Mapping[str, FenceEvent] | None = None) -
     for state in cluster.document.root.iterfind("status/node_state"):
         name, why = state.get("uname"), state.get("awaited")
         if why == "takeover-grace":
-            if cluster.quorate:  # else nothing is started here
+            if cluster.quorate or cluster.no_quorum_policy == "ignore":  # else nothing is started here
                 what = f"{name} is lost: what ran there is started elsewhere when the takeover grace is over"
                 yield what, "wait for it"
         elif why:
@@ -158,11 +240,12 @@ def problems(cluster: Cluster, fences: Mapping[str, FenceEvent] | None = None) -
                 f"bring it back, or make sure that it is off, then: stonith_admin --confirm {name}",
             )
     states = cluster.document.root.iterfind("status/node_state")
-    left = {state.get("uname") for state in states if state.get("crm-debug-origin") == "left"}
+    left = {node_key(state.get("uname") or "") for state in states if state.get("crm-debug-origin") == "left"}
     for node in cluster.nodes:
         if node.name == waited_for:
             continue
-        yield from _node_problems(node, (fences or {}).get(node.name.lower()), has_left=node.name in left)
+        key = node_key(node.name)
+        yield from _node_problems(node, (fences or {}).get(key), has_left=key in left)
     failed = {failure.resource_id for failure in cluster.failed}
     of_resources = [
         found for resource in primitives(cluster.resources) for found in _resource_problems(cluster, resource)
@@ -185,7 +268,8 @@ def _without_fencing(cluster: Cluster) -> str:
 def _waited_for(cluster: Cluster) -> str:
     """The other one of two nodes, where neither has quorum alone; "" for none."""
     away = [node.name for node in cluster.nodes if not is_there(node)]
-    return away[0] if not cluster.quorate and len(cluster.nodes) == 2 and len(away) == 1 else ""
+    needs_quorum = not cluster.quorate and cluster.no_quorum_policy != "ignore"
+    return away[0] if needs_quorum and len(cluster.nodes) == 2 and len(away) == 1 else ""
 
 
 def _half_of_two(cluster: Cluster, waited_for: str) -> tuple[str, str]:

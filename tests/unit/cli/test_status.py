@@ -183,7 +183,7 @@ def test_a_node_out_of_reach_is_offline_and_keeps_what_it_may_still_run() -> Non
     gone = NODE.format("n2", last).replace("<node_state", '<node_state awaited="takeover-grace"')
     lines = list(status.describe(cluster_of(n2=gone)))
     assert [line.split() for line in lines if line.startswith(("  n1", "  n2"))] == [
-        ["n1", "online", "-"], ["n2", "OFFLINE", "maintenance", "web"],
+        ["n1", "online", "-"], ["n2", "OFFLINE", "pending-recovery", "web"],
     ]  # fmt: skip
     assert not any("not managed" in line for line in lines)
 
@@ -240,3 +240,22 @@ def test_an_offline_node_is_named_with_its_last_fence() -> None:
     stopped = gone.replace("<node_state", '<node_state crm-debug-origin="left"')
     lines = [what for what, _ in status.problems(cluster_of(n2=stopped), {"n2": fence}) if "n2" in what]
     assert lines == ["n2 is offline: it was stopped in good order"], "it was fenced long before"
+
+
+@pytest.mark.parametrize("is_set", [False, True])
+def test_a_node_pending_recovery_is_in_maintenance_only_if_that_is_set(is_set: bool) -> None:
+    pair = '<nvpair id="t-m" name="maintenance" value="true"/>' * is_set
+    transient = f'<transient_attributes id="n2"><instance_attributes id="t">{pair}</instance_attributes>'
+    lost = NODE.format("n2", "").replace("<node_state", '<node_state awaited="takeover-grace"')
+    cluster = cluster_of(n2=lost.replace("</lrm>", f"</lrm>{transient}</transient_attributes>"))
+    assert status.node_state(cluster.nodes[1]) == f"OFFLINE {'maintenance ' * is_set}pending-recovery"
+
+
+def test_one_of_two_nodes_that_ignores_quorum_is_not_said_to_wait() -> None:
+    text = CIB.replace('have-quorum="1"', 'have-quorum="0"').format(
+        dc='dc-uuid="n1"', option='<nvpair id="q" name="no-quorum-policy" value="ignore"/>', device=DEVICE, meta="",
+        constraint="", clone="", end="", n1=NODE.format("n1", ""), n2="",
+    )  # fmt: skip
+    problems = [problem for problem, _ in status.problems(view_of(text.encode(), 1000))]
+    assert problems[0] == "this partition has no quorum and runs resources anyway (no-quorum-policy is ignore)"
+    assert not [problem for problem in problems if "waits for" in problem]
