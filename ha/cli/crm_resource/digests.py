@@ -6,6 +6,7 @@ from __future__ import annotations
 from lxml import etree
 
 from ha.cib.language.element import Element, children
+from ha.cib.language.node_names import is_same_node
 from ha.cib.language.values import integer
 from ha.cli.crm_resource.session import OrderError, Session
 from ha.cli.exit_codes import Exit
@@ -21,7 +22,7 @@ def digests(session: Session) -> int:
     if not options.node:
         raise OrderError(Exit.USAGE, "--digests needs --node")
     if not resource.is_primitive:
-        raise OrderError(Exit.INVALID_PARAMETER, f"{options.resource} is no primitive: only that has parameters")
+        raise OrderError(Exit.UNIMPLEMENTED, f"--digests needs a primitive resource; {options.resource} is not one")
     node = session.cluster.node(session.require_node(options.node))
     assert node is not None, options.node
     overrides = dict(pair(word) for word in options.overrides)
@@ -49,7 +50,7 @@ def _last(session: Session, node: str, resource: str, task: str, interval_ms: in
     """The history's entry for the operation: it says which parameters are private and which can be reloaded."""
     status = session.cluster.document.section("status")
     for state in children(status, "node_state") if status is not None else ():
-        if state.get("uname") == node:
+        if is_same_node(state.get("uname"), node):
             for done in state.iterfind("lrm/lrm_resources/lrm_resource"):
                 if done.get("id") == resource:
                     return next((op for op in children(done, "lrm_rsc_op") if op.get("operation") == task and

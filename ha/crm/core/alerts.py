@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Literal
 
 from lxml import etree
 
+from ha.cib.language.parse import parse_own
 from ha.crm.core.context import Context
 from ha.crm.model.alerts import (
     MAX_AGENTS,
@@ -185,8 +186,7 @@ class Alerts:
         self.tell()
 
     def _hold(self, text: str) -> None:
-        parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True, remove_comments=True)
-        self.section = etree.fromstring(text.encode(), parser) if text else None
+        self.section = parse_own(text) if text else None
         self.text = text
 
     @property

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from lxml import etree
 
+from ha.cib.language.parse import parse_own
 from ha.cib.msg import (
     Answer,
     Changed,
@@ -265,5 +266,4 @@ class Ground:
 
 
 def parse_answer(answer: Answer) -> etree._Element:
-    parser = etree.XMLParser(resolve_entities=False, no_network=True, huge_tree=True, remove_comments=True)
-    return etree.fromstring(answer.xml.encode(), parser)
+    return parse_own(answer.xml)

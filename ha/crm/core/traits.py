@@ -3,8 +3,8 @@
 
 from __future__ import annotations
 
-from lxml import etree
-
+from ha.cib.language.parse import parse_metadata
+from ha.cib.language.refusal import Refusal
 from ha.cib.language.values import boolean
 from ha.crm.msg import AgentTraits
 
@@ -17,8 +17,8 @@ def read_traits(text: str) -> AgentTraits | None:
     if len(data) > MAX_METADATA_BYTES:
         return None
     try:
-        root = etree.fromstring(data, etree.XMLParser(resolve_entities=False, no_network=True))
-    except etree.XMLSyntaxError:
+        root = parse_metadata(data)
+    except Refusal:
         return None
     parameters = root.findall("parameters/parameter")
     actions = {action.get("name") for action in root.iterfind("actions/action")}

@@ -13,11 +13,11 @@ from typing import Literal
 from lxml.etree import _Element as Element
 from msgspec import Struct
 
+from ha.cib.language.attribute_sets import read_sets
 from ha.cib.language.rules import RuleInput
 from ha.cib.language.values import boolean, interval_ms
 from ha.crm.model.history import STATUS_CODES, target_rc
 from ha.lrm.msg import OperationResult
-from ha.pe.model.attributes import read_blocks
 from ha.pe.model.document import Document
 from ha.stonith.msg import Fenced
 
@@ -116,8 +116,8 @@ def _blocks(document: Document, holders: list[Element], now_s: int) -> tuple[dic
     parameters: dict[str, str] = {}
     given = RuleInput(now_s, document.resolve)
     for holder in holders:
-        read_blocks(document, holder, "meta_attributes", given, meta)
-        read_blocks(document, holder, "instance_attributes", given, parameters)
+        read_sets(holder, "meta_attributes", given, meta)
+        read_sets(holder, "instance_attributes", given, parameters)
     return meta, parameters
 
 

@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection
 from lxml import etree
 from msgspec import Struct
 
+from ha.cib.language.parse import parse_own
 from ha.cib.msg import Changed
 from ha.crm.model.status import MAINTENANCE, SHUTDOWN
 
@@ -70,7 +71,7 @@ def meaning_of(
     """
     if not changed.diff:
         return Meaning(configuration=True, history=True, attributes=True, text="the CIB was replaced")
-    root = etree.fromstring(changed.diff.encode(), etree.XMLParser(resolve_entities=False, no_network=True))
+    root = parse_own(changed.diff, comments=True)
     configuration = history = attributes = False
     first = ""
     shutdowns: dict[str, None] = {}

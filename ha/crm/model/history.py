@@ -30,10 +30,10 @@ from ha.cib.language.history import (
     UNKNOWN_RESULT,
     WITHOUT_DEGRADATION,
     Execution,
+    operation_key,
     parse_transition_key,
     transition_magic,
 )
-from ha.cib.language.history import operation_key as operation_key
 from ha.crm.model import FEATURE_SET
 from ha.crm.msg import AgentTraits
 from ha.lrm.msg import ARRIVES_FROM, FINDS_INACTIVE, OperationResult, RunOperation

@@ -4,24 +4,7 @@
 from __future__ import annotations
 
 from ha.cib.language.element import Element
-from ha.cib.language.history import ANNOUNCED as ANNOUNCED
-from ha.cib.language.history import ARRIVAL as ARRIVAL
-from ha.cib.language.history import DEGRADED as DEGRADED
-from ha.cib.language.history import DEGRADED_PROMOTED as DEGRADED_PROMOTED
-from ha.cib.language.history import FAILED_PROMOTED as FAILED_PROMOTED
-from ha.cib.language.history import INSUFFICIENT_PRIVILEGES as INSUFFICIENT_PRIVILEGES
-from ha.cib.language.history import INVALID_PARAMETER as INVALID_PARAMETER
-from ha.cib.language.history import JOIN as JOIN
-from ha.cib.language.history import MAX_EXIT_CODE as MAX_EXIT_CODE
-from ha.cib.language.history import NOT_CONFIGURED as NOT_CONFIGURED
-from ha.cib.language.history import NOT_INSTALLED as NOT_INSTALLED
-from ha.cib.language.history import NOT_RUNNING as NOT_RUNNING
-from ha.cib.language.history import OK as OK
-from ha.cib.language.history import RUNNING_PROMOTED as RUNNING_PROMOTED
-from ha.cib.language.history import UNDER_WAY as UNDER_WAY
-from ha.cib.language.history import UNIMPLEMENTED as UNIMPLEMENTED
-from ha.cib.language.history import UNKNOWN_RESULT as UNKNOWN_RESULT
-from ha.cib.language.history import Execution as Execution
+from ha.cib.language.history import ARRIVAL, Execution
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -4,6 +4,8 @@
 from __future__ import annotations
 
 from ha.cib.language.element import Element
+from ha.cib.language.history import operation_key
+from ha.cib.language.node_names import node_key
 from ha.cib.language.values import integer
 from ha.pe.core.actions.fencing import trigger_unfencing
 from ha.pe.core.actions.operations import delete_action, make_action, stop_action
@@ -13,7 +15,7 @@ from ha.pe.core.configuration.digests import Digests, Match, compare_with_histor
 from ha.pe.core.configuration.operations import find_operation
 from ha.pe.core.status.failcounts import clear_fail_count, fail_count
 from ha.pe.core.status.history_facts import histories_of, span_of
-from ha.pe.model.action import FIRST_IMPLIES_THEN, ORDERED, THEN_CANCELS_FIRST, operation_key
+from ha.pe.model.action import FIRST_IMPLIES_THEN, ORDERED, THEN_CANCELS_FIRST
 from ha.pe.model.cluster import Cluster, ParameterCheck
 from ha.pe.model.history import ResourceHistory
 from ha.pe.model.node import Node, available
@@ -24,11 +26,11 @@ def handle_changes(cluster: Cluster) -> None:
     """Compares the history of every usable node with the configuration."""
     states: dict[str, Element] = {}
     for element in cluster.document.root.iterfind("status/node_state"):
-        states.setdefault(element.get("uname") or "", element)
+        states.setdefault(node_key(element.get("uname") or ""), element)
     for node in cluster.nodes:
         if node.awaited or (not node.maintenance and not available(node)):
             continue
-        state = states.get(node.name)
+        state = states.get(node_key(node.name))
         if state is None:
             continue
         for history in histories_of(cluster, state):

@@ -21,7 +21,6 @@ from ha.cib.language.digests import (
     public_parameters,
     restart_parameters,
 )
-from ha.cib.language.digests import xml_attribute as xml_attribute
 from ha.cib.language.element import Element
 from ha.cib.language.history import OUR_ORIGINS
 from ha.cib.language.values import MEMO_SIZE, compare_versions, integer
@@ -42,7 +41,6 @@ _FENCE_PARAMETERS = frozenset((
     "provides", "stonith-timeout", "pcmk_action_limit", "pcmk_delay_base", "pcmk_delay_max", "pcmk_host_argument",
     "pcmk_host_check", "pcmk_host_list", "pcmk_host_map",
 ))  # fmt: skip
-digest, operation_parameters_of = operation_digest, digested_attributes
 _OTHER = "other"
 """Stands for a digest that no parameters have."""
 _SECURE_OF_ALL_SINCE = "3.16.0"
