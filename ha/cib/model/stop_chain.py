@@ -156,19 +156,13 @@ def _longest_paths(weights: dict[str, int], edges: dict[str, list[str]]) -> dict
     edge that closes a circle is ignored."""
     longest: dict[str, int] = {}
     for start in weights:
-        stack = [start]
-        open_names: set[str] = set()
+        stack = {} if start in longest else {start: iter(edges.get(start, []))}
         while stack:
-            name = stack[-1]
-            if name in longest:
-                stack.pop()
-                continue
-            open_names.add(name)
-            waiting = [t for t in edges.get(name, []) if t not in longest and t not in open_names]
-            if waiting:
-                stack.append(waiting[0])
-                continue
-            longest[name] = weights.get(name, 0) + max((longest.get(t, 0) for t in edges.get(name, [])), default=0)
-            open_names.discard(name)
-            stack.pop()
+            name, targets = stack.popitem()
+            waiting = next((t for t in targets if t != name and t not in longest and t not in stack), None)
+            if waiting is None:
+                longest[name] = weights.get(name, 0) + max((longest.get(t, 0) for t in edges.get(name, [])), default=0)
+            else:
+                stack[name] = targets
+                stack[waiting] = iter(edges.get(waiting, []))
     return longest
