@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 from ha.cib.language import scores
 from ha.cib.language.element import children
+from ha.cib.language.node_names import node_key
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.cib.language.values import interval_ms
 from ha.cli.source.cluster import primitives
@@ -112,13 +113,13 @@ def _infinite_preferences(cluster: Cluster) -> Iterator[Trap]:
         id, name, node = (constraint.get(key) or "" for key in ("id", "rsc", "node"))
         score = scores.parse_or(constraint.get("score"))
         if name and node and score <= MINUS_INFINITY:
-            against[name, node] = id
+            against[name, node_key(node)] = id
         elif name and node and score >= INFINITY:
             wished.append((id, name, node))
     for id, name, node in wished:
         resource = cluster.find(name)
         wish = f"{id} wants {name} on {node} with INFINITY"
-        if ban := against.get((name, node)):
+        if ban := against.get((name, node_key(node))):
             remedy = f"delete one: cibadmin --delete --xml-text '<rsc_location id=\"{id}\"/>'"
             yield f"{wish}, and {ban} forbids it there: the ban counts", remedy
         elif resource is not None and resource.stickiness >= INFINITY:

@@ -7,6 +7,7 @@ argument, is `ha.crm.core.migrations`.
 
 from __future__ import annotations
 
+from ha.cib.language.node_names import is_same_node
 from ha.pe.core.status.failcounts import lrm_entries
 from ha.pe.model.history import Recorded
 from ha.pe.model.node import Node
@@ -29,9 +30,9 @@ def read_arrival(resource: Resource, node: Node, last: Recorded) -> bool:
 
 
 def _is_on_its_way(resource: Resource, target: Node, history_id: str) -> bool:
-    wanted = ("migrate_to", "-1", target.name)
     return any(
-        (entry.get("operation"), entry.get("op-status"), entry.get("migrate_target")) == wanted
+        (entry.get("operation"), entry.get("op-status")) == ("migrate_to", "-1")
+        and is_same_node(entry.get("migrate_target"), target.name)
         for source in resource.cluster.nodes
         for entry in lrm_entries(resource, source.name, history_id)
     )

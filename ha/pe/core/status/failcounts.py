@@ -8,6 +8,7 @@ import re
 from ha.cib.language import scores
 from ha.cib.language.element import Element, children
 from ha.cib.language.history import operation_key
+from ha.cib.language.node_names import node_key
 from ha.cib.language.values import integer, interval_ms, ms_to_s
 from ha.pe.core.actions.operations import make_action
 from ha.pe.core.status.history_facts import expected_exit_code, histories_of
@@ -130,10 +131,10 @@ def lrm_resource(resource: Resource, node_name: str, history_id: str) -> Element
     if cluster.lrm_index is None:
         cluster.lrm_index = {}
         for state in cluster.document.root.iterfind("status/node_state"):
-            known = cluster.lrm_index.setdefault(state.get("uname") or "", {})
+            known = cluster.lrm_index.setdefault(node_key(state.get("uname") or ""), {})
             for history in histories_of(cluster, state):
                 known.setdefault(history.id or "", history.element)
-    return cluster.lrm_index.get(node_name, {}).get(history_id)
+    return cluster.lrm_index.get(node_key(node_name), {}).get(history_id)
 
 
 def _is_failure_of(name: str, config: Element, operation: Element) -> bool:

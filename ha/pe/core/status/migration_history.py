@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from ha.cib.language.element import Element
 from ha.cib.language.history import ANNOUNCED, ARRIVAL, NOT_RUNNING, OK, UNKNOWN_RESULT, Execution
+from ha.cib.language.node_names import is_same_node
 from ha.cib.language.scores import INFINITY
 from ha.cib.language.values import integer
 from ha.pe.core.placement.node_scores import add_node_score
@@ -30,7 +31,7 @@ def _find(
     found = [
         operation
         for operation in lrm_entries(resource, node_name, resource.id)
-        if operation.get("operation") == task and (other_node is None or operation.get(peer) == other_node)
+        if operation.get("operation") == task and (other_node is None or is_same_node(operation.get(peer), other_node))
     ]
     if len(found) != 1:
         return None
