@@ -17,6 +17,7 @@ from ha.cib.language.scores import INFINITY
 from ha.cli.crm_mon.history import histories
 from ha.cli.crm_mon.xml_report import role_text
 from ha.cli.metrics.openmetrics import Family
+from ha.cli.output.status_text import is_in_maintenance
 from ha.cli.source.cluster import agent_name, is_shown, is_there, primitives
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.resource import Resource
@@ -58,7 +59,7 @@ def _nodes(cluster: Cluster) -> Family:
             "online": is_there(node),
             "standby": node.standby,
             "standby_onfail": node.fail_standby,
-            "maintenance": node.maintenance,
+            "maintenance": is_in_maintenance(node),
             "pending": node.pending,
             "unclean": node.unclean,
             "shutdown": node.shutdown,
