@@ -26,7 +26,8 @@ def first_invalid(command: str, arguments: Sequence[str]) -> str | None:
     """
     if command == "crm_shadow":  # its values name files
         return None
-    page = manual(command.replace("pacemaker_", "pacemaker-"))
+    page = manual(command.replace("pacemaker_", "pacemaker-"), with_hidden=True)
+    option: Item | None
     waiting: Item | None = None
     for number, argument in enumerate(arguments, 1):
         if waiting is not None:
@@ -41,7 +42,7 @@ def first_invalid(command: str, arguments: Sequence[str]) -> str | None:
             continue
         if option is None and not _takes_paths(page):
             return f"argument {number}"
-        if option is not None and option.value not in _PATH_VALUES and option.names[-1] not in _PATH_OPTIONS:
+        if option is not None and not option.value.endswith(_PATH_VALUES) and option.names[-1] not in _PATH_OPTIONS:
             return f"the value of {max(option.names, key=len)}"
     return None
 

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 
 from ha import __version__
 from ha.cli.exit_codes import Exit
+from ha.cli.tool_options import ToolParser
 from ha.escaping import printable
 
 TYPE_CHECKING = False
@@ -22,7 +23,7 @@ FRAGMENT_PATH = "/cib/configuration"
 
 
 def parser() -> argparse.ArgumentParser:
-    p = argparse.ArgumentParser(prog=PROGRAM, description="Compare two configurations, or apply a patch to one.")
+    p = ToolParser(PROGRAM, "Compare two configurations, or apply a patch to one.", ("xml", "operation", "additional"))
     p.add_argument("-$", "--version", action="version", version=f"crm_diff (Heartbeat) {__version__}")
     p.add_argument("-o", "--original", metavar="FILE")
     p.add_argument("-O", "--original-string", metavar="XML")

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from ha import whole_file
 from ha.cli.exit_codes import Exit
 from ha.cli.output.result import add_version
+from ha.cli.tool_options import ToolParser
 from ha.escaping import printable
 
 if TYPE_CHECKING:
@@ -37,9 +38,9 @@ class ShadowError(Exception):
 
 
 def parser() -> argparse.ArgumentParser:
-    p = argparse.ArgumentParser(prog=PROGRAM, description="Try changes on a copy of the configuration.")
+    p = ToolParser(PROGRAM, "Try changes on a copy of the configuration.")
     add_version(p)
-    p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
+    p.add_root()
     order = p.add_argument_group("order (one of)").add_mutually_exclusive_group(required=True)
     for short, name, text in (
         ("-w", "which", "print the name of the copy in use"),

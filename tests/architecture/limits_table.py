@@ -64,8 +64,8 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
     ),
     "The CIB": (
         ("cib.language.limits.MAX_DOCUMENT_BYTES", "bytes", "the CIB, and XML in a request", REFUSED),
-        ("cib.model.judge.MAX_TAG_BYTES", "bytes", "a tag with its attributes", REFUSED),
-        ("cib.model.judge.MAX_NESTING", "levels", "elements within a section", REFUSED),
+        ("cib.language.limits.MAX_TAG_BYTES", "bytes", "a tag with its attributes", REFUSED),
+        ("cib.language.limits.MAX_NESTING", "levels", "elements within a section", REFUSED),
         ("cib.model.query.MAX_XPATH_LENGTH", "characters", "an XPath", REFUSED),
         ("cib.model.query.MAX_XPATH_STEPS", "steps", "its tests, axes and unions", REFUSED),
         ("cib.model.query.MAX_XPATH_HITS", "elements", "what that of a request finds", REFUSED),

@@ -145,6 +145,8 @@ def _decode(data: bytes, encoding: str) -> str:
 
 
 def _valid_utf8(data: bytes) -> bytes:
+    if data.isascii():
+        return data
     try:
         data.decode()
     except UnicodeDecodeError:

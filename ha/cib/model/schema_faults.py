@@ -10,11 +10,12 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field, replace
 from itertools import product
 
 from lxml import etree
 from lxml.etree import _Element as Element
+from msgspec import Struct
+from msgspec.structs import replace
 
 from ha.cib.language.characters import unusual_character_note
 from ha.cib.language.parse import describe
@@ -34,13 +35,12 @@ _KINDS = {
 _SHOWN_CHARACTERS = 200
 
 
-@dataclass(frozen=True)
-class _Form:
+class _Form(Struct, frozen=True):
     """One way to write an element."""
 
-    attributes: Mapping[str, Element] = field(default_factory=dict)
+    attributes: Mapping[str, Element] = {}
     """The <attribute> pattern of each allowed name."""
-    children: Mapping[str, Element] = field(default_factory=dict)
+    children: Mapping[str, Element] = {}
     """The <element> pattern of each allowed tag."""
     required: tuple[str, ...] = ()
     """Attributes as `'id'`, children as `<op>`."""

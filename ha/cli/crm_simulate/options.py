@@ -5,14 +5,14 @@ from __future__ import annotations
 
 import argparse
 
-from ha import __version__
-from ha.cli.output.help import Help
-from ha.cli.output.result import add_output_options
+from ha.cli.output.result import add_version
 from ha.cli.output.xml_text import is_xml
+from ha.cli.tool_options import ToolParser
 
 PROGRAM = "crm_simulate"
 MAX_EVENT_CHARACTERS = 1024
 """A node, ticket or OPSPEC that is longer is none."""
+_HELP_GROUPS = ("operations", "synthetic", "artifact", "source", "output")
 _EVENTS = (
     "node_up", "node_down", "node_fail", "op_inject", "op_fail", "ticket_grant", "ticket_revoke", "ticket_standby",
     "ticket_activate",
@@ -24,12 +24,10 @@ class BadOption(ValueError):
 
 
 def parser() -> argparse.ArgumentParser:
-    p = argparse.ArgumentParser(prog=PROGRAM, description="What the cluster would do in response to events.",
-                                add_help=False, formatter_class=Help)  # fmt: skip
-    p.add_argument("-h", "-?", "--help", "--help-all", action="help", help="show this help and exit")
-    p.add_argument("-$", "--version", action="version", version=f"{PROGRAM} (Heartbeat) {__version__}")
-    p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
-    add_output_options(p, "text", "xml", "none")
+    p = ToolParser(PROGRAM, "What the cluster would do in response to events.", _HELP_GROUPS)
+    add_version(p)
+    p.add_root()
+    p.add_output()
     todo = p.add_argument_group("operations")
     todo.add_argument("-R", "--run", action="store_true", help="show what the cluster would do")
     todo.add_argument("-S", "--simulate", action="store_true", help="do it, to a copy, and show the outcome")

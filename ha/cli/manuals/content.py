@@ -54,8 +54,8 @@ def commands() -> list[str]:
     return sorted(point.name for point in entry_points(group="console_scripts") if point.value.startswith("ha."))
 
 
-def manual(name: str) -> Manual:
-    """Of one command."""
+def manual(name: str, *, with_hidden: bool = False) -> Manual:
+    """Return the manual of one command. `with_hidden` adds the options that an argparse help omits."""
     if name in CLICK:
         module, attribute = CLICK[name]
         command = getattr(importlib.import_module(module), attribute)
@@ -67,15 +67,15 @@ def manual(name: str) -> Manual:
         return Manual(name, "cluster options for shells", text, f"{name} metadata | version", words=words)
     parser = importlib.import_module(PARSERS.get(name, f"ha.cli.{name}")).parser()
     assert isinstance(parser, argparse.ArgumentParser), type(parser)
-    return _of_argparse(parser, name)
+    return _of_argparse(parser, name, with_hidden)
 
 
-def _of_argparse(parser: argparse.ArgumentParser, name: str) -> Manual:
+def _of_argparse(parser: argparse.ArgumentParser, name: str, with_hidden: bool = False) -> Manual:
     options: list[Item] = []
     words: list[Item] = []
     parts: list[Manual] = []
     for action in parser._actions:
-        if action.help == argparse.SUPPRESS:
+        if action.help == argparse.SUPPRESS and not with_hidden:
             continue
         if isinstance(action, argparse._SubParsersAction):
             texts = {choice.dest: choice.help or "" for choice in action._choices_actions}

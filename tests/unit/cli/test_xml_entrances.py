@@ -99,6 +99,7 @@ def test_the_acls_of_cib_user_hold_on_a_file(cib, monkeypatch, capsys):
     ("cibadmin -Rx ? --root=?", None),
     ("cibadmin -x ? -X ?", "the value of --xml-text"),
     ("crm_verify --xml-f ?", None),
+    ("crm_simulate --output-to ? -x?", None),
     ("ha explain ?", "argument 2"),
     ("ha config convert cib ? --to ?", None),
     ("ha report ? --node ?", "the value of --node"),
