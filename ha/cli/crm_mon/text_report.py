@@ -7,6 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
 
 from ha.cib.language.element import Element
+from ha.cib.language.history import split_key
 from ha.cib.language.values import integer
 from ha.cli.crm_mon.bans import bans_of
 from ha.cli.crm_mon.connectivity import connectivity_warning, expected_values
@@ -27,7 +28,6 @@ from ha.cli.output.status_text import (
 )
 from ha.cli.source.cluster import RC_WORDS, is_shown, moment
 from ha.escaping import printable, printable_columns
-from ha.pe.model.action import split_key
 from ha.pe.model.cluster import Cluster, FailedOperation
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 from ha.pe.model.resource import Resource

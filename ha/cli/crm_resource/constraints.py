@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
+from datetime import datetime
 from typing import NamedTuple
 
 from ha.cib.language.dates import add_components, duration_components, parse_moment
@@ -181,12 +182,12 @@ def end_of_lifetime(session: Session) -> str | None:
 
 
 def _after(lifetime: str, now_s: int) -> float:
-    """Return the end of a lifetime. Whole months and years follow the calendar. Raises DurationError."""
+    """Return the end of a lifetime. Months and years follow the calendar. Raises DurationError."""
     amounts = duration_components(lifetime) or {}
-    if amounts.keys() & {"years", "months"} and all(each >= 0 and each == int(each) for each in amounts.values()):
-        end_s = add_components(now_s, {unit: int(amount) for unit, amount in amounts.items()})
-        if end_s is not None and end_s <= MAX_SECONDS:
-            return end_s
+    if amounts.keys() & {"years", "months"}:
+        end = add_components(datetime.fromtimestamp(now_s).astimezone(), amounts)
+        if end is not None and now_s <= end.timestamp() <= MAX_SECONDS:
+            return end.timestamp()
     return now_s + parse_duration(lifetime)
 
 

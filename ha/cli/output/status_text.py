@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from ha.cib.language.history import split_key
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.values import integer, is_true
 from ha.cli.exit_codes import words
@@ -16,7 +17,6 @@ from ha.escaping import printable
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.placement.health import health_grade
 from ha.pe.core.status.history_facts import masks_probe_failure
-from ha.pe.model.action import split_key
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE, Node
 from ha.pe.model.resource import Resource
