@@ -20,7 +20,7 @@ FALSE_WORDS = frozenset({"false", "off", "no", "n", "0"})
 
 
 def refuse_large(text: str, source: str) -> None:
-    if len(text.encode("utf-8", "replace")) > MAX_CONFIG_BYTES:
+    if len(text) > MAX_CONFIG_BYTES:
         raise ConfigError(f"{source}: larger than {MAX_CONFIG_BYTES} bytes; this is not a configuration file of ours")
 
 

@@ -29,7 +29,7 @@ def main(root: Root) -> int:
     server = ForkServer.start(spool, f"ha-runners {node} haresources")
     try:
         ha_cf = load(root)
-        settings = settings_of(root, ha_cf, load_haresources(root))
+        settings = settings_of(root, ha_cf, load_haresources(root, ha_cf.nodes))
     except (HaCfError, HaresourcesError) as error:
         print(f"haresources: {error}", file=sys.stderr)
         Journal("haresources", node, root).write("critical", str(error), boot_time_ms())
@@ -41,4 +41,5 @@ def main(root: Root) -> int:
 
 def check(root: Root) -> None:
     """Whether `main` could begin now. Raises HaCfError, HaresourcesError."""
-    settings_of(root, load(root), load_haresources(root))
+    ha_cf = load(root)
+    settings_of(root, ha_cf, load_haresources(root, ha_cf.nodes))

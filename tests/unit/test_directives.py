@@ -62,3 +62,7 @@ def test_a_long_file_is_refused_and_not_cut() -> None:
     assert decoded(b"\r\n" * 50, "f", 100) == "\n" * 50
     with pytest.raises(ConfigError, match="longer than 100 bytes"):
         decoded(b"\r\n" * 50 + b"#", "f", 100)
+
+
+def test_the_limit_counts_the_bytes_of_the_file() -> None:
+    assert [line.name for line in directives(decoded(b"node a #" + b"\xfc" * 400_000, "f"), "f")] == ["node"]

@@ -56,7 +56,10 @@ def invite(cluster: str, ha_cf: str, authkeys: str) -> Invitation:
         data = msgspec.json.encode(content)
     except UnicodeEncodeError as error:
         raise InvitationError("a key is not UTF-8: rotate the keys first (ha keys --help)") from error
-    return Invitation(content, _fingerprint(data))
+    invitation = Invitation(content, _fingerprint(data))
+    if len(data) > MAX_CONTENT_BYTES or len(invitation.to_text()) >= MAX_TEXT_BYTES:
+        raise InvitationError("ha.cf is too long for an invitation: remove comments from it")
+    return invitation
 
 
 def read_invitation(text: str) -> Invitation:

@@ -202,7 +202,7 @@ def _haresources(root: Root, ha_cf: HaCf | None) -> Iterator[Finding]:
     from ha.haresources.model.haresources import HaresourcesError
 
     try:
-        haresources = load_haresources(root)
+        haresources = load_haresources(root, ha_cf.nodes if ha_cf is not None else ())
         settings = settings_of(root, ha_cf, haresources) if ha_cf is not None else None
     except HaresourcesError as error:
         for problem in error.problems:

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Collection
 
 from ha.directives import ConfigError
 from ha.haresources.core.settings import Settings
@@ -17,11 +18,11 @@ from ha.root import Root
 from ha.whole_file import read_text
 
 
-def load_haresources(root: Root) -> Haresources:
+def load_haresources(root: Root, nodes: Collection[str] = ()) -> Haresources:
     """Raises HaresourcesError, also when there is no such file."""
     path = root.config_dir / "haresources"
     try:
-        return parse(read_text(path, MAX_HARESOURCES_BYTES), str(path))
+        return parse(read_text(path, MAX_HARESOURCES_BYTES), str(path), nodes)
     except OSError as error:
         raise HaresourcesError((f"{path}: {error.strerror}",)) from error
     except ConfigError as error:

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import hashlib
 import re
+from collections.abc import Collection
 
 from msgspec import Struct
 
@@ -73,8 +74,12 @@ class HaresourcesError(ValueError):
         self.problems = problems
 
 
-def parse(text: str, filename: str) -> Haresources:
-    """All groups, in the file's order. Raises HaresourcesError with all mistakes."""
+def parse(text: str, filename: str, nodes: Collection[str] = ()) -> Haresources:
+    """Return all groups, in the file's order. Raises HaresourcesError with all mistakes.
+
+    A line with nothing but one of the cluster's `nodes` is skipped. Any other single word has probably lost the
+    backslash above it.
+    """
     if len(text) > MAX_HARESOURCES_BYTES:
         raise HaresourcesError((f"{filename}: longer than {MAX_HARESOURCES_BYTES} bytes",))
     groups: list[Group] = []
@@ -82,6 +87,8 @@ def parse(text: str, filename: str) -> Haresources:
     owners: dict[str, int] = {}
     keys: set[str] = set()
     for number, words in logical_lines(text):
+        if len(words) == 1 and words[0].lower() in nodes:
+            continue
         try:
             group = _group(words, number)
             for resource in group.resources:

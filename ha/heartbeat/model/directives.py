@@ -293,6 +293,8 @@ def _add_ping(draft: Draft, name: str, addresses: tuple[str, ...]) -> None:
         if ping.name == name:
             draft.warnings.append(f"ping node {name} is listed twice")
             addresses = tuple(dict.fromkeys((*ping.addresses, *addresses)))
+            if len(addresses) > MAX_MEDIA:
+                raise ValueError(f"more than {MAX_MEDIA} addresses in the lines of ping node {name}")
             del draft.ping[number]
             break
     if len({":" in address for address in addresses}) > 1:

@@ -5,7 +5,8 @@ import pytest
 from msgspec.structs import replace
 
 from ha.apphbd.model import read_apphbd_cf, watchdog_of_ha_cf
-from ha.haresources.model.haresources import parse_resource
+from ha.haresources.model.haresources import HaresourcesError, parse_resource
+from ha.haresources.model.haresources import parse as parse_haresources
 from ha.heartbeat.model import parse
 from ha.heartbeat.model.authkeys import AuthKeysError, parse_file, render
 from ha.logd.model import Settings, read_ha_cf
@@ -69,6 +70,12 @@ def test_the_other_readers_of_ha_cf_agree():
 
 def test_apphbd_cf_ignores_further_words():
     assert read_apphbd_cf("watchdog_interval_ms 500 ms\n", "f").watchdog_interval_ms == 500
+
+
+def test_a_node_may_have_no_resources_but_a_stray_word_is_refused():
+    assert [group.key for group in parse_haresources("A\nb web\n", "f", ("a", "b")).groups] == ["web"]
+    with pytest.raises(HaresourcesError, match="f:2: "):
+        parse_haresources("b web\n  mail\n", "f", ("a", "b"))
 
 
 def test_empty_arguments_of_a_resource_are_dropped():
