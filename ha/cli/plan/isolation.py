@@ -38,7 +38,7 @@ def run_on_copy(command: Sequence[str], copy: Path, root: Root) -> int:
     else:
         _redirect_pcs(copy.parent / "bin", environment)
     try:
-        return sandbox.run(command, environment, _folders(copy.parent, root))
+        return sandbox.run(command, environment, _files(copy.parent, root))
     except sandbox.SandboxUnavailable as error:
         if not is_pcs and not _is_editing_tool(command, environment["PATH"]):
             raise PlanError(
@@ -78,14 +78,20 @@ def _is_editing_tool(command: Sequence[str], path: str) -> bool:
     return name in _EDITING_TOOLS and os.path.abspath(folder) in _own_folders() and not runs_agent
 
 
-def _folders(scratch: Path, root: Root) -> sandbox.Folders:
+def _files(scratch: Path, root: Root) -> sandbox.Files:
     """Let the command write to the temporary, home and current folders, but not to the system's or a node's."""
     protected = _existing(path for each in (root, Root.choose()) for path in _node_folders(each))
     own = [path for path in _existing([os.path.expanduser("~"), "."]) if not _is_within(path, _SYSTEM_FOLDERS)]
     writable = [path for path in (*_existing(["/tmp", "/var/tmp"]), *own) if not _is_within(path, protected)]
     kept = os.path.realpath(scratch)
     emptied = [path for path in _existing(_EMPTIED) if not _is_within(kept, [path])]
-    return sandbox.Folders([*writable, kept], protected, emptied)
+    return sandbox.Files([*writable, kept], protected, emptied, _our_tools())
+
+
+def _our_tools() -> dict[str, str]:
+    """Map the tools that pcs calls by their path to ours. Pacemaker's own reject the CIB of a Heartbeat cluster."""
+    found = {f"/usr/sbin/{name}": shutil.which(name, path=os.pathsep.join(_own_folders())) for name in pcs.TOOLS}
+    return {path: ours for path, ours in found.items() if ours and os.path.isfile(path) and not os.path.islink(path)}
 
 
 def _node_folders(root: Root) -> list[Path]:

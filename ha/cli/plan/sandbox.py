@@ -43,16 +43,18 @@ class SandboxUnavailable(Exception):
     """The system does not provide what the sandbox needs. The command was not started."""
 
 
-class Folders(NamedTuple):
-    """Existing folders, without symbolic links in their paths. Where they nest, the innermost one counts."""
+class Files(NamedTuple):
+    """Existing folders and files, without symbolic links in their paths. Where folders nest, the innermost one counts."""
 
     writable: list[str]
     protected: list[str]
     emptied: list[str]
     """Replaced by an empty, writable folder that disappears with the command."""
+    replaced: dict[str, str]
+    """Programs, and those that the command finds in their place."""
 
 
-def run(command: Sequence[str], environment: Mapping[str, str], folders: Folders) -> int:
+def run(command: Sequence[str], environment: Mapping[str, str], files: Files) -> int:
     """Run `command` in the sandbox and return its exit code. Processes that it leaves behind are killed.
 
     Raises SandboxUnavailable, or OSError if the command cannot be executed.
@@ -60,7 +62,7 @@ def run(command: Sequence[str], environment: Mapping[str, str], folders: Folders
     reading, writing = os.pipe()
     with open(reading, "rb") as pipe:
         try:
-            program = [sys.executable, "-I", "-S", __file__, str(writing), json.dumps(folders), *command]
+            program = [sys.executable, "-I", "-S", __file__, str(writing), json.dumps(files), *command]
             os.set_inheritable(writing, True)  # and the caller's own descriptors stay open, as for `-x <(...)`
             status = subprocess.run(program, env=environment, close_fds=False, check=False).returncode
         finally:
@@ -73,7 +75,7 @@ def run(command: Sequence[str], environment: Mapping[str, str], folders: Folders
     return status
 
 
-def _main(report: int, folders: Folders, command: Sequence[str]) -> NoReturn:
+def _main(report: int, files: Files, command: Sequence[str]) -> NoReturn:
     """Write to `report` why there is no sandbox, or the errno with which the command failed to start."""
     signal.signal(signal.SIGINT, lambda number, frame: None)  # the terminal interrupts the command itself
     os.set_inheritable(report, False)
@@ -83,7 +85,7 @@ def _main(report: int, folders: Folders, command: Sequence[str]) -> NoReturn:
         if child := os.fork():  # only children are in the new PID namespace
             _exit_as(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
         _die_with_parent()
-        _restrict_files(folders)
+        _restrict_files(files)
         _drop_capabilities()
         _forbid_connections()
     except OSError as error:
@@ -120,19 +122,21 @@ def _enter_namespaces() -> None:
             file.write(text)
 
 
-def _restrict_files(folders: Folders) -> None:
+def _restrict_files(files: Files) -> None:
     here = os.getcwd()
     devices = [path for path in DEVICES if os.path.exists(path)]
-    writable = [path for path in folders.writable if not os.statvfs(path).f_flag & os.ST_RDONLY]
+    writable = [path for path in files.writable if not os.statvfs(path).f_flag & os.ST_RDONLY]
     _mount("none", "/", "", MS_REC | MS_PRIVATE)
-    for path in sorted({*writable, *folders.protected, *devices}):  # a mount of its own has attributes of its own
+    for path in sorted({*writable, *files.protected, *devices}):  # a mount of its own has attributes of its own
         _mount(path, path, "", MS_BIND | MS_REC)
+    for path, replacement in files.replaced.items():
+        _mount(replacement, path, "", MS_BIND)
     _set_attributes("/", AT_RECURSIVE, add=MOUNT_ATTR_RDONLY | MOUNT_ATTR_NODEV)
     for path in writable:
         _set_attributes(path, 0, remove=MOUNT_ATTR_RDONLY)
     for path in devices:
         _set_attributes(path, 0, remove=MOUNT_ATTR_NODEV)
-    for path in folders.emptied:
+    for path in files.emptied:
         _mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV)
     _mount("proc", "/proc", "proc", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC)
     if os.access(here, os.X_OK):
@@ -187,4 +191,4 @@ def _forbid_connections() -> None:
 
 
 if __name__ == "__main__":
-    _main(int(sys.argv[1]), Folders(*json.loads(sys.argv[2])), sys.argv[3:])
+    _main(int(sys.argv[1]), Files(*json.loads(sys.argv[2])), sys.argv[3:])

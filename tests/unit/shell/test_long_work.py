@@ -1,0 +1,38 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A worker beats during a long step for as long as the size of its data justifies."""
+
+import signal
+import time
+
+import pytest
+
+from ha.shell.long_work import FREE_MB, MAX_ALLOWANCE_MS, MS_PER_MB, TICK_MS, LongWork
+
+
+def worker(grown_mb):
+    beats, sizes = [], iter([50])
+    return LongWork(lambda: beats.append(True), lambda: next(sizes, 50 + grown_mb)), beats
+
+
+@pytest.mark.parametrize(
+    ("grown_mb", "allowance_ms"), [(0, 0), (FREE_MB, 0), (FREE_MB + 10, 10 * MS_PER_MB), (10_000, MAX_ALLOWANCE_MS)]
+)
+def test_an_endless_loop_falls_silent_when_its_allowance_is_spent(grown_mb, allowance_ms):
+    work, beats = worker(grown_mb)
+    for turn in (1, 2):
+        for _ in range(2 * MAX_ALLOWANCE_MS // TICK_MS):
+            work.on_tick()
+        assert len(beats) == turn * allowance_ms // TICK_MS
+        work.on_loop_beat()
+
+
+def test_computing_beats_and_waiting_does_not():
+    work, beats = worker(100)
+    with work.ticking():
+        time.sleep(3 * TICK_MS / 1000)
+        assert not beats
+        give_up = time.process_time() + 10
+        while not beats and time.process_time() < give_up:
+            sum(range(10_000))
+    assert beats
+    assert signal.getitimer(signal.ITIMER_VIRTUAL) == (0, 0)
