@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator
 
 WORKERS = ("attrd", "cib", "crmd", "lrmd", "pengine", "stonithd", "tengine")
 """The workers whose steps grow with the configuration. The deadlines of the cluster layer are never extended."""
-TICK_MS = 40
+TICK_MS = 20
 FREE_MB = 8
 """Growth of a worker's memory that earns no allowance."""
 MS_PER_MB = 200

@@ -101,6 +101,7 @@ def cases(size):
         "plan-stop-chain": (chained, stop, str),
         "plan-start-chain": (cib(), edited, lambda: cib(primitives(every), chain(every))),
         "plan-delete": (running, edited, lambda: cib(running=every)),
+        "explain-chain": (chained, ["ha", "explain", "r3"], str),
         "explain": (running, ["ha", "explain", "r3"], str),
         "explain-constrained": (cib(primitives(every), constraints(every), every), ["ha", "explain", "r3"], str),
     }

@@ -46,6 +46,8 @@ def perform(
     operand = parse(write.xml) if write.xml else None
     transaction = Transaction(document, may_see)
     try:
+        if operand is not None and write.operation == "modify" and operand.tag == "cib":
+            _increment(operand, counters(transaction.before))
         wanted = _wanted_version(operand)
         _OPERATIONS[write.operation](transaction, write, operand)
         if not transaction.is_empty or _is_raised_by_hand(transaction.before, wanted):
@@ -173,7 +175,7 @@ def _modify(transaction: Transaction, write: Write, operand: etree._Element | No
     if target is not None:
         _merge(transaction, target, operand)
     elif write.allow_create:
-        transaction.append(place, operand)
+        transaction.append(place, _counted_from_zero(operand))
     else:
         raise Refusal(Rc.NO_SUCH, f"there is none in <{place.tag}>", describe(operand), line_of(operand))
 
@@ -190,7 +192,7 @@ def _merge(transaction: Transaction, target: etree._Element, operand: etree._Ele
     for child in operand:
         match = known.get(key_of(child)) if known is not None else _twin(target, child)
         if match is None:
-            transaction.append(target, child)
+            transaction.append(target, _counted_from_zero(child))
             if known is not None:
                 known[key_of(child)] = target[-1]
         elif isinstance(child.tag, str):
@@ -206,10 +208,33 @@ def _twin(target: etree._Element, child: etree._Element) -> etree._Element | Non
 
 def _incremented(old: str, name: str, value: str) -> str:
     """`value="value++"` and `value="value+=2"` count from the present value, up to INFINITY."""
+    step = _step_of(name, value)
+    return value if step is None else scores.readable(scores.add(scores.parse_or(old), step))
+
+
+def _step_of(name: str, value: str) -> int | None:
     step = _INCREMENT.match(value)
     if step is None or step.group(1) != name:
-        return value
-    return scores.readable(scores.add(scores.parse_or(old), 1 if step.group(2) else int(step.group(3))))
+        return None
+    return 1 if step.group(2) else int(step.group(3))
+
+
+def _increment(operand: etree._Element, present: dict[str, str]) -> None:
+    """Replace `epoch="epoch++"` and the like by the version that results. Counters, unlike scores, have no INFINITY."""
+    steps = {name: _step_of(name, operand.get(name, "")) for name in present}
+    if any(step is not None for step in steps.values()):
+        for name, step in steps.items():
+            if step is not None or name not in operand.attrib:
+                operand.set(name, str(int(present[name]) + (step or 0)))
+
+
+def _counted_from_zero(operand: etree._Element) -> etree._Element:
+    """Expand the increments in an operand that is added, and so has no present values."""
+    for element in operand.iter(etree.Element):
+        for name, value in attributes_of(element).items():
+            if "+" in value:
+                element.set(name, _incremented("", name, value))
+    return operand
 
 
 def _find(place: etree._Element, operand: etree._Element) -> etree._Element | None:

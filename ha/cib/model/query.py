@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import copy
 import re
+from typing import Any, cast
 
 from lxml import etree
 
@@ -46,9 +47,10 @@ def container_of(root: etree._Element, scope: str) -> etree._Element | None:
     return root.find("configuration") if scope in SECTIONS else root
 
 
-def select(root: etree._Element, xpath: str) -> list[etree._Element]:
+def select(root: etree._Element, xpath: str, *, owners: bool = False) -> list[etree._Element]:
     """The elements that an XPath finds, in document order. Raises Refusal (64) for a bad or too costly one.
 
+    With `owners`, an attribute that is found counts as its element.
     XPath 1.0 without extension functions: an expression reaches nothing outside the document.
     """
     if len(xpath) > MAX_XPATH_LENGTH or _steps(xpath) > MAX_XPATH_STEPS:
@@ -61,15 +63,21 @@ def select(root: etree._Element, xpath: str) -> list[etree._Element]:
     goes_up = _UP.fullmatch(xpath) is not None  # libxml2 would compare each parent with all before it
     try:
         way = xpath.removesuffix("/..") if goes_up else xpath
-        found = etree.XPath(way, regexp=False, smart_strings=False)(root.getroottree())
+        found = etree.XPath(way, regexp=False, smart_strings=owners)(root.getroottree())
     except (etree.XPathError, ValueError) as error:
         raise Refusal(Rc.USAGE, f"XPath {xpath[:200]!r}: {error}") from error
     if not isinstance(found, list):
         raise Refusal(Rc.USAGE, f"XPath {xpath[:200]!r} gives a value, not elements")
     if len(found) > MAX_XPATH_HITS:
         raise Refusal(Rc.USAGE, f"XPath finds more than {MAX_XPATH_HITS} places")
+    if owners:
+        found = list(dict.fromkeys(cast("Any", hit).getparent() if _is_attribute(hit) else hit for hit in found))
     hits = [hit for hit in found if isinstance(hit, etree._Element) and isinstance(hit.tag, str)]
     return list(dict.fromkeys(above for hit in hits if (above := hit.getparent()) is not None)) if goes_up else hits
+
+
+def _is_attribute(hit: object) -> bool:
+    return bool(getattr(hit, "is_attribute", False))
 
 
 def _steps(xpath: str) -> int:
@@ -98,7 +106,7 @@ def answer(root: etree._Element, scope: str = "", xpath: str = "", no_children: 
         if found is None:
             raise Refusal(Rc.NO_SUCH, f"the CIB has no section {scope!r}")
         return _bare(found) if no_children else found
-    hits = select(root, xpath)
+    hits = select(root, xpath, owners=True)
     if not hits:
         raise Refusal(Rc.NO_SUCH, f"nothing at {xpath}")
     if len(hits) == 1:

@@ -11,6 +11,7 @@ from lxml.etree import _Element as Element
 
 from ha.cib.language.digests import digested_attributes, operation_digest
 from ha.cib.language.history import Execution, TransitionKey, notify_key, operation_key, transition_magic
+from ha.cib.language.ids import derive_id
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.parse import parse_own
 from ha.cib.language.values import integer
@@ -85,7 +86,8 @@ class EditedCib:
             if pair.get("name") == name:
                 pair.set("value", value)
                 return pair
-        return etree.SubElement(block, "nvpair", {"id": f"{block.get('id')}-{name}", "name": name, "value": value})
+        id = derive_id("status", str(state.get("id")), name)
+        return etree.SubElement(block, "nvpair", {"id": id, "name": name, "value": value})
 
     def transient(self, state: Element, name: str) -> str | None:
         for pair in state.iterfind("transient_attributes/instance_attributes/nvpair"):
@@ -155,7 +157,7 @@ class EditedCib:
             if pair.get("name") == name:
                 pair.set("value", value)
                 return
-        etree.SubElement(block, "nvpair", {"id": f"{block.get('id')}-{name}", "name": name, "value": value})
+        etree.SubElement(block, "nvpair", {"id": derive_id(str(block.get("id")), name), "name": name, "value": value})
 
 
 class Result:

@@ -44,7 +44,7 @@ class SandboxUnavailable(Exception):
 
 
 class Files(NamedTuple):
-    """Existing folders and files, without symbolic links in their paths. Where folders nest, the innermost one counts."""
+    """Existing folders and files, by their real paths. Where folders nest, the innermost one counts."""
 
     writable: list[str]
     protected: list[str]

@@ -16,6 +16,7 @@ from ha.cli.plan.foresight import foresee
 from tests.bench.growth import MAX_RATIO, chain, cib, primitives, writes
 
 SMALL, LARGE = 30, 300
+NOW = 1_800_000_000
 
 
 def work_of(call):
@@ -59,5 +60,5 @@ def test_a_write_with_its_diff_and_rollback_is_linear(name):
 )
 def test_a_plan_is_linear(make):
     small, large = (make(range(size)).encode() for size in (SMALL, LARGE))
-    assert len(foresee(small, 0).steps) >= SMALL
-    assert work_of(lambda: foresee(large, 0)) <= MAX_RATIO * work_of(lambda: foresee(small, 0))
+    assert len(foresee(small, NOW).steps) >= SMALL
+    assert work_of(lambda: foresee(large, NOW)) <= MAX_RATIO * work_of(lambda: foresee(small, NOW))

@@ -111,4 +111,4 @@ def test_pcs_changes_the_copy(isolated, command):
 
 def test_a_process_that_the_command_leaves_behind_is_killed(isolated):
     script = "import sys; from ha.cli.plan import edits; edits.by_command(b'<cib/>', ['sh', '-c', 'sleep 600 &'])"
-    assert subprocess.run([sys.executable, "-c", script], capture_output=True, timeout=120).returncode == 0
+    subprocess.run([sys.executable, "-c", script], capture_output=True, timeout=120, check=True)  # reads until EOF
