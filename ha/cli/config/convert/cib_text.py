@@ -19,6 +19,7 @@ from ha.cib.schema import load as load_schema
 from ha.cli.config.convert.model import ConversionError, Remarks
 
 _DOCTYPE = re.compile(rb"<!DOCTYPE\s[^\[<>]{0,1000}(?:\[.{0,200000}?\]\s{0,100})?>", re.DOTALL)
+_REQUIRED_SECTIONS = ("crm_config", "nodes", "resources", "constraints")
 _COUNTER = re.compile(r"[0-9]{1,9}")
 
 
@@ -34,7 +35,7 @@ def new_cib() -> etree._Element:
 def read(cib: tuple[str, bytes]) -> etree._Element:
     """Return the root of a CIB that is given as (name, bytes). Raises ConversionError.
 
-    A cib.xml on disk has no status section, so an empty one is added. A document type declaration is skipped.
+    Missing sections are added empty: a cib.xml on disk has no status. A document type declaration is skipped.
     """
     filename, data = cib
     try:
@@ -47,6 +48,8 @@ def read(cib: tuple[str, bytes]) -> etree._Element:
         raise ConversionError((f"{filename}:{line_of(root)}: <cib> has no <configuration>",))
     if root.find("status") is None:
         etree.SubElement(root, "status")
+    for tag in _REQUIRED_SECTIONS:
+        section(root, tag)
     return root
 
 

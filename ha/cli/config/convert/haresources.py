@@ -52,6 +52,8 @@ def convert(
         raise ConversionError(error.problems) from error
     old = rewrite(ha_cf[1], ha_cf[0], remarks)
     _check_characters(parsed, old, haresources[0])
+    if not parsed.groups:
+        remarks.changed(haresources[0], "the file lists no resources, so the result has none")
     _notice_orders(haresources, remarks)
     _check_nodes(parsed, old, haresources[0], remarks)
     builder = _Builder(new_cib(), haresources[0], around, remarks)
