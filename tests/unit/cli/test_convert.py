@@ -77,7 +77,13 @@ def test_arguments_get_the_names_of_parameters(resource: str, agent: object) -> 
 
 
 @pytest.mark.parametrize(
-    ("line", "stickiness"), [("auto_failback on\n", "0"), ("auto_failback off\n", "INFINITY"), ("", "0")]
+    ("line", "stickiness"),
+    [
+        ("auto_failback on\n", "0"),
+        ("auto_failback off\n", "INFINITY"),
+        ("", "0"),
+        ("auto_failback on\nnice_failback on\n", "INFINITY"),
+    ],
 )
 def test_auto_failback_becomes_stickiness(line: str, stickiness: str) -> None:
     made = from_haresources("alpha apache\n", HA_CF + line)

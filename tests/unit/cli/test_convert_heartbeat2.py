@@ -242,3 +242,8 @@ def test_any_cib_of_the_dtd_converts_and_then_needs_no_further_change():
         made = older_cib.convert(("old.xml", etree.tostring(generate("cib", random.Random(seed)))))
         again = older_cib.convert(("new.xml", made.files["cib.xml"].encode()))
         assert again.files["cib.xml"].split("\n")[1:] == made.files["cib.xml"].split("\n")[1:], seed
+
+
+def test_a_clone_of_an_init_script_stays_anonymous():
+    root, _ = convert('<clone id="c"><primitive id="a" class="lsb" type="x"/></clone>')
+    assert values(root, ".//clone") == {}

@@ -122,7 +122,7 @@ def test_node_names_in_the_other_conversions():
     ("text", "problems"),
     [
         (NODES.replace("name: b", "name: b old"), ["c:7: invalid node name 'b old'"]),
-        (NODES.replace("name: b", "name: A"), ["c:7: node: node a is listed twice"]),
+        (NODES.replace("name: b", "name: A"), ["c:7: node a is listed twice"]),
         (NODES.replace("name: a", "").replace("name: b", ""), ["c:2: a node without", "c:6: a node without"]),
         (NODES + "totem {\ninterface {\nmcastport: 99999\n}\n}\n", ["c:13: udpport: "]),
         (NODES + "logging {\nsyslog_facility: local0 x\n}\n", ["c:12: invalid value 'local0 x'"]),
@@ -169,3 +169,27 @@ def test_an_empty_haresources_gets_a_remark():
 
 def test_sections_that_pacemaker_requires_are_added():
     assert "<constraints/>" in pacemaker.convert(("c", on_disk(rest="").encode())).files["cib.xml"]
+
+
+@pytest.mark.parametrize(
+    ("stack", "fencing", "policy", "remark"),
+    [
+        ("Heartbeat", "false", "ignore", "no-quorum-policy is ignore now"),
+        ("Heartbeat", "true", "stop", ""),
+        ("corosync", "false", "stop", "the other has no quorum"),
+    ],
+)
+def test_the_survivor_of_two_nodes_without_fencing(stack, fencing, policy, remark):
+    given = {"cluster-infrastructure": stack, "stonith-enabled": fencing, "no-quorum-policy": "stop"}
+    options = "".join(f'<nvpair id="{name}" name="{name}" value="{value}"/>' for name, value in given.items())
+    root, remarks = converted(on_disk(options=options))
+    assert pairs(root, "cluster_property_set")["no-quorum-policy"] == policy
+    assert remark in remarks if remark else "quorum" not in remarks
+
+
+@pytest.mark.parametrize(
+    ("line", "policy"), [("", "ignore"), ("stonith_host * x y\n", "stop"), ("tie_breaker lease /srv/lease\n", "stop")]
+)
+def test_haresources_without_fencing_still_fails_over(line, policy):
+    made = haresources.convert(("h", "alpha apache\n"), ("ha.cf", HA_CF + line))
+    assert pairs(etree.fromstring(made.files["cib.xml"]), "cluster_property_set")["no-quorum-policy"] == policy

@@ -10,6 +10,7 @@ older_cib        a CIB of an older schema => the present words
 dtd_cib          a CIB of Heartbeat 2 => the words of 1.0; its parts are dtd_rules, dtd_resources and dtd_constraints
 attribute_sets   moving options between sets without changing which value applies
 node_case        node names => lower case
+two_nodes        keeping the takeover between two nodes without fencing
 node_attributes  transient node attributes => a script that sets them
 cib_text         reading, editing and printing a CIB
 pacemaker        our CIB => one that Pacemaker accepts

@@ -17,8 +17,8 @@ from ha.cib.language.node_names import node_key
 from ha.cli.config.convert.corosync_conf import Section, Setting, parse
 from ha.cli.config.convert.model import Conversion, ConversionError, Remarks
 from ha.escaping import printable
-from ha.heartbeat.model.directives import MAX_NAME_LENGTH, is_node_name
-from ha.heartbeat.model.ha_cf import MAX_NODES, HaCfError
+from ha.heartbeat.model.directives import is_node_name
+from ha.heartbeat.model.ha_cf import MAX_NAME_LENGTH, MAX_NODES, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse as parse_ha_cf
 
 DEFAULT_TOKEN_MS, DEFAULT_COEFFICIENT_MS = 3_000, 650  # of corosync 3.1
@@ -45,7 +45,6 @@ _SAME_HERE = {
 }  # fmt: skip
 """Settings as SECTION.KEY, with the values (empty: any) that ask for nothing else than what happens here anyway."""
 _WORD = re.compile(r"[^\s#]+")
-_NOT_IN_A_NAME = re.compile(r"[^A-Za-z0-9_.+-]+")
 
 
 class Surroundings(Struct, frozen=True):
@@ -71,9 +70,12 @@ def convert(corosync_conf: tuple[str, str], surroundings: Surroundings | None = 
     if converter.problems:
         raise ConversionError(converter.problems)
     try:
-        parse_ha_cf(made, "")
+        warnings = parse_ha_cf(made, "").warnings
     except HaCfError as error:
-        raise ConversionError(dict.fromkeys(converter.traced(problem, made) for problem in error.problems)) from error
+        problems = (": ".join(converter.traced(problem, made)) for problem in error.problems)
+        raise ConversionError(dict.fromkeys(problems)) from error
+    for warning in warnings:
+        converter.remarks.changed(*converter.traced(warning, made))
     return Conversion({"ha.cf": made}, tuple(converter.remarks.made))
 
 
@@ -89,12 +91,12 @@ class _Converter:
     def where(self, line: int) -> str:
         return f"{self.filename}:{line}"
 
-    def traced(self, problem: str, ha_cf: str) -> str:
-        """Rewrite a problem ":LINE: TEXT" of the new ha.cf, so that it names the line of corosync.conf."""
+    def traced(self, problem: str, ha_cf: str) -> tuple[str, str]:
+        """Return the place in corosync.conf and the text of a message ":LINE: TEXT" about the new ha.cf."""
         place, _, text = problem.partition(": ")
         number = place.lstrip(":")
         origin = self.origins.get(ha_cf.split("\n")[int(number) - 1]) if number.isdecimal() else None
-        return f"{self.where(origin) if origin else self.filename}: {text}"
+        return self.where(origin) if origin else self.filename, text
 
     def _directive(self, origin: int, *words: object) -> str:
         """Return a line of ha.cf, and record the line of corosync.conf that it comes from."""
@@ -121,10 +123,9 @@ class _Converter:
 
     def _cluster(self) -> list[str]:
         given, line = self.totem.get("cluster_name"), self.totem.line_of("cluster_name")
-        name = _NOT_IN_A_NAME.sub("_", given).lstrip(".+-")[:MAX_NAME_LENGTH]
+        name = "".join(each if each.isprintable() and each not in " #" else "_" for each in given[:MAX_NAME_LENGTH])
         if name != given:
-            outcome = f"it is {name}" if name else "it is left out"
-            self.remarks.changed(self.where(line), f"ha.cf cannot hold the cluster name {given!r}: {outcome}")
+            self.remarks.changed(self.where(line), f"ha.cf cannot hold the cluster name {given!r}: it is {name}")
         return [self._directive(line, "cluster", name)] if name else []
 
     # Nodes -----------------------------------------------------------------------------------------------------------
@@ -138,7 +139,12 @@ class _Converter:
             self.problems.append(f"{self.where(sections[MAX_NODES].line)}: more than {MAX_NODES} nodes")
         for key in nodelist.settings:
             self._lost(nodelist, key)
-        return [self._node(section) for section in sections[:MAX_NODES]]
+        nodes: dict[str, _Node] = {}
+        for node in map(self._node, sections[:MAX_NODES]):
+            if node.name and node.name in nodes:
+                self.problems.append(f"{self.where(node.line)}: node {node.name} is listed twice")
+            nodes[node.name] = node
+        return [node for node in nodes.values() if node.name]
 
     def _node(self, section: Section) -> _Node:
         addresses: dict[int, Setting] = {}
@@ -152,14 +158,13 @@ class _Converter:
             name = section.get("ring0_addr")
             if not name or _is_address(name):
                 self.problems.append(f"{self.where(section.line)}: a node without a name: add `name: NAME` (uname -n)")
-                name = "unnamed"
-            else:
-                self.remarks.changed(self.where(section.line), f"a node without a name is taken to be called {name}",
-                                     "it must be what `uname -n` says there")  # fmt: skip
+                return _Node("", 1, {}, section.line)
+            self.remarks.changed(self.where(section.line), f"a node without a name is taken to be called {name}",
+                                 "it must be what `uname -n` says there")  # fmt: skip
         line = section.line_of("name" if section.get("name") else "ring0_addr")
         if not is_node_name(node_key(name)):
             self.problems.append(f"{self.where(line)}: invalid node name {name!r}: expected what `uname -n` prints")
-            name = "unnamed"
+            name = ""
         elif name != node_key(name):
             self.remarks.changed(self.where(line), f"node {name} is called {node_key(name)} here")
         votes = section.get("quorum_votes", "1")

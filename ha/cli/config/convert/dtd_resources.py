@@ -66,11 +66,17 @@ def _options(resource: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
     attributes = {_META[name]: take(resource, name) or "" for name in attributes_of(resource) if name in _META}
     _move_to_meta(resource, _META, Layer(attributes), ids)
     default = Layer({"globally-unique": "true"})
-    if resource.tag in CLONES and add_layers(resource, "meta_attributes", ids, weaker=[default]):
+    if _can_be_unique(resource) and add_layers(resource, "meta_attributes", ids, weaker=[default]):
         remarks.changed(resource, "globally-unique=true is written out: it was the default, and today's is false",
                         "set it to false if the instances do not differ, as today's agents mostly expect")  # fmt: skip
     for pair in resource.iterfind("meta_attributes/nvpair[@name='target-role'][@value]"):
         pair.set("value", pair.get("value", "").capitalize())
+
+
+def _can_be_unique(resource: etree._Element) -> bool:
+    """Return True for a clone whose agents all learn their instance number. An init script does not."""
+    classes = {primitive.get("class") for primitive in resource.iter("primitive")}
+    return resource.tag in CLONES and classes <= {"ocf", "stonith"}
 
 
 def _move_to_meta(element: etree._Element, names: dict[str, str], attributes: Layer, ids: FreeIds) -> None:

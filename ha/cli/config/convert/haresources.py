@@ -18,9 +18,10 @@ from ha.cib.language.node_names import node_key
 from ha.cib.model.upgrade import FreeIds
 from ha.cli.config.convert.agent_arguments import ADDRESS_AGENT, ocf_parameters
 from ha.cli.config.convert.attribute_sets import BOOTSTRAP, Layer, add_layers
-from ha.cli.config.convert.cib_text import add_set, check_valid, new_cib, section, text_of
+from ha.cli.config.convert.cib_text import add_set, check_valid, new_cib, section, supersede, text_of
 from ha.cli.config.convert.legacy_ha_cf import HaCfRewrite, rewrite
 from ha.cli.config.convert.model import Conversion, ConversionError, Remarks
+from ha.cli.config.convert.two_nodes import IGNORES_QUORUM, SPLIT_BRAIN
 from ha.haresources.model.haresources import Group, Haresources, HaresourcesError, Resource, parse
 
 HOME_SCORE = "100"
@@ -61,6 +62,7 @@ def convert(
     for group in parsed.groups:
         builder.group(group)
     builder.fencing(old)
+    supersede(builder.root, remarks)
     check_valid(builder.root, haresources[0])
     return Conversion({"cib.xml": text_of(builder.root), "ha.cf": old.text}, tuple(remarks.made))
 
@@ -105,15 +107,18 @@ class _Builder:
         self.ids = FreeIds(root)
 
     def options(self, old: HaCfRewrite) -> None:
+        needs_no_quorum = len(old.nodes) == 2 and not old.stonith and not old.has_tie_breaker
         options = {
             "cluster-name": old.cluster,
             "symmetric-cluster": "true",
-            "no-quorum-policy": "stop",
+            "no-quorum-policy": "ignore" if needs_no_quorum else "stop",
             "stonith-enabled": "true" if old.stonith else "false",
         }
         add_set(section(self.root, "crm_config"), "cluster_property_set", BOOTSTRAP, options, self.ids)
         defaults = {"resource-stickiness": old.stickiness}
         add_set(section(self.root, "rsc_defaults"), "meta_attributes", "rsc_defaults-options", defaults, self.ids)
+        if needs_no_quorum:
+            self.remarks.changed(old.filename, IGNORES_QUORUM, SPLIT_BRAIN)
         if not old.stonith:
             self.remarks.changed(
                 old.filename, "there is no stonith line, so the result has stonith-enabled=false",

@@ -12,11 +12,10 @@ from ha.cli.config.convert.model import ConversionError, Remarks
 from ha.heartbeat.model.directives import DIRECTIVES
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
-from ha.heartbeat.model.time import parse_boolean
 
 OLD_KEEPALIVE_MS, OLD_DEADTIME_MS = 1_000, 30_000  # what 3.0.6 takes when ha.cf does not say
 _CRM = ("crm", "pacemaker")
-_TO_CIB = ("auto_failback", "stonith", "stonith_host")
+_TO_CIB = ("auto_failback", "nice_failback", "stonith", "stonith_host")
 _WITHOUT_NEED = {
     "crm_daemon_dir": "all programs come with this package",
     "crmd_spawns_pengine": "rmd starts the policy engine",
@@ -51,6 +50,7 @@ class HaCfRewrite(Struct, frozen=True):
     cluster: str
     stickiness: str
     stonith: tuple[StonithDevice, ...]
+    has_tie_breaker: bool
 
 
 def rewrite(text: str, filename: str, remarks: Remarks) -> HaCfRewrite:
@@ -70,8 +70,8 @@ def rewrite(text: str, filename: str, remarks: Remarks) -> HaCfRewrite:
     lines += _times(text, ha_cf, filename, remarks)
     lines.append("crm respawn")
     stickiness = _stickiness(ha_cf, filename, remarks)
-    cluster = ha_cf.cluster
-    return HaCfRewrite(filename, "\n".join(lines) + "\n", ha_cf.nodes, cluster, stickiness, tuple(devices))
+    result, has_tie_breaker = "\n".join(lines) + "\n", ha_cf.tie_breaker is not None
+    return HaCfRewrite(filename, result, ha_cf.nodes, ha_cf.cluster, stickiness, tuple(devices), has_tie_breaker)
 
 
 def _with_old_times(text: str, filename: str) -> HaCf | None:
@@ -130,8 +130,6 @@ def _times(text: str, ha_cf: HaCf, filename: str, remarks: Remarks) -> list[str]
 
 def _stickiness(ha_cf: HaCf, filename: str, remarks: Remarks) -> str:
     """auto_failback off: what runs stays. on and legacy: it goes home."""
-    word = ha_cf.parameters.get("auto_failback", "legacy").split()[-1]
-    if word == "legacy":
+    if ha_cf.auto_failback == "legacy":
         remarks.changed(filename, "auto_failback legacy (also when it is not given): resources go home, as with `on`")
-        return "0"
-    return "0" if parse_boolean(word) else "INFINITY"
+    return "INFINITY" if ha_cf.auto_failback == "off" else "0"

@@ -18,7 +18,7 @@ from ha.cib.model.document import SCHEMA_DEFAULT, Document
 from ha.cib.model.edit import Transaction
 from ha.cib.model.operations import schema_number
 from ha.cib.model.upgrade import FreeIds, upgrade_acls
-from ha.cli.config.convert import dtd_cib, node_case
+from ha.cli.config.convert import dtd_cib, node_case, two_nodes
 from ha.cli.config.convert.attribute_sets import META_ATTRIBUTES, Layer, add_layers, option_layers, with_underscores
 from ha.cli.config.convert.cib_text import check_valid, parent_of, read, remove, section, supersede, take, text_of
 from ha.cli.config.convert.model import Conversion, Remarks
@@ -63,6 +63,7 @@ def convert(cib: tuple[str, bytes]) -> Conversion:
     modernizer = _Modernizer(root, ids, remarks)
     is_of_the_dtd = dtd_cib.is_before_1_0(root)
     had_fencing_off = is_of_the_dtd and schema_number(root.get("validate-with", "")) < (0, 7)
+    had_quorum_alone = is_of_the_dtd or two_nodes.ran_on_heartbeat(root)
     if is_of_the_dtd:
         dtd_cib.rewrite(root, ids, remarks)
     elif _is_of_pacemaker_1(root):
@@ -70,6 +71,7 @@ def convert(cib: tuple[str, bytes]) -> Conversion:
     modernizer.all()
     if had_fencing_off:
         dtd_cib.write_out_fencing_default(root, ids, remarks)
+    two_nodes.keep_takeover(root, had_quorum_alone, ids, remarks)
     node_case.fold(root, ids, remarks)
     if schema_number(root.get("validate-with", "")) < schema_number(SCHEMA_DEFAULT):
         upgrade_acls(Transaction(Document(root)))
