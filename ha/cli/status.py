@@ -228,17 +228,7 @@ def problems(cluster: Cluster, fences: Mapping[str, FenceEvent] | None = None) -
             "the cluster is in maintenance mode: it starts, stops and watches nothing",
             "when the work is done: crm_attribute -t crm_config -n maintenance-mode -D",
         )
-    for state in cluster.document.root.iterfind("status/node_state"):
-        name, why = state.get("uname"), state.get("awaited")
-        if why == "takeover-grace":
-            if cluster.quorate or cluster.no_quorum_policy == "ignore":  # else nothing is started here
-                what = f"{name} is lost: what ran there is started elsewhere when the takeover grace is over"
-                yield what, "wait for it"
-        elif why:
-            yield (
-                f"{name} is out of reach and may still run what it ran ({why}): that is started nowhere else",
-                f"bring it back, or make sure that it is off, then: stonith_admin --confirm {name}",
-            )
+    yield from _pending_recoveries(cluster)
     states = cluster.document.root.iterfind("status/node_state")
     left = {node_key(state.get("uname") or "") for state in states if state.get("crm-debug-origin") == "left"}
     for node in cluster.nodes:
@@ -256,6 +246,20 @@ def problems(cluster: Cluster, fences: Mapping[str, FenceEvent] | None = None) -
         yield from _nobody_promoted(resource)
     yield from _failures(cluster)
     yield from _left_behind(cluster)
+
+
+def _pending_recoveries(cluster: Cluster) -> Iterator[tuple[str, str]]:
+    for state in cluster.document.root.iterfind("status/node_state"):
+        name, why = state.get("uname"), state.get("awaited")
+        if why == "takeover-grace":
+            if cluster.quorate or cluster.no_quorum_policy == "ignore":  # else nothing is started here
+                what = f"{name} is lost: what ran there is started elsewhere when the takeover grace is over"
+                yield what, "wait for it"
+        elif why:
+            yield (
+                f"{name} is out of reach and may still run what it ran ({why}): that is started nowhere else",
+                f"bring it back, or make sure that it is off, then: stonith_admin --confirm {name}",
+            )
 
 
 def _without_fencing(cluster: Cluster) -> str:

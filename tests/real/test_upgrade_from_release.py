@@ -17,6 +17,8 @@ from tests.real.waiting import wait_for
 pytestmark = pytest.mark.real
 
 RELEASE = "47458961"
+RELOAD_TIMEOUT_S = 120
+"""The new files are compiled and checked first, which is slow on a busy machine."""
 MONITOR = 'interval="1s" timeout="20s"'
 ORDINARY = {
     "plain": ({}, MONITOR),
@@ -64,7 +66,11 @@ def upgrade(c, node):
     former = {worker: c.pid_of(node, worker) for worker in ("crmd", "lrmd", "cib")}
     c.run(node, "rmd", "--reload")
     for worker, pid in former.items():
-        wait_for(lambda worker=worker, pid=pid: c.pid_of(node, worker) not in (0, pid), f"{worker} is replaced")
+        wait_for(
+            lambda worker=worker, pid=pid: c.pid_of(node, worker) not in (0, pid),
+            f"{worker} is replaced",
+            timeout_s=RELOAD_TIMEOUT_S,
+        )
     c.settle()
 
 
