@@ -161,7 +161,7 @@ class Simulation:
         if wanted:
             from ha.cib.language.dates import parse_moment
 
-            moment = parse_moment(wanted)
+            moment = parse_moment(wanted, int(time.time()))
             if moment is None:
                 raise BadOption(f"--set-datetime: '{wanted}' is no date")
             self.report.notice(f"Setting effective cluster time: {wanted}")

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.cib.language.history import notify_key, operation_key
 from ha.escaping import printable
 from ha.pe.model.action import (
     ADDED_TO_GRAPH,
@@ -13,8 +14,6 @@ from ha.pe.model.action import (
     OPTIONAL,
     PSEUDO,
     Action,
-    notify_key,
-    operation_key,
 )
 from ha.pe.model.cluster import Cluster
 

@@ -11,11 +11,11 @@ from collections.abc import Callable
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.language.history import split_key
 from ha.cib.language.node_names import find_node_name
 from ha.cib.language.values import integer
 from ha.cli.crm_simulate.edited_cib import EditedCib, EditError, Result
 from ha.cli.crm_simulate.report import Item
-from ha.pe.model.action import split_key
 from ha.pe.model.cluster import Cluster
 
 _SPEC = re.compile(r"([^@]+)@([^=]+)=(-?\d{1,9})")
