@@ -22,6 +22,8 @@ else:
 PROGRAM = "wait"
 EVERY_S = 0.01
 ASK_TIMEOUT_MS = 5_000
+BUSY_TIMEOUT_S = 60
+"""How long a worker may be busy with one step on a large CIB."""
 
 
 def await_idle(root: Root, deadline: float) -> bool:
@@ -30,21 +32,22 @@ def await_idle(root: Root, deadline: float) -> bool:
     What the cluster did until then is in this node's copy of the CIB. Raises NotConnected when the cluster does not run
     on this node.
     """
-    with connect(root, "cib", PROGRAM) as cib, connect(root, "crmd", PROGRAM) as crmd:
-        wanted = _version_here(cib)
+    timeout_ms = max(ASK_TIMEOUT_MS, int(min(deadline - time.monotonic(), BUSY_TIMEOUT_S) * 1000))
+    with connect(root, "cib", PROGRAM, timeout_ms) as cib, connect(root, "crmd", PROGRAM, timeout_ms) as crmd:
+        wanted = _version_here(cib, timeout_ms)
         while time.monotonic() < deadline:
             with contextlib.suppress(TimedOut):  # the DC's node was just lost, say
                 state = crmd.ask_patiently(GetState(request_id=crmd.new_request_id(), node="dc"), ASK_TIMEOUT_MS)
                 if isinstance(state, State) and state.idle and state.version is not None:
                     decided = _number(state.version)
-                    if wanted <= decided <= _version_here(cib):
+                    if wanted <= decided <= _version_here(cib, timeout_ms):
                         return True
             time.sleep(EVERY_S)
     return False
 
 
-def _version_here(cib: Connection) -> tuple[int, int, int]:
-    answer = cib.ask_patiently(Query(request_id=cib.new_request_id(), xpath="/cib", no_children=True), ASK_TIMEOUT_MS)
+def _version_here(cib: Connection, timeout_ms: int) -> tuple[int, int, int]:
+    answer = cib.ask_patiently(Query(request_id=cib.new_request_id(), xpath="/cib", no_children=True), timeout_ms)
     if not isinstance(answer, Answer) or answer.version is None:
         raise NotConnected(f"the cib answered {type(answer).__name__} without a version")
     return _number(answer.version)

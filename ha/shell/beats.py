@@ -96,7 +96,7 @@ class Beater:
             self._retry_ms *= 2
 
     def beat_within_step(self, now: Instant) -> None:
-        """Write only the word in shared memory, which is safe in a signal handler."""
+        """Write only the word in shared memory, which is safe from any thread."""
         if self._pulse is not None and self._is_ready:
             self._pulse.beat(now)
 

@@ -4,7 +4,7 @@
 Problem. One step on a CIB with thousands of resources computes for longer than the hang deadline. A worker that is
 killed for it is replaced by one that must do the same work, and is killed too.
 
-Rule. A timer that counts only CPU time interrupts the step and sends the heartbeat, for a time in proportion to the
+Rule. A thread that wakes only as the process uses CPU time sends the heartbeat, for a time in proportion to the
 data that the worker holds. A worker that is blocked or stopped uses no CPU time, so it is found at its deadline. One in
 an endless loop is found when its allowance is spent, and a worker with little data has no allowance.
 """
@@ -12,8 +12,12 @@ an endless loop is found when its allowance is spent, and a worker with little d
 from __future__ import annotations
 
 import contextlib
+import ctypes
+import errno
+import os
 import resource
-import signal
+import threading
+import time
 from collections.abc import Callable, Iterator
 
 WORKERS = ("attrd", "cib", "crmd", "lrmd", "pengine", "stonithd", "tengine")
@@ -25,13 +29,15 @@ MS_PER_MB = 200
 """About ten times what a CIB write takes."""
 MAX_ALLOWANCE_MS = 60_000
 
+_clock_nanosleep = ctypes.CDLL(None).clock_nanosleep
+
 
 def peak_memory_mb() -> int:
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // 1024
 
 
 class LongWork:
-    """`beat` is called from a signal handler. `memory_mb` returns the size of the process."""
+    """`beat` is called from another thread. `memory_mb` returns the size of the process."""
 
     def __init__(self, beat: Callable[[], None], memory_mb: Callable[[], int] = peak_memory_mb) -> None:
         self._beat = beat
@@ -52,11 +58,23 @@ class LongWork:
 
     @contextlib.contextmanager
     def ticking(self) -> Iterator[None]:
-        """Run the timer. Child processes do not inherit it (setitimer(2))."""
-        previous = signal.signal(signal.SIGVTALRM, lambda number, frame: self.on_tick())
-        signal.setitimer(signal.ITIMER_VIRTUAL, TICK_MS / 1000, TICK_MS / 1000)
+        """Run the thread. A signal handler would not do: it waits for the end of a long call into libxml2."""
+        stop = threading.Event()
+        threading.Thread(target=self._tick_until, args=(stop,), name="long-work", daemon=True).start()
         try:
             yield
         finally:
-            signal.setitimer(signal.ITIMER_VIRTUAL, 0)
-            signal.signal(signal.SIGVTALRM, previous)
+            stop.set()
+
+    def _tick_until(self, stop: threading.Event) -> None:
+        while not stop.is_set():
+            self.on_tick()
+            _await_cpu_time(TICK_MS)
+
+
+def _await_cpu_time(milliseconds: int) -> None:
+    """Sleep until the process has used so much more CPU time (less than a second), or a signal arrives."""
+    timespec = (ctypes.c_long * 2)(0, milliseconds * 1_000_000)
+    error = _clock_nanosleep(time.CLOCK_PROCESS_CPUTIME_ID, 0, timespec, None)
+    if error not in (0, errno.EINTR):
+        raise OSError(error, os.strerror(error))

@@ -112,7 +112,7 @@ class WriterLock:
             fcntl.flock(self._flock, fcntl.LOCK_UN)
             try:
                 self._semaphore.acquire(TRY_S)
-            except (posix_ipc.BusyError, posix_ipc.SignalError):
+            except posix_ipc.BusyError:
                 self._state(IDLE)
                 if time.monotonic() > deadline:
                     raise SharedMemoryError("the holder of the CIB's shared memory does not let go") from None

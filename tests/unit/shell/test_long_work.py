@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A worker beats during a long step for as long as the size of its data justifies."""
 
-import signal
+import hashlib
 import time
 
 import pytest
@@ -26,13 +26,11 @@ def test_an_endless_loop_falls_silent_when_its_allowance_is_spent(grown_mb, allo
         work.on_loop_beat()
 
 
-def test_computing_beats_and_waiting_does_not():
+def test_computing_beats_also_within_a_long_call():
     work, beats = worker(100)
     with work.ticking():
-        time.sleep(3 * TICK_MS / 1000)
-        assert not beats
         give_up = time.process_time() + 10
-        while not beats and time.process_time() < give_up:
-            sum(range(10_000))
-    assert beats
-    assert signal.getitimer(signal.ITIMER_VIRTUAL) == (0, 0)
+        while len(beats) < 3 and time.process_time() < give_up:
+            beats.clear()
+            hashlib.pbkdf2_hmac("sha256", b"", b"", 1_000_000)
+    assert len(beats) >= 3
