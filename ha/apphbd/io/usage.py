@@ -3,6 +3,9 @@
 
 from __future__ import annotations
 
+import contextlib
+import os
+
 from ha.apphbd.model.starvation import Usage
 
 NS_PER_MS = 1_000_000
@@ -14,7 +17,18 @@ def usage_of(pid: int) -> Usage | None:
         with open(f"/proc/{pid}/schedstat", "rb") as times, open(f"/proc/{pid}/stat", "rb") as stat:
             ran_ns, waited_ns, _ = map(int, times.read().split())
             state = stat.read().rpartition(b") ")[2][:1]
+        if state == b"S" and _has_runnable_thread(pid):
+            state = b"R"  # the loop waits for the interpreter lock as it would for a processor
     except (OSError, ValueError):
         return None
     ran_ms, waited_ms = ran_ns // NS_PER_MS, waited_ns // NS_PER_MS
     return Usage(ran_ms, waited_ms, is_runnable=state == b"R", is_asleep=state in {b"S", b"T"})
+
+
+def _has_runnable_thread(pid: int) -> bool:
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the process or a thread has just ended
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            with open(f"/proc/{pid}/task/{thread}/stat", "rb") as stat:
+                if stat.read().rpartition(b") ")[2][:1] == b"R":
+                    return True
+    return False

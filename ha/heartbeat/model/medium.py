@@ -17,10 +17,9 @@ class Medium(Struct, frozen=True):
     """One line of a medium in ha.cf.
 
     `interface` is the network interface, or the terminal of a serial line; `address` the peer (ucast; a host name
-    until `ha.heartbeat.io.host_names` has resolved it) or the group (mcast).
-    A ping node is a medium too: `interface` is its name and `address` one of its addresses. `bind_address`
-    and `bind_port` are where ucast listens and sends from: from a `bindaddr` line above it, else "" (any address) and
-    udpport.
+    until `ha.heartbeat.io.host_names` has resolved it) or the group (mcast). A ping node is a medium too: `interface`
+    is its name and `address` one of its addresses. `bind_address` and `bind_port` are where ucast listens and sends
+    from: from a `bindaddr` line above it, else "" (any address) and udpport.
     """
 
     kind: MediumKind
