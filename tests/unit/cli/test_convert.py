@@ -383,7 +383,7 @@ def test_exit_status_and_files(tmp_path: Path) -> None:
     (tmp_path / "ha.cf").write_text(HA_CF)
     assert run(*words, "--force")[0] == 0
     assert run("haresources", str(tmp_path / "none"), "-c", str(tmp_path / "ha.cf"))[0] == 66
-    (tmp_path / "haresources").write_text("alpha\n")
+    (tmp_path / "haresources").write_text("apache\n")
     assert run(*words)[0] == 65
 
 

@@ -193,3 +193,9 @@ def test_the_survivor_of_two_nodes_without_fencing(stack, fencing, policy, remar
 def test_haresources_without_fencing_still_fails_over(line, policy):
     made = haresources.convert(("h", "alpha apache\n"), ("ha.cf", HA_CF + line))
     assert pairs(etree.fromstring(made.files["cib.xml"]), "cluster_property_set")["no-quorum-policy"] == policy
+
+
+def test_lines_without_a_value_are_skipped_as_heartbeat_skips_them():
+    made = haresources.convert(("h", "alpha apache\nbeta\n"), ("ha.cf", HA_CF + "deadtime\n"))
+    assert made.files["cib.xml"].count("<primitive") == 1
+    assert "deadtime 30000ms\n" in made.files["ha.cf"]

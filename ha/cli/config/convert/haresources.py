@@ -47,11 +47,11 @@ def convert(
     """Each file as (name, text). Raises ConversionError when one of them cannot be used."""
     around = surroundings or Surroundings()
     remarks = Remarks()
+    old = rewrite(ha_cf[1], ha_cf[0], remarks)
     try:
-        parsed = parse(haresources[1], haresources[0])
+        parsed = parse(haresources[1], haresources[0], old.nodes)
     except HaresourcesError as error:
         raise ConversionError(error.problems) from error
-    old = rewrite(ha_cf[1], ha_cf[0], remarks)
     _check_characters(parsed, old, haresources[0])
     if not parsed.groups:
         remarks.changed(haresources[0], "the file lists no resources, so the result has none")

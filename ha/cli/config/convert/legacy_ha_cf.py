@@ -84,7 +84,7 @@ def _with_old_times(text: str, filename: str) -> HaCf | None:
 
 def _old_times(text: str) -> list[str]:
     """Lines for what the file leaves open."""
-    given = {words[0] for line in text.split("\n") if (words := line.split("#", 1)[0].split())}
+    given = {words[0] for line in text.split("\n") if len(words := line.split("#", 1)[0].split()) > 1}
     defaults = {"keepalive": OLD_KEEPALIVE_MS, "deadtime": OLD_DEADTIME_MS}
     return [] if "profile" in given else [f"{name} {ms}ms" for name, ms in defaults.items() if name not in given]
 
