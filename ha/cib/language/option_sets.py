@@ -10,8 +10,6 @@ from ha.cib.language.attribute_sets import add_pairs, pairs, ranked_sets
 from ha.cib.language.element import Element
 from ha.cib.language.references import References
 from ha.cib.language.rules import Resolve
-from ha.cib.language.scores import INFINITY as INFINITY
-from ha.cib.language.scores import parse_or
 
 BOOTSTRAP_SET = "cib-bootstrap-options"
 
@@ -39,7 +37,3 @@ def possible_values(configuration: Element, name: str) -> list[str]:
 
 def _ranked(configuration: Element, resolve: Resolve) -> list[Element]:
     return ranked_sets(configuration.find("crm_config"), "cluster_property_set", resolve, BOOTSTRAP_SET)
-
-
-def score_of(element: Element) -> int:
-    return parse_or(element.get("score"))

@@ -10,9 +10,6 @@ from enum import IntEnum
 
 from ha.cib.language.digits import number
 from ha.cib.language.element import Element
-from ha.cib.language.history import notify_key as notify_key
-from ha.cib.language.history import operation_key as operation_key
-from ha.cib.language.history import split_key as split_key
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
