@@ -11,8 +11,8 @@ Judged by the CIB as it is before a change, so that nobody grants himself anythi
   element that holds it; the root has none of itself. Who has no <acl_target>, <acl_group> or <acl_user> has no right.
 * Seeing wants read or write. Of an element that may not be seen, and that holds some that may, only tag and id show.
 * Changing an attribute, moving or removing an element wants write on it, and on all that goes with it. A new element
-  wants write where it is put; an empty section or set of attributes in the configuration, outside <acls>, is only a
-  place for others.
+  wants write where it is put, or, outside <acls>, a write permission that selects it; a deny that selects it forbids
+  it. An empty section or set of attributes in the configuration, outside <acls>, is only a place for others.
 
 The older <acl_user> with <role_ref> and <read>, <write>, <deny> says the same in other words.
 Source: Pacemaker Explained, chapter "Access Control Lists"; the behaviour of Pacemaker 2.1. Stricter than there:
@@ -21,7 +21,8 @@ removing an element wants write on what is in it, too.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+import copy
+from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Literal, cast
 
 from lxml import etree
@@ -78,14 +79,9 @@ class Permissions:
     def __init__(self, root: etree._Element, user: User) -> None:
         self._root = root
         self._user = user
-        chosen: dict[etree._Element, Right] = {}
-        for permission in _permissions_of(root, user):
-            right = _right_of(permission)
-            for element in _selected(root, permission):
-                if _STRENGTH[right] > _STRENGTH[chosen.get(element, "")]:
-                    chosen[element] = right
+        self._permissions = [copy.copy(permission) for permission in _permissions_of(root, user)]
         self._rights: dict[etree._Element, Right] = {}
-        self._spread(root, chosen)
+        self._spread(root, _chosen(root, self._permissions))
         self._attributes = {element: attributes_of(element) for element in self._rights}
         self._parents = {element: element.getparent() for element in self._rights}
 
@@ -119,7 +115,7 @@ class Permissions:
         kept = attributes_of(element) if seen else {k: v for k, v in attributes_of(element).items() if k == "id"}
         copied = etree.Element(element.tag, kept)
         originals[copied] = element
-        copied.extend(copy for child in element if (copy := self._copy(child, originals)) is not None)
+        copied.extend(part for child in element if (part := self._copy(child, originals)) is not None)
         return copied if seen or len(copied) else None
 
     def refusal_of_whole(self) -> Refusal | None:
@@ -132,11 +128,13 @@ class Permissions:
         for element in self._rights:
             if element not in present and self._rights[element] != "write":
                 return self._refusal("remove", element)
+        has_new = any(element not in self._rights for element in present)
+        chosen = _chosen(self._root, self._permissions) if has_new else {}
         for element in present:
             if element in self._rights:
                 if self._is_changed(element) and self._rights[element] != "write":
                     return self._refusal("change", element)
-            elif not self._may_create(element):
+            elif not self._may_create(element, chosen):
                 return self._refusal("create", element)
         return self._refusal_of_order()
 
@@ -146,12 +144,18 @@ class Permissions:
             before, now = ({k: v for k, v in side.items() if k not in _COUNTED} for side in (before, now))
         return before != now or element.getparent() is not self._parents[element]
 
-    def _may_create(self, element: etree._Element) -> bool:
-        node: etree._Element | None = element
-        while node is not None and node not in self._rights:
-            node = node.getparent()
-        if node is not None and self._rights[node] == "write":
-            return True
+    def _may_create(self, element: etree._Element, chosen: dict[etree._Element, Right]) -> bool:
+        """`chosen` is what the user's permissions from before the change select in the changed CIB."""
+        is_in_acls = element.tag == "acls" or next(element.iterancestors("acls"), None) is not None
+        for node in (element, *element.iterancestors()):
+            if node in self._rights:
+                if self._rights[node] == "write":
+                    return True
+                break
+            if chosen.get(node) == "deny":
+                break
+            if chosen.get(node) == "write" and not is_in_acls:
+                return True
         is_bare = not [name for name in element.attrib if name != "id"]
         return is_bare and element.tag in _PLACES and next(element.iterancestors("acls", "status"), None) is None
 
@@ -172,6 +176,17 @@ class Permissions:
         name = describe(element) if known else f"<{element.tag}>"
         rule = f"user {self._user.name!r} may not {what} it (ACLs are on)"
         return Refusal(Rc.PRIVILEGE, rule, name, line_of(element))
+
+
+def _chosen(root: etree._Element, permissions: Iterable[etree._Element]) -> dict[etree._Element, Right]:
+    """Return the strongest right of each element that a permission selects."""
+    chosen: dict[etree._Element, Right] = {}
+    for permission in permissions:
+        right = _right_of(permission)
+        for element in _selected(root, permission):
+            if _STRENGTH[right] > _STRENGTH[chosen.get(element, "")]:
+                chosen[element] = right
+    return chosen
 
 
 def _permissions_of(root: etree._Element, user: User) -> Iterator[etree._Element]:

@@ -41,7 +41,7 @@ def query_elements(
 
 def node_entries(cib: CibSource) -> Iterator[KnownNode]:
     """Yield the entries of the nodes section."""
-    for _, node in query_elements(cib, xpath="/cib/configuration/nodes/node", no_children=True):
+    for node in (attributes for tag, attributes in query_elements(cib, scope="nodes") if tag == "node"):
         kind = node.get("type", "member")
         yield KnownNode("cluster" if kind in ("member", "normal") else kind, node.get("uname", ""), node.get("id", ""))
 
