@@ -13,7 +13,7 @@ SHARED_PACKAGES = ("ha.cli.output", "ha.cli.source")
 MODULES = (
     "ha.cib.io.glance", "ha.cli.cib_findings", "ha.cli.daemon_metadata", "ha.cli.explain.account",
     "ha.cli.explain.trial", "ha.cli.fencing.history", "ha.cli.status", "ha.ipc.dialect", "ha.pe.core.graph.causes",
-    "ha.cib.language.dates", "ha.pe.model.reasons", "ha.pe.model.small_cib",
+    "ha.cib.language.dates", "ha.cib.language.invalid_values", "ha.pe.model.reasons", "ha.pe.model.small_cib",
 )  # fmt: skip
 
 
