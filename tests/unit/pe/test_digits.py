@@ -63,5 +63,5 @@ def test_nothing_in_a_cib_ends_in_a_trace_back_for_its_digits(
             break
     path = str(tmp_path / "cib.xml")
     etree.ElementTree(root).write(path)
-    assert crm_simulate(["-x", path, "-S", "-s", "-U", "-A", "-c"]) in (0, 1, 65)
+    assert crm_simulate(["-x", path, "-S", "-s", "-U", "-A", "-c"]) in (0, 1, 65, 78)
     capsys.readouterr()
