@@ -16,6 +16,7 @@ from ha.cli.explain.trial import judge, reaches
 from ha.cli.source.cib import SourceError, read_cib
 from ha.cli.source.waits import told_waits
 from ha.escaping import printable
+from ha.pe.io.collector import paused_collector
 from ha.pe.model.document import CibError, lxml_tree
 from ha.root import Root
 
@@ -35,8 +36,9 @@ def explain(resource: str, node: str | None, prefix: str | None) -> None:
     try:
         root = Root.choose(prefix)
         cib, waits = read_cib(root, "ha"), told_waits(root)
-        for line in chain(explanation(cib, resource, node, int(time.time()), time.monotonic), waits):
-            click.echo(printable(line))
+        with paused_collector():  # the search collects between its trials
+            for line in chain(explanation(cib, resource, node, int(time.time()), time.monotonic), waits):
+                click.echo(printable(line))
     except SourceError as error:
         _give_up(str(error), error.code)
     except UnknownName as error:

@@ -18,6 +18,7 @@ from ha.cli.source.cib import SourceError, connect, open_cib
 from ha.cli.source.durations import DurationError, parse_duration
 from ha.escaping import printable
 from ha.ipc.client import NotConnected
+from ha.pe.io.collector import paused_collector
 from ha.pe.model.document import CibError
 from ha.root import Root
 
@@ -74,7 +75,8 @@ def plan(
 def make_plan(before: bytes, after: bytes, now_s: int) -> Plan:
     """Raises PlanError, CibError."""
     edit = edits.edit_between(before, after)
-    seen = foresee(edit.cib, now_s)
+    with paused_collector():  # foresee collects between its transitions
+        seen = foresee(edit.cib, now_s)
     return Plan(revision=edit.revision, patch=edit.patch, summary=seen.summary, steps=seen.steps, rests=seen.rests)
 
 
