@@ -63,6 +63,8 @@ def answer(message: Message) -> Message | None:
             view = View(id=ViewId(instance=1, coordinator="c"), members=(Member(node="n1", born_on=1),), quorate=True,
                         votes={"n2": 2, "n1": 1}, node_list=3)  # fmt: skip
             return MembershipEvent(event="NEW_MEMBERSHIP", view=view)
+        case Query(xpath=xpath) if xpath.startswith("/cib/configuration/resources"):
+            return Answer(request_id=message.request_id, rc=105, reason=f"nothing at {xpath}")
         case Query():
             return Answer(request_id=message.request_id, xml=NODES, version=Version(0, 7, 1))
     return None
@@ -133,7 +135,7 @@ def workers(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
         (crm_node.main, ["-p"], 0, "n1\n"),
         (crm_node.main, ["-q"], 0, "1\n"),
         (crm_node.main, ["-N", "7"], 0, "n2\n"),
-        (crm_node.main, ["-N", "8"], 105, ""),
+        (crm_node.main, ["-N", "8"], 68, ""),
         (crm_node.main, ["--force", "--remove", "n2"], 0, ""),
         (crm_node.main, ["-f", "-R", "n9"], 105, ""),
     ],
@@ -179,7 +181,7 @@ def test_a_plan_changes_nothing_of_the_running_cluster(workers: Path, capfd: pyt
     by_command(small_cib.cib(), [sys.executable, "-c", crm_node_at_work, "-n"])
     with pytest.raises(PlanError, match="exit code 102"):
         by_command(small_cib.cib(), [sys.executable, "-c", crm_node_at_work, "-f", "-R", "n2"])
-    assert "would do this at once" in capfd.readouterr().err
+    assert "not available under 'ha plan'" in capfd.readouterr().err
 
 
 def test_ha_node_without_a_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
