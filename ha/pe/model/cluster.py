@@ -61,7 +61,9 @@ class Cluster:
 
     __slots__ = (
         "_by_history", "_by_id", "_node_by_id", "_node_by_name", "actions", "arrivals", "cancel_removed_actions",
-        "colocations", "concurrent_fencing", "curtailed", "dc", "document", "failed", "fence_action",
+        "colocations", "concurrent_fencing", "curtailed", "dc", "document", "failed",
+        "failed_keys",
+        "fence_action",
         "fence_remote_without_quorum", "fencing_enabled", "have_fencing", "have_remote_nodes", "health_colours",
         "histories", "in_maintenance", "kind_of", "locations", "lrm_index", "next_action_id", "no_quorum_policy",
         "node_pending_ms", "nodes", "now", "on_fail_block", "op_defaults", "options", "orderings", "parameter_checks",
@@ -98,6 +100,8 @@ class Cluster:
         self.tags: dict[str, list[str]] = {}
         self.templates: dict[str, list[str]] = {}
         self.failed: list[FailedOperation] = []
+        self.failed_keys: set[tuple[str, str]] = set()
+        """The operation key and node id of each entry of `failed`."""
         self.curtailed: list[str] = []
         """Sentences about resources that get fewer instances than they ask for."""
         self.parameter_checks: list[ParameterCheck] = []

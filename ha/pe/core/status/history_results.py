@@ -338,8 +338,9 @@ def record_failure(entry: Entry) -> None:
     if not entry.node.online:
         return
     cluster = entry.resource.cluster
-    if any(known.key == entry.key and known.node is entry.node for known in cluster.failed):
+    if (entry.key, entry.node.id) in cluster.failed_keys:
         return
+    cluster.failed_keys.add((entry.key, entry.node.id))
     cluster.failed.append(FailedOperation(entry.element, entry.node, entry.resource.id, entry.key))
 
 
