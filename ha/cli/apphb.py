@@ -14,6 +14,7 @@ from typing import Any, NoReturn
 import click
 import msgspec
 
+from ha import system_calls
 from ha.apphbd.client import Application, Refused
 from ha.apphbd.model.applications import MAX_MS
 from ha.apphbd.msg import ClientEvent, ClientLine, Clients, GetClients, Subscribe
@@ -158,7 +159,7 @@ def run(command: tuple[str, ...], **registration: Any) -> None:
     except OSError as error:
         _unregister(application)  # a typing error must not reset the machine
         _fail(f"{command[0]}: {error.strerror}", Exit.NOT_INSTALLED)
-    life = os.pidfd_open(script.pid)
+    life = system_calls.pidfd_open(script.pid)
     while (outcome := relay.follow(application, life)) is not Outcome.PROCESS_ENDED:
         if outcome is Outcome.STOPPED:
             os.kill(script.pid, relay.stop_signal)  # not reaped yet, so its number is still its own

@@ -13,6 +13,7 @@ import socket
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ha import system_calls
 from ha.cli.server import caller
 from ha.cli.server.request import NUMBER_BYTES, OPENING
 from ha.ipc.listener import Listener
@@ -73,7 +74,7 @@ class Desk:
             return
         if process == 0:
             caller.serve(connection, self._standing)
-        end = os.pidfd_open(process)
+        end = system_calls.pidfd_open(process)
         self._processes.add(process)
         self._loop.watch(end, partial(self._ended, process, end))
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from ha import system_calls
 from ha.logd.model import Collect, Collected
 
 if TYPE_CHECKING:
@@ -49,11 +50,11 @@ class Collector:
             command.append("--logs-only")
         if self._loop.root.prefix:
             command += ["--root", self._loop.root.prefix]
-        archive, complaints = os.memfd_create("archive"), os.memfd_create("complaints")
+        archive, complaints = system_calls.memfd_create("archive"), system_calls.memfd_create("complaints")
         try:
             process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=archive, stderr=complaints, cwd="/")
             os.setpriority(os.PRIO_PROCESS, process.pid, NICENESS)
-            pidfd = os.pidfd_open(process.pid)
+            pidfd = system_calls.pidfd_open(process.pid)
         except OSError as error:
             os.close(archive)
             os.close(complaints)

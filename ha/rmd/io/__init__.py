@@ -17,6 +17,5 @@ directories  the node's directories with their owners
 mode         with a CRM or without
 configuration  rmd.cf and recoverymgrd.conf
 respawn      ha.cf's programs of a node without a CRM
-system_calls what Python and the kernel must have
 systemd      readiness and watchdog notifications
 """

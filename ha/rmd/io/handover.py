@@ -15,6 +15,7 @@ import time
 from collections.abc import Sequence
 from typing import NoReturn
 
+from ha import system_calls
 from ha.directives import ConfigError
 from ha.rmd.core.handover import FormerWorker, Handover, from_text, to_text
 from ha.rmd.io.succession import GENERATIONS_VARIABLE, package_path
@@ -88,8 +89,8 @@ def _kill(pid: int) -> int | None:
             return None
     except ChildProcessError:
         return None
-    life = os.pidfd_open(pid)
-    signal.pidfd_send_signal(life, signal.SIGKILL)
+    life = system_calls.pidfd_open(pid)
+    system_calls.pidfd_send_signal(life, signal.SIGKILL)
     return life
 
 

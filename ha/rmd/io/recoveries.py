@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 from supervisor.options import decode_wait_status
 
+from ha import system_calls
 from ha.apphbd.msg import ClientEvent
 from ha.machine import Instant, Level
 from ha.rmd.core.recoveries import EndScript, Key, KillProcess, Order, Recoveries, RunScript, Tell
@@ -102,7 +103,7 @@ class RecoveryRunner:
     def _kill(self, key: Key, pid: int, uid: int) -> None:
         self._forget_dying(key)
         try:
-            life = os.pidfd_open(pid)
+            life = system_calls.pidfd_open(pid)
         except ProcessLookupError:
             self._carry_out(self._core.ended(key, self._now()))
             return
@@ -116,7 +117,7 @@ class RecoveryRunner:
         self._dying[key] = life
         self._supervisor.watch(life, lambda: self._died(key))
         try:
-            signal.pidfd_send_signal(life, signal.SIGKILL)
+            system_calls.pidfd_send_signal(life, signal.SIGKILL)
         except ProcessLookupError:
             return  # it has ended meanwhile, and its descriptor says so
 

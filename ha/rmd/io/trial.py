@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterable, Iterator, MutableMapping
 from functools import partial
 from pathlib import Path
 
+from ha import system_calls
 from ha.apphbd.daemon import check_device
 from ha.apphbd.daemon import read_settings as read_apphbd_settings
 from ha.apphbd.io import in_force
@@ -132,7 +133,7 @@ class Trial:
     def __init__(self, root: Root, children: MutableMapping[int, object]) -> None:
         """`children` is supervisor's table of those that it reaps."""
         self.reason: str | None = None
-        self._said = os.memfd_create("trial", os.MFD_CLOEXEC)
+        self._said = system_calls.memfd_create("trial", system_calls.MFD_CLOEXEC)
         command = [sys.executable, "-P", "-m", "ha.rmd", "--check", *(["--root", root.prefix] if root.prefix else [])]
         self.pid = os.posix_spawn(
             command[0], command, {**os.environ, "PYTHONPATH": os.pathsep.join(package_path())},

@@ -19,6 +19,7 @@ from pathlib import Path
 
 import pytest
 
+from ha import system_calls
 from ha.root import shipped
 
 RESOURCES = shipped("resource.d")
@@ -149,9 +150,9 @@ def fetch(agent: Agent) -> str:
 
 def kill(pid: int) -> None:
     """SIGKILL, and wait until it has taken effect: kill(2) returns before that on another processor."""
-    pidfd = os.pidfd_open(pid)
+    pidfd = system_calls.pidfd_open(pid)
     try:
-        signal.pidfd_send_signal(pidfd, signal.SIGKILL)
+        system_calls.pidfd_send_signal(pidfd, signal.SIGKILL)
         ended, _, _ = select.select([pidfd], [], [], 10)
         assert ended, f"process {pid} outlives SIGKILL"
     finally:

@@ -9,6 +9,7 @@ import socket
 
 import pytest
 
+from ha import system_calls
 from ha.apphbd.io.beats import inherited_line
 from ha.rmd.io.child import FIRST_HANDED, prepare_descriptors
 from ha.rmd.io.pair import BeatLine
@@ -37,7 +38,9 @@ def test_handed_descriptors_get_their_numbers_also_where_those_are_taken_by_each
 
 
 def _in_the_fork(order: tuple[int, int], report: int) -> bytes:
-    files = [fcntl.fcntl(os.memfd_create(name), fcntl.F_DUPFD, FAR_FROM_THE_HANDED) for name in ("first", "second")]
+    files = [
+        fcntl.fcntl(system_calls.memfd_create(name), fcntl.F_DUPFD, FAR_FROM_THE_HANDED) for name in ("first", "second")
+    ]
     for file, name in zip(files, ("first", "second"), strict=True):
         os.write(file, name.encode())
     # "first" is at the number where it belongs only if they are handed in order.

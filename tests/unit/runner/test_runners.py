@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from ha import system_calls
 from ha.cli.playground.power import family
 from ha.runner.model import AdoptedJob, End, Holder, Job
 from ha.runner.process import has_ended, start_ticks
@@ -154,7 +155,7 @@ def test_a_spare_runner_that_was_killed_costs_no_job(bench: Bench) -> None:
 
 
 def test_a_spare_runner_ends_with_its_server(bench: Bench) -> None:
-    with open(os.pidfd_open(spare_of(bench)), "rb") as life:
+    with open(system_calls.pidfd_open(spare_of(bench)), "rb") as life:
         assert not has_ended(life.fileno())
         bench.server.kill()
         wait_for(lambda: has_ended(life.fileno()), "it ends")
