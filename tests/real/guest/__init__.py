@@ -6,5 +6,5 @@
                  a network or with systemd as pid 1
     limits       tests that run inside        patient_rmd    rmd for a guest that has to be slow
 
-Needs no privileges and no KVM: everything is emulated, ten times slower than the host and more when that is busy.
+Needs no privileges. Uses KVM where that works, else emulation, which is at least ten times slower than the host.
 """

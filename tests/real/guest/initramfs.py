@@ -6,6 +6,7 @@ Format: Linux Documentation/driver-api/early-userspace/buffer-format.rst ("newc"
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -31,7 +32,7 @@ INIT = """\
 busybox mount -t proc proc /proc
 busybox --install -s /bin
 mount -t devtmpfs dev /dev
-for module in {modules}; do insmod /modules/$module || echo "guest: no $module"; done
+{load_modules}
 mount -t 9p -o ro,trans=virtio,version=9p2000.L,msize=524288,cache=loose host /host || poweroff -f
 root=/host
 if {writable}; then
@@ -90,6 +91,8 @@ class Start:
     writable: bool = False
     systemd: bool = False
     network: str = ""
+    module_options: tuple[str, ...] = ()
+    """Each as `MODULE.OPTION=VALUE`."""
 
 
 def write(path: Path, busybox: Path, modules: Sequence[Path], script: str, start: Start) -> None:
@@ -98,13 +101,19 @@ def write(path: Path, busybox: Path, modules: Sequence[Path], script: str, start
     files["bin/busybox"] = busybox.read_bytes()
     files["script"] = (FUNCTIONS + script).encode()
     files["init"] = INIT.format(
-        modules=" ".join(module.name for module in modules),
+        load_modules="\n".join(_load_command(module, start.module_options) for module in modules),
         writable="true" if start.writable else "false",
         network=start.network,
         begin=SYSTEMD.format(masked=" ".join(MASKED)) if start.systemd else PLAIN,
     ).encode()
     files |= {f"modules/{module.name}": module.read_bytes() for module in modules}
     path.write_bytes(_archive(files))
+
+
+def _load_command(module: Path, options: Sequence[str]) -> str:
+    prefix = f"{module.stem}."
+    own = [option.removeprefix(prefix) for option in options if option.startswith(prefix)]
+    return f'insmod {shlex.join([f"/modules/{module.name}", *own])} || echo "guest: no {module.name}"'
 
 
 def _archive(files: Mapping[str, bytes | None]) -> bytes:

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import shutil
 import subprocess
@@ -20,8 +21,13 @@ from tests.real.waiting import wait_for
 
 KERNEL_ENVIRONMENT = "HA_TEST_KERNEL"
 """A folder with boot/vmlinuz-* and lib/modules of a full (not a cloud) kernel: an unpacked linux-image package."""
+ACCELERATOR_ENVIRONMENT = "HA_TEST_ACCELERATOR"
+"""`kvm` or `tcg` (emulation), to skip the trial of KVM."""
+KVM_TRIAL_S = 4
 
 MODULES = ("virtio_pci", "9pnet_virtio", "9p")
+WATCHDOG_DEVICES = {"i6300esb": "i6300esb", "ib700wdt": "ib700"}
+"""QEMU's device for each watchdog driver that needs one."""
 MARK = "MARK "
 ADDRESS, HOST_ADDRESS = "10.0.2.15", "10.0.2.2"
 """Of the guest, and of this host's loopback as the guest sees it, in QEMU's own network."""
@@ -42,6 +48,18 @@ class Plan:
     systemd: bool = False
     memory_mb: int = 512
     timeout_s: int = TIMEOUT_S
+    module_options: tuple[str, ...] = ()
+    """As on a kernel's command line: `softdog.nowayout=1`."""
+    qemu_arguments: tuple[str, ...] = ()
+    """Appended to QEMU's command line, for example `shared_disk(path)`."""
+
+
+def shared_disk(image: Path) -> tuple[str, ...]:
+    """Return QEMU's arguments for a raw image that several guests share: /dev/vda with the driver virtio_blk."""
+    return (
+        "-drive", f"if=none,id=shared,format=raw,file.locking=off,file.filename={str(image).replace(',', ',,')}",
+        "-device", "virtio-blk-pci,drive=shared,share-rw=on",
+    )  # fmt: skip
 
 
 class Missing(Exception):
@@ -73,6 +91,37 @@ def parts() -> Parts:
         if next(modules.rglob("9p.ko*"), None) is not None:
             return Parts(qemu, Path(busybox), kernel, modules)
     raise Missing(f"no kernel with 9p below {root}: unpack Debian's linux-image-amd64 and set {KERNEL_ENVIRONMENT}")
+
+
+@functools.cache
+def accelerator(found: Parts) -> str:
+    """Return `kvm` if the kernel boots quickly with it, else `tcg`.
+
+    Inside another virtual machine, /dev/kvm may open and yet run a guest far more slowly than emulation does.
+    """
+    if chosen := os.environ.get(ACCELERATOR_ENVIRONMENT):
+        return chosen
+    if not os.access("/dev/kvm", os.R_OK | os.W_OK):
+        return "tcg"
+    try:
+        trial = subprocess.run(
+            _qemu_command(found, "kvm", memory_mb=256),
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            timeout=KVM_TRIAL_S,
+            check=False,
+        )
+    except subprocess.TimeoutExpired:
+        return "tcg"
+    return "kvm" if b"Unable to mount root fs" in trial.stdout else "tcg"
+
+
+def _qemu_command(found: Parts, accel: str, memory_mb: int) -> list[str]:
+    return [
+        found.qemu, "-machine", f"pc,accel={accel}", "-cpu", "max", "-m", str(memory_mb), "-smp", "1", "-nodefaults",
+        "-no-reboot", "-display", "none", "-serial", "stdio", "-kernel", str(found.kernel),
+        "-append", "console=ttyS0 quiet panic=-1 systemd.show_status=no",
+    ]  # fmt: skip
 
 
 class Guest:
@@ -150,16 +199,16 @@ def running(folder: Path, script: str, plan: Plan) -> Iterator[Guest]:
         writable=plan.writable,
         systemd=plan.systemd,
         network=initramfs.NETWORK.format(address=ADDRESS) if networked else "",
+        module_options=plan.module_options,
     )
     initramfs.write(image, found.busybox, list(_with_dependencies(found.modules, wanted)), script, start)
     command = [
-        found.qemu, "-machine", "pc,accel=tcg", "-cpu", "max", "-m", str(plan.memory_mb), "-smp", "1", "-nodefaults",
-        "-no-reboot", "-display", "none", "-serial", "stdio", "-kernel", str(found.kernel), "-initrd", str(image),
-        "-append", "console=ttyS0 quiet panic=-1 systemd.show_status=no softdog.soft_noboot=0",
+        *_qemu_command(found, accelerator(found), plan.memory_mb), "-initrd", str(image),
         "-fsdev", "local,id=host,path=/,security_model=none,readonly=on,multidevs=remap",
         "-device", "virtio-9p-pci,fsdev=host,mount_tag=host", "-action", "watchdog=reset",
-        *(["-device", "i6300esb"] if "i6300esb" in plan.drivers else []),
+        *(word for name in plan.drivers if name in WATCHDOG_DEVICES for word in ("-device", WATCHDOG_DEVICES[name])),
         *(_network(plan.ports) if plan.ports is not None else []),
+        *plan.qemu_arguments,
     ]  # fmt: skip
     with subprocess.Popen(
         ["timeout", str(plan.timeout_s), *command],
