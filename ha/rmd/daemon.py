@@ -19,11 +19,11 @@ import daemon
 from setproctitle import setproctitle
 
 import ha
-from ha import whole_file
+from ha import system_calls, whole_file
 from ha.apphbd.daemon import read_settings as read_apphbd_settings
 from ha.directives import ConfigError
 from ha.rmd.core.handover import Handover
-from ha.rmd.io import handover, image, pidfile, system_calls
+from ha.rmd.io import handover, image, pidfile
 from ha.rmd.io.configuration import read_settings
 from ha.rmd.io.directories import KEPT_STANZAS, DirectoryError, keep_stanzas, prepare, stanzas
 from ha.rmd.io.loop import STOP_ASKED, RootSupervisor
@@ -303,7 +303,7 @@ def _stop(root: Root) -> int:
 
 def _await_end(pid: int) -> None:
     try:
-        life = os.pidfd_open(pid)
+        life = system_calls.pidfd_open(pid)
     except ProcessLookupError:
         return
     poll = select.poll()

@@ -15,6 +15,7 @@ import mmap
 import os
 from collections.abc import Callable
 
+from ha import system_calls
 from ha.apphbd.msg import PULSE_VARIABLE, Beat, Expect, Gone
 from ha.machine import Instant
 
@@ -28,9 +29,15 @@ TOGETHER_MS = 120
 
 def make_page(name: str) -> int:
     """The descriptor of a new page, in rmd. Raises OSError."""
-    descriptor = os.memfd_create(f"ha-pulse-{name}", os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
+    descriptor = system_calls.memfd_create(
+        f"ha-pulse-{name}", system_calls.MFD_CLOEXEC | system_calls.MFD_ALLOW_SEALING
+    )
     os.ftruncate(descriptor, mmap.PAGESIZE)
-    fcntl.fcntl(descriptor, fcntl.F_ADD_SEALS, fcntl.F_SEAL_SHRINK | fcntl.F_SEAL_GROW | fcntl.F_SEAL_SEAL)
+    fcntl.fcntl(
+        descriptor,
+        system_calls.F_ADD_SEALS,
+        system_calls.F_SEAL_SHRINK | system_calls.F_SEAL_GROW | system_calls.F_SEAL_SEAL,
+    )
     return descriptor
 
 

@@ -10,7 +10,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from ha import whole_file
+from ha import system_calls, whole_file
 from ha.apphbd.model.registrations import (
     MAX_FILE_BYTES,
     AwaitEnd,
@@ -74,7 +74,7 @@ class RegistrationFile:
 
     def await_end(self, operation: str, request: AwaitEnd) -> None:
         try:
-            life = os.pidfd_open(request.pid)
+            life = system_calls.pidfd_open(request.pid)
         except OSError:
             self._host.finished(operation, Ended())
             return

@@ -15,6 +15,7 @@ import socket
 import time
 from collections.abc import Iterable
 
+from ha import system_calls
 from ha.apphbd.io.process_groups import kill_groups, members_of
 from ha.apphbd.io.realtime import hurry_to_end
 from ha.apphbd.model import ReplaceRmd
@@ -52,7 +53,7 @@ class Rmd:
     def __init__(self, channel: socket.socket, pid: int) -> None:
         self.channel = channel
         self.pid = pid
-        self.life = os.pidfd_open(pid)
+        self.life = system_calls.pidfd_open(pid)
         """Readable when rmd has ended."""
         if os.getppid() != pid:
             raise ProcessLookupError(pid)
@@ -142,13 +143,13 @@ def _end_and_await(request: ReplaceRmd, watched: dict[int, int], *, again: bool)
 def _watch(pids: Iterable[int], watched: dict[int, int]) -> None:
     for pid in set(pids).difference(watched.values()):
         try:
-            watched[os.pidfd_open(pid)] = pid
+            watched[system_calls.pidfd_open(pid)] = pid
         except ProcessLookupError:
             continue  # it has ended
 
 
 def _kill(descriptor: int) -> None:
     try:
-        signal.pidfd_send_signal(descriptor, signal.SIGKILL)
+        system_calls.pidfd_send_signal(descriptor, signal.SIGKILL)
     except ProcessLookupError:
         return  # it ended by itself

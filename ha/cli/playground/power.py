@@ -14,6 +14,7 @@ import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
+from ha import system_calls
 from ha.cli.playground.layout import Layout
 from ha.root import Root
 
@@ -129,7 +130,10 @@ class PowerSupply:
     def _await_death(pids: list[int]) -> None:
         """Wait until each is dead, then reap those that came to the hub as orphans."""
         for pid in pids:
-            with contextlib.suppress(ProcessLookupError), open(os.pidfd_open(pid), "rb", buffering=0) as death:
+            with (
+                contextlib.suppress(ProcessLookupError),
+                open(system_calls.pidfd_open(pid), "rb", buffering=0) as death,
+            ):
                 select.select([death], [], [])
         for pid in pids:
             with contextlib.suppress(ChildProcessError):
