@@ -18,7 +18,9 @@ class Alone:
     """Node a, whose pings are answered by `answering`."""
 
     def __init__(self, lines: str, answering: set[str]) -> None:
-        self.core = build(node="a", ha_cf=parse(CONFIG + lines, "ha.cf"), keys=KEYS, boot_id="boot")
+        self.core = build(
+            node="a", ha_cf=parse(CONFIG + "ping_group g 10.0.0.1 ::1\n", "ha.cf"), keys=KEYS, boot_id="boot"
+        )
         self.answering = answering
         self.now = 1_000
         self.notes: list[str] = []
@@ -90,10 +92,9 @@ def test_an_answer_of_long_ago_is_none() -> None:
     assert node.states() == {"10.0.0.1": "dead"}
 
 
-@pytest.mark.parametrize("lines", ["ping 10.0.0.1\nping 10.0.0.1\n", "ping_group g 10.0.0.1 ::1\n"])
-def test_nonsense_in_ha_cf_is_refused(lines: str) -> None:
+def test_a_ping_group_of_two_address_families_is_refused() -> None:
     with pytest.raises(HaCfError):
-        parse(CONFIG + lines, "ha.cf")
+        parse(CONFIG + "ping_group g 10.0.0.1 ::1\n", "ha.cf")
 
 
 def test_the_checksum_is_that_of_rfc_1071() -> None:

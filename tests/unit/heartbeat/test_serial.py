@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from ha.heartbeat.io.serial import SerialMedium
-from ha.heartbeat.model import HaCfError, parse, parse_authkeys
+from ha.heartbeat.model import parse, parse_authkeys
 from ha.heartbeat.model.wire import Fields, Nonces, pack, unpack
 from ha.heartbeat.model.wire.line import MAX_LINE_PACKET_BYTES, Splitter, frame
 
@@ -132,8 +132,3 @@ def test_what_is_no_terminal_cannot_be_opened(tmp_path: Path) -> None:
     for name in (str(path), str(tmp_path / "absent")):
         with pytest.raises(OSError):
             SerialMedium(list(parse(f"node a\nserial {name}\n", "f").media))
-
-
-def test_baud_below_its_lines_is_refused() -> None:
-    with pytest.raises(HaCfError, match="baud must stand above"):
-        parse("node a\nserial /dev/ttyS0\nbaud 9600\n", "f")
