@@ -18,9 +18,7 @@ class Alone:
     """Node a, whose pings are answered by `answering`."""
 
     def __init__(self, lines: str, answering: set[str]) -> None:
-        self.core = build(
-            node="a", ha_cf=parse(CONFIG + "ping_group g 10.0.0.1 ::1\n", "ha.cf"), keys=KEYS, boot_id="boot"
-        )
+        self.core = build(node="a", ha_cf=parse(CONFIG + lines, "ha.cf"), keys=KEYS, boot_id="boot")
         self.answering = answering
         self.now = 1_000
         self.notes: list[str] = []
