@@ -1,0 +1,6 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Local facts about the stock sbd daemon, which resets its node when a fence agent writes to a shared disk.
+
+settings  sbd's configuration file, and who owns the watchdog
+watchers  which disks a running sbd watches
+"""

@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""sbd's configuration file, and the rule that a watchdog device has one owner.
+
+Source: sbd(8) of sbd 1.5.2. Options in SBD_OPTS override the variables.
+"""
+
+from __future__ import annotations
+
+import getopt
+import os
+import re
+
+from msgspec import Struct
+
+from ha.root import Root
+from ha.saved_text import MAX_CONFIG_BYTES, ConfigError, decoded_with_raw_bytes
+
+FILES = ("/etc/default/sbd", "/etc/sysconfig/sbd")
+PROGRAM = "/usr/sbin/sbd"
+DEFAULT_WATCHDOG = "/dev/watchdog"
+"""The kernel's second name for /dev/watchdog0."""
+_OPTIONS = "czC:DPRTWZhvw:d:n:p:1:2:3:4:5:t:I:F:S:s:r:"
+_ASSIGNMENT = re.compile(r"""^[ \t]*(SBD_\w+)[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|(.*))""", re.MULTILINE)
+_TRUE = ("true", "on", "yes", "y", "1")
+
+
+class SbdSettings(Struct, frozen=True):
+    """The settings of an sbd that has at least one disk."""
+
+    source: str
+    disks: tuple[str, ...]
+    watchdog: str
+    """The device that sbd opens; "" if it runs without one."""
+    follows_pacemaker: bool
+    syncs_startup: bool
+
+
+def read_sbd_settings(root: Root) -> SbdSettings | None:
+    """Return sbd's settings, or None if sbd is not installed or has no disk. Raises ConfigError."""
+    if not root.prefix and not os.path.exists(PROGRAM):
+        return None  # a removed package leaves its file behind
+    for path in map(root.path, FILES):
+        try:
+            with path.open("rb") as file:
+                data = file.read(MAX_CONFIG_BYTES + 1)
+        except FileNotFoundError:
+            continue
+        except OSError as error:
+            raise ConfigError(f"{path}: {error.strerror}") from error
+        return parse_sbd_settings(decoded_with_raw_bytes(data, str(path)), str(path))
+    return None
+
+
+def parse_sbd_settings(text: str, source: str) -> SbdSettings | None:
+    """Parse a systemd environment file. Return None if it names no disk. Raises ConfigError."""
+    assignments = _ASSIGNMENT.findall(text.replace("\\\n", ""))
+    values = {name: "".join(value).strip() for name, *value in assignments}
+    try:
+        options, _ = getopt.gnu_getopt(values.get("SBD_OPTS", "").split(), _OPTIONS)
+    except getopt.GetoptError as error:
+        raise ConfigError(f"{source}: invalid SBD_OPTS: {error}") from error
+
+    def is_on(variable: str, flag: str = "") -> bool:
+        count = sum(name == flag for name, _ in options)  # a flag that is given twice means "off"
+        return count % 2 == 1 if count else (values.get(variable) or "yes").lower() in _TRUE
+
+    disks = tuple(value for name, value in options if name == "-d") or split_disks(values.get("SBD_DEVICE", ""))
+    if not disks:
+        return None
+    watchdog = dict(options).get("-w") or values.get("SBD_WATCHDOG_DEV") or DEFAULT_WATCHDOG
+    return SbdSettings(
+        source=source,
+        disks=disks,
+        watchdog=watchdog if watchdog != os.devnull and is_on("SBD_WATCHDOG", "-W") else "",
+        follows_pacemaker=is_on("SBD_PACEMAKER", "-P"),
+        syncs_startup=is_on("SBD_SYNC_RESOURCE_STARTUP"),
+    )
+
+
+def split_disks(text: str) -> tuple[str, ...]:
+    """Return the paths of a list in the form of SBD_DEVICE."""
+    return tuple(filter(None, (disk.strip() for disk in text.split(";"))))
+
+
+def refuse_shared_watchdog(root: Root, device: str) -> None:
+    """Raise ConfigError if sbd is configured to open `device`, the watchdog of apphbd ("" for none)."""
+    sbd = read_sbd_settings(root) if device else None
+    if sbd is not None and sbd.watchdog and _canonical(sbd.watchdog) == _canonical(device):
+        raise ConfigError(
+            f"watchdog {device} is claimed twice, by this node and by sbd ({sbd.source}), and only one process can "
+            "open it. To fence with sbd, remove watchdog_device from apphbd.cf and watchdog from ha.cf; "
+            f"otherwise remove SBD_DEVICE from {sbd.source}"
+        )
+
+
+def _canonical(device: str) -> str:
+    path = os.path.realpath(device)
+    return f"{path}0" if path == DEFAULT_WATCHDOG else path
