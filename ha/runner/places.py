@@ -27,6 +27,8 @@ from ha.root import Root, shipped
 AGENT_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+@-]{0,127}")
 """No slash, no leading dot: a name from the configuration never leads out of the search path."""
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+NO_INNER_TIMEOUTS = {"PCMK_service": "pacemaker-fenced"}
+"""In this environment the fence-agents library switches off its power, shell and login timeouts."""
 
 OCF = "/usr/lib/ocf/resource.d"
 HEARTBEAT = "/etc/ha.d/resource.d"

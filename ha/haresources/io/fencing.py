@@ -3,11 +3,13 @@
 
 from __future__ import annotations
 
+import os
 import shutil
+import signal
 import subprocess
 
 from ha.haresources.model.execution import FenceEnd, FencePeer
-from ha.runner.places import SYSTEM_PATH
+from ha.runner.places import NO_INNER_TIMEOUTS, SYSTEM_PATH
 from ha.shell import Loop
 
 PROGRAM = "stonith"
@@ -40,13 +42,27 @@ def fence(request: FencePeer) -> FenceEnd:
     source = ["-F", file] if device.parameters else ["-p", ""]
     words = [program, "-t", device.plugin, *source, "-T", "reset", request.node]
     try:
-        done = subprocess.run(
-            words, input=given, capture_output=True, text=True, timeout=TIMEOUT_S, check=False, errors="replace",
-            env={"PATH": SYSTEM_PATH},
-        )  # fmt: skip
+        done = _run(words, given)
     except subprocess.TimeoutExpired:
         return FenceEnd(False, f"{device.plugin} was not done in {TIMEOUT_S} s")
     except (OSError, ValueError) as error:
         return FenceEnd(False, str(error))
     said = (done.stderr or done.stdout).strip()[-MAX_TOLD:]
     return FenceEnd(done.returncode == 0, said or f"exit code {done.returncode}")
+
+
+def _run(words: list[str], given: str) -> subprocess.CompletedProcess[str]:
+    """Run the program, and kill its whole process group at the timeout.
+
+    A fence agent behind a plug-in has no timeout of its own. If it survived, it could reset the node much later.
+    """
+    with subprocess.Popen(
+        words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, errors="replace",
+        env={"PATH": SYSTEM_PATH, **NO_INNER_TIMEOUTS}, process_group=0,
+    ) as process:  # fmt: skip
+        try:
+            stdout, stderr = process.communicate(given, timeout=TIMEOUT_S)
+        except subprocess.TimeoutExpired:
+            os.killpg(process.pid, signal.SIGKILL)
+            raise
+    return subprocess.CompletedProcess(words, process.returncode, stdout, stderr)

@@ -15,14 +15,16 @@ from pathlib import Path
 
 from ha.root import Root
 from ha.runner.model import End, Job
-from ha.runner.places import AgentPlaces, agent_environment, find
+from ha.runner.places import NO_INNER_TIMEOUTS, AgentPlaces, agent_environment, find
 from ha.runner.runners import Runners
 from ha.runner.secrets import SecretError, substitute
 from ha.runner.server import ForkServer
 from ha.runner.spool import Spool, SpoolError
 from ha.shell import Loop
-from ha.stonith.io.plugins import ACTIONS, Plugin, PluginError, find_plugin, node_of, plugin_environment
+from ha.stonith.io.plugins import ACTIONS, Plugin, PluginError, find_plugin, plugin_environment
+from ha.stonith.io.scsi_keys import ClusterNameError, key_source
 from ha.stonith.model.agent_metadata import MAX_NAMES, MetadataError, parse_metadata
+from ha.stonith.model.device import PLUGIN_TARGET
 from ha.stonith.model.execution import (
     FAILURE,
     AdoptFenceAgents,
@@ -92,7 +94,7 @@ class FenceAdapter:
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
-        self._environment = agent_environment(self._root, loop.node)
+        self._environment = agent_environment(self._root, loop.node) | NO_INNER_TIMEOUTS
         self._runners = Runners(self._spool, self._server, loop)
 
     def close(self) -> None:
@@ -133,7 +135,7 @@ class FenceAdapter:
             missing = FenceAgentResult(ok=False, rc=FAILURE, fate="no secrets", reason=str(error))
             return self._loop.finish(operation, missing)
         try:
-            argv, environment, stdin = self._call(path, plugin, request.action, options)
+            argv, environment, stdin = self._call(path, plugin, request, options)
             job = Job(
                 id=request.job,
                 argv=argv,
@@ -146,18 +148,19 @@ class FenceAdapter:
             )
             codes = EXIT_CODES if plugin is None else {}
             self._runners.start(job, lambda end: self._loop.finish(operation, fence_result(end, codes)))
-        except (OptionError, PluginError, OSError, SpoolError) as error:
+        except (OptionError, PluginError, ClusterNameError, OSError, SpoolError) as error:
             result = FenceAgentResult(ok=False, rc=FAILURE, fate="error", reason=str(error))
             self._loop.finish(operation, result)
         return None
 
     def _call(
-        self, path: Path | None, plugin: Plugin | None, action: str, options: dict[str, str]
+        self, path: Path | None, plugin: Plugin | None, request: RunFenceAgent, options: dict[str, str]
     ) -> tuple[tuple[str, ...], dict[str, str], bytes]:
-        """Command, environment and standard input. Raises OptionError, PluginError."""
+        """Command, environment and standard input. Raises OptionError, PluginError, ClusterNameError."""
         if plugin is None:
-            return (str(path),), self._environment, stdin_lines(action, options)
-        argv = plugin.argv(action, node_of(options))
+            more_options, variables = key_source(self._root, request.agent, request.target, options)
+            return (str(path),), self._environment | variables, stdin_lines(request.action, options | more_options)
+        argv = plugin.argv(request.action, options.get(PLUGIN_TARGET, request.target))
         return argv, plugin_environment(self._environment, options), b""
 
     def _read_metadata(self, operation: str, agent: str) -> None:
@@ -169,7 +172,7 @@ class FenceAdapter:
         job = Job(
             id=next(self._metadata_jobs),
             argv=plugin.argv("metadata", "") if plugin is not None else (str(path),),
-            environment=self._environment,
+            environment=plugin_environment(self._environment, {}) if plugin is not None else self._environment,
             stdin=b"action=metadata\n",
             timeout_ms=METADATA_TIMEOUT_MS,
             max_stdout_bytes=MAX_METADATA_BYTES,
@@ -201,11 +204,11 @@ def _metadata(end: End) -> FenceMetadata:
 
 
 def _plugin_traits(end: End) -> FenceMetadata:
-    """The names that a plug-in printed. The target is told apart from them, by the name of a port."""
+    """Return the parameter names that a plug-in printed, and PLUGIN_TARGET to mark it as a plug-in."""
     result = fence_result(end, {})
     if not result.ok:
         return FenceMetadata(reason=f"it does not name its parameters: {result.reason}")
-    return FenceMetadata(parameters=(*result.output.split()[:MAX_NAMES], "port"), actions=ACTIONS)
+    return FenceMetadata(parameters=(*result.output.split()[:MAX_NAMES], PLUGIN_TARGET), actions=ACTIONS)
 
 
 def fence_result(end: End, codes: Mapping[int, str] = EXIT_CODES) -> FenceAgentResult:

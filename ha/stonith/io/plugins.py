@@ -22,17 +22,18 @@ from pathlib import Path
 from msgspec import Struct
 
 from ha.root import Root
+from ha.stonith.model.device import EXTERNAL, PLUGIN_TARGET
 
 PLUGINS = "/usr/lib/stonith/plugins/external"
 STONITH = "/usr/sbin/stonith"
-EXTERNAL = "external/"
+HELPERS = "/usr/share/cluster-glue"
+"""Holds ha_log.sh, which most external plug-ins call by its bare name."""
 ACTIONS = ("on", "off", "reboot", "list", "monitor")
 ORDERS = {"on": "on", "off": "off", "reboot": "reset"}
 EXTERNAL_QUERIES = {"monitor": "status", "list": "gethosts", "metadata": "getconfignames"}
 COMPILED_QUERIES = {"monitor": "-S", "list": "-l", "metadata": "-n"}
 NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+-]{0,127}")
 VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,255}")
-NOT_PARAMETERS = frozenset({"nodename", "port", "plug"})
 
 
 class PluginError(ValueError):
@@ -87,10 +88,14 @@ def list_external(root: Root) -> list[str]:
 
 
 def plugin_environment(environment: Mapping[str, str], options: Mapping[str, str]) -> dict[str, str]:
-    """Parameters beside the agents' own environment. Raises PluginError for what cannot be or would replace some."""
-    found = dict(environment)
+    """Return the agents' environment with cluster-glue's helpers on the PATH and the plug-in's parameters added.
+
+    Raises PluginError for a parameter that cannot be a variable or would replace one.
+    """
+    # Without cluster-glue's log daemon ha_log.sh writes to HA_LOGFILE, so that a failure carries its reason.
+    found = {**environment, "PATH": f"{environment.get('PATH', os.defpath)}:{HELPERS}", "HA_LOGD": "no"}
     for name, value in options.items():
-        if name in NOT_PARAMETERS:
+        if name == PLUGIN_TARGET:
             continue
         if not VARIABLE.fullmatch(name) or name in environment or name.startswith(("LD_", "HA_", "PYTHON")):
             raise PluginError(f"parameter {name!r} of a Linux-HA plug-in cannot be an environment variable")
@@ -98,8 +103,3 @@ def plugin_environment(environment: Mapping[str, str], options: Mapping[str, str
             raise PluginError(f"parameter {name!r} holds a zero byte")
         found[name] = value
     return found
-
-
-def node_of(options: Mapping[str, str]) -> str:
-    """The name by which the plug-in knows the target."""
-    return options.get("port") or options.get("plug") or options.get("nodename", "")

@@ -21,15 +21,36 @@ DEFAULT_TRIES = 2
 FENCE_WATCHDOG = "fence_watchdog"
 """The agent that stands for a node's own watchdog: nobody calls it, stonithd waits instead."""
 
+FENCE_LEGACY = "fence_legacy"
+"""Pacemaker's wrapper for Linux-HA plug-ins. It takes the target from `nodename` and exports all other options."""
+EXTERNAL = "external/"
+"""Prefix of the Linux-HA plug-ins that are scripts."""
+
 PORT = ("port", "plug")
 """Two names of the same option of the fence-agents library."""
+PLUGIN_TARGET = "pcmk_plugin_target"
+"""The option that carries the target of a Linux-HA plug-in to the adapter, and marks a plug-in's meta-data.
+
+`port` and `nodename` cannot carry it: some plug-ins have parameters of these names."""
+NOT_OPTIONS = frozenset({"action", "crm_feature_set", "provides", "stonith-timeout"})
+
+OFF_ACTIONS = frozenset({"off", "poweroff", "disable"})
+ON_ACTIONS = frozenset({"on", "poweron", "enable"})
+READING_ACTIONS = frozenset(
+    {"status", "stat", "monitor", "list", "list-status", "hostlist", "metadata", "meta-data", "manpage", "validate-all"}
+)
+PLUGIN_ALIASES = {"reset": "reboot", "poweroff": "off", "poweron": "on", "hostlist": "list", "stat": "monitor",
+                  "status": "monitor"}  # fmt: skip
+"""Other names that fence_legacy accepts for the actions of a plug-in."""
 
 HostCheck = Literal["static-list", "dynamic-list", "status", "none"]
 HOST_CHECKS: dict[str, HostCheck] = {
     "static-list": "static-list", "dynamic-list": "dynamic-list", "status": "status", "none": "none",
 }  # fmt: skip
 COUNT = re.compile(r"[0-9]{1,9}")
-HOST_SEPARATORS = re.compile(r"[;,\s]+")
+HOST_SEPARATORS = re.compile(r"(?:[;,\s]|\\n)+")
+"""Pacemaker also takes a backslash and an n as the end of a line."""
+MAP_ENTRY = re.compile(r"(?:\\.|[^;\s\\])+", re.DOTALL)
 
 
 class AgentTraits(Struct, frozen=True):
@@ -56,6 +77,10 @@ class Device(Struct, frozen=True):
     provides_unfencing: bool = False
     """Meta attribute provides=unfencing: it guards a disk or a port, whatever its agent's meta-data says."""
 
+    def is_plugin(self, traits: AgentTraits) -> bool:
+        """Return True for a Linux-HA plug-in that is called directly, not through fence_legacy."""
+        return self.agent.startswith(EXTERNAL) or PLUGIN_TARGET in traits.parameters
+
     def may_run_on(self, node: str) -> bool:
         return node not in self.banned and (self.only is None or node in self.only)
 
@@ -69,12 +94,12 @@ class Device(Struct, frozen=True):
     @property
     def host_list(self) -> frozenset[str]:
         """Nodes that it reaches by configuration."""
-        listed = HOST_SEPARATORS.split(node_key(self.parameters.get("pcmk_host_list", "")))
-        return frozenset(host for host in listed if host) | frozenset(self.host_map)
+        listed = HOST_SEPARATORS.split(self.parameters.get("pcmk_host_list", ""))
+        return frozenset(node_key(host) for host in listed if host) | frozenset(self.host_map)
 
     def host_check(self, traits: AgentTraits) -> HostCheck:
         """How to learn which nodes it reaches, when the configuration does not say."""
-        chosen = HOST_CHECKS.get(self.parameters.get("pcmk_host_check", ""))
+        chosen = HOST_CHECKS.get(self.parameters.get("pcmk_host_check", "").lower())
         if chosen is not None:
             return chosen
         if self.host_list:
@@ -94,8 +119,29 @@ class Device(Struct, frozen=True):
     # Calls -----------------------------------------------------------------------------------------------------------
 
     def action_name(self, action: str) -> str:
-        """What the agent calls it."""
-        return self.parameters.get(f"pcmk_{_name(action)}_action", action)
+        """Return the action that the agent is given for `action`.
+
+        pcmk_ACTION_action renames it. The obsolete parameter action=off turns a reboot into off. Unlike Pacemaker, we
+        ignore a name that would let a fence succeed without switching anything off.
+        """
+        name = f"pcmk_{_name(action)}_action"
+        configured = self.parameters.get(name, "").strip()
+        if configured and name not in self.ignored_actions:
+            is_legacy = self.agent == FENCE_LEGACY or not self.agent.startswith("fence_")
+            return PLUGIN_ALIASES.get(configured.lower(), configured) if is_legacy else configured
+        return "off" if action == "reboot" and self._word("action") in OFF_ACTIONS else action
+
+    @property
+    def ignored_actions(self) -> list[str]:
+        """The parameters that name an action for a fence and are ignored, because it may switch nothing off."""
+        # An inverted relay cuts the power with "on". Its configuration says so by pcmk_on_action=off.
+        harmless = READING_ACTIONS if self._word("pcmk_on_action") in OFF_ACTIONS else READING_ACTIONS | ON_ACTIONS
+        ignored = [name for name in ("pcmk_off_action", "pcmk_reboot_action") if self._word(name) in harmless]
+        return ignored if self._word("action") in {"", "reboot", *OFF_ACTIONS} else ["action", *ignored]
+
+    def _word(self, name: str) -> str:
+        """Return a parameter as the fence-agents library reads an action: without blanks, quotes and capitals."""
+        return self.parameters.get(name, "").strip().strip('"').lower()
 
     def timeout_ms(self, action: str, default_ms: int) -> int:
         configured = duration_ms(self.parameters.get(f"pcmk_{_name(action)}_timeout", ""))
@@ -121,14 +167,27 @@ class Device(Struct, frozen=True):
         options = {
             name: value
             for name, value in sorted(self.parameters.items())
-            if not name.startswith(("pcmk_", "CRM_meta_")) and name not in ("action", "crm_feature_set", "provides")
+            if not name.startswith(("pcmk_", "CRM_meta_")) and name.lower() not in NOT_OPTIONS
         }
+        if self.agent == FENCE_LEGACY:
+            options.pop("option", None)  # its other name for `action`
         if target:
-            options["nodename"] = target
+            options["nodename"] = self._nodename(target, traits)
             argument = self.host_argument(traits)
             if argument and not self._configured_outlet(argument):
                 options[argument] = self.outlet(target, traits)
+            elif not argument and target in self.host_map and not self._refuses_outlet:
+                options.setdefault("port", self.host_map[target])  # the agent may read it without declaring it
         return options
+
+    @property
+    def _refuses_outlet(self) -> bool:
+        return self.agent == FENCE_LEGACY or self._word("pcmk_host_argument") == "none"
+
+    def _nodename(self, target: str, traits: AgentTraits) -> str:
+        """Return the configured `nodename` if it is a plug-in's own parameter or can only mean the target."""
+        is_kept = self.is_plugin(traits) or self.host_list == {target}
+        return (self._configured_outlet("nodename") if is_kept else "") or target
 
     def outlet(self, target: str, traits: AgentTraits) -> str:
         """What the device calls the target."""
@@ -141,9 +200,14 @@ class Device(Struct, frozen=True):
         return next((value for value in given if value and value.lower() != "dynamic"), "")
 
     def host_argument(self, traits: AgentTraits) -> str:
+        """Return the option that names the target's outlet, or "" if the agent takes none."""
         configured = self.parameters.get("pcmk_host_argument", "")
+        if self._refuses_outlet:
+            return ""
+        if self.is_plugin(traits) and configured in ("", *PORT):
+            return PLUGIN_TARGET
         if configured:
-            return "" if configured == "none" else configured
+            return configured
         if not traits.known or "port" in traits.parameters:
             return "plug" if "plug" in traits.parameters else "port"
         return "plug" if "plug" in traits.parameters else ""
@@ -157,21 +221,22 @@ def duration_ms(text: str) -> int:
 def parse_host_map(text: str) -> dict[str, str]:
     """ "n1:outlet1;n2:2,3" -> {"n1": "outlet1", "n2": "2,3"}; "=" serves as ":", entries without are skipped.
 
-    Node names are lower case everywhere, so that a map written in capitals still finds them.
+    A backslash escapes the next character, such as a blank in the name of a virtual machine. As in Pacemaker, no
+    backslash reaches the agent. Node names are lower case everywhere, so a map in capitals still finds them.
     """
     hosts: dict[str, str] = {}
-    for entry in re.split(r"[;\s]+", text):
+    for entry in MAP_ENTRY.findall(text):
         if found := re.fullmatch(r"([^:=]+)[:=](.+)", entry):
-            hosts[node_key(found[1])] = found[2]
+            hosts[node_key(found[1])] = found[2].replace("\\", "")
     return hosts
 
 
 def parse_host_list(output: str) -> frozenset[str]:
-    """What the agent's action `list` printed: "port,alias" (or more) a line; both are names a map may point to."""
+    """Return the names that the agent's action `list` printed: "port,alias" a line, or several nodes in one line."""
     names: set[str] = set()
     for line in output.splitlines():
-        for name in line.replace("|", ",").split(",")[:2]:
-            if name.strip():
+        for name in re.split(r"[,;|]", line):
+            if name.strip().lower() not in ("", "on", "off"):
                 names.update((name.strip().lower(), *name.lower().split()))  # plug-ins may print all in one line
     return frozenset(names)
 

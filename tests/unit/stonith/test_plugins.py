@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from ha.root import Root
-from ha.stonith.io.plugins import Plugin, PluginError, find_plugin, node_of, plugin_environment
+from ha.stonith.io.plugins import Plugin, PluginError, find_plugin, plugin_environment
 
 SCRIPT = Plugin("external/ipmi", Path("/x/ipmi"))
 COMPILED = Plugin("apcmaster", Path("/x/stonith"))
@@ -41,8 +41,8 @@ def test_what_cannot_be_called(action: str, node: str) -> None:
 
 
 def test_parameters_do_not_replace_the_agents_environment() -> None:
-    given = {"hostlist": "n1 n2", "nodename": "n1", "port": "n1"}
-    assert plugin_environment({"PATH": "/bin"}, given) == {"PATH": "/bin", "hostlist": "n1 n2"}
+    given = {"hostlist": "n1 n2", "nodename": "n1", "port": "161"}
+    assert plugin_environment({"PATH": "/bin"}, given).items() >= given.items()
     for name in ("PATH", "LD_PRELOAD", "HA_ROOT", "a b", "", "1x", "a=b"):
         with pytest.raises(PluginError):
             plugin_environment({"PATH": "/bin"}, {name: "x"})
@@ -58,8 +58,3 @@ def test_where_plugins_are_found(short_path: Path) -> None:
     assert find_plugin(root, "external/mine") == Plugin("external/mine", script)
     for name in ("external/", "external/../ssh", "external/.hidden", "external/a/b", "external/fence_x", "fence_x"):
         assert find_plugin(root, name) is None
-
-
-def test_the_plugins_own_name_of_the_node_comes_first() -> None:
-    assert node_of({"nodename": "n1", "port": "box7"}) == "box7"
-    assert node_of({"nodename": "n1"}) == "n1"
