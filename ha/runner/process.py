@@ -24,6 +24,7 @@ from typing import NoReturn
 import setproctitle
 from msgspec import Struct
 
+from ha import system_calls
 from ha.runner.model import End, Fate, Holder, Job
 from ha.runner.spool import Spool
 
@@ -224,7 +225,7 @@ def _start(job: Job) -> Child:
         )
     for used in (stdin, stdout_end, stderr_end):
         os.close(used)
-    return Child(pid, os.pidfd_open(pid), stdout, stderr)
+    return Child(pid, system_calls.pidfd_open(pid), stdout, stderr)
 
 
 def _start_as(job: Job, owner: tuple[int, int], stdin: int, stdout: int, stderr: int) -> int:
@@ -248,7 +249,7 @@ def _input(data: bytes) -> int:
     """A descriptor that reads `data` and then its end, without anyone having to feed a pipe."""
     if not data:
         return os.open("/dev/null", os.O_RDONLY | os.O_CLOEXEC)
-    descriptor = os.memfd_create("agent-stdin", os.MFD_CLOEXEC)
+    descriptor = system_calls.memfd_create("agent-stdin", system_calls.MFD_CLOEXEC)
     view = memoryview(data)
     while view:
         view = view[os.write(descriptor, view) :]

@@ -11,6 +11,7 @@ import signal
 from collections.abc import Callable
 from typing import Protocol
 
+from ha import system_calls
 from ha.runner.model import Adopted, AdoptedJob, End, Holder, Job
 from ha.runner.process import has_ended, kill_session, start_ticks
 from ha.runner.server import ForkServer
@@ -129,7 +130,7 @@ class Runners:
         """Kill runner and agent; its end is then `lost`, unless a result was written before."""
         pidfd = self._pidfds.get(job_id)
         if pidfd is not None:
-            signal.pidfd_send_signal(pidfd, signal.SIGKILL)
+            system_calls.pidfd_send_signal(pidfd, signal.SIGKILL)
         elif job_id in self._asked:
             self._doomed.add(job_id)
 
@@ -225,7 +226,7 @@ def _open_holder(holder: Holder) -> int | None:
     if holder.pid <= 0 or holder.start_ticks < 0:
         return None
     try:
-        pidfd = os.pidfd_open(holder.pid)
+        pidfd = system_calls.pidfd_open(holder.pid)
     except ProcessLookupError:
         return None
     if start_ticks(holder.pid) == holder.start_ticks and not has_ended(pidfd):

@@ -24,6 +24,7 @@ from typing import NoReturn
 import setproctitle
 from msgspec import Struct
 
+from ha import system_calls
 from ha.runner.process import detach, keep_only, run
 from ha.runner.spool import Spool
 
@@ -159,7 +160,7 @@ class _Server:
             pid = os.fork()
             if pid == 0:
                 _become_runner(theirs, self._spool)
-            pidfd = os.pidfd_open(pid)  # sure to be this runner: it stays a zombie until we reap it
+            pidfd = system_calls.pidfd_open(pid)  # sure to be this runner: it stays a zombie until we reap it
         except OSError:
             os.close(ours)
             raise
