@@ -7,13 +7,16 @@ with HYPOTHESIS_PROFILE=searching.
 
 from __future__ import annotations
 
+import inspect
 import os
 import tempfile
 import time
 from collections.abc import Iterator
+from functools import partialmethod
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner, Result
 from hypothesis import settings
 
 os.environ["TZ"] = "UTC"  # date rules mean local time
@@ -21,6 +24,11 @@ time.tzset()
 settings.register_profile("same", derandomize=True, deadline=None)
 settings.register_profile("searching", derandomize=False, deadline=None)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "same"))
+
+if "mix_stderr" in inspect.signature(CliRunner).parameters:
+    # Before click 8.2 a result has either both streams apart or both together. The tests use all three.
+    CliRunner.__init__ = partialmethod(CliRunner.__init__, mix_stderr=False)
+    Result.output = property(lambda result: result.stdout + result.stderr)
 
 
 @pytest.fixture

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import argparse
 import importlib
+import inspect
 import re
 from collections.abc import Iterator
 from importlib.metadata import entry_points
@@ -110,18 +111,24 @@ def _of_click(command: click.Command, name: str, context: click.Context) -> Manu
         if isinstance(parameter, click.Option):
             if parameter.hidden:
                 continue
-            value = "" if parameter.is_flag or parameter.count else str(parameter.make_metavar(context))
+            value = "" if parameter.is_flag or parameter.count else _metavar(parameter, context)
             choices = tuple(map(str, parameter.type.choices)) if isinstance(parameter.type, click.Choice) else ()
             names = tuple(sorted((*parameter.opts, *parameter.secondary_opts), key=len))
             default = f" (default: {parameter.default})" if parameter.show_default is True else ""
             options.append(Item(names, value, f"{parameter.help or ''}{default}".strip(), choices))
         else:
-            words.append(Item((parameter.make_metavar(context),), "", ""))
+            words.append(Item((_metavar(parameter, context),), "", ""))
     parts = [_of_click(sub, f"{name} {each}", inner) for each, sub, inner in _below(command, context)]
     words += [Item((part.name.rsplit(" ", 1)[-1],), "", part.summary) for part in parts]
     summary, text = _split(_flowing(command.help or ""))
     usage = " ".join([name, *command.collect_usage_pieces(context)])
     return Manual(name, summary, text, usage, tuple(options), tuple(words), tuple(parts))
+
+
+def _metavar(parameter: click.Parameter, context: click.Context) -> str:
+    """Return the placeholder of the parameter's value. click takes the context only since 8.2."""
+    arguments = [context] if inspect.signature(parameter.make_metavar).parameters else []
+    return parameter.make_metavar(*arguments)
 
 
 def _below(command: click.Command, context: click.Context) -> Iterator[tuple[str, click.Command, click.Context]]:
