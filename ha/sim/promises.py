@@ -35,8 +35,11 @@ class OneCopy(Watcher):
 
     def __init__(self, world: World) -> None:
         self.world = world
+        self.armed = True
 
     def agent_begins(self, node: Node, call: AgentCall) -> None:
+        if not self.armed:
+            return
         if call.operation == "promote":
             self._promoted(node, call)
         elif call.operation == "start" and call.unique:
@@ -124,6 +127,7 @@ class OneQuorum(Watcher):
         self.world = world
         self.held: dict[str, View | None] = {}
         self.boots: dict[str, int] = {}
+        self.armed = True
 
     def carrying_out(self, process: Process, effect: Effect) -> None:
         if process.name != "ccm" or not isinstance(effect, Send) or not isinstance(effect.message, MembershipEvent):
@@ -131,7 +135,7 @@ class OneQuorum(Watcher):
         view = effect.message.view
         self.held[process.node.name] = view
         self.boots[process.node.name] = process.node.boot
-        if view is None or not self._stands(view):
+        if not self.armed or view is None or not self._stands(view):
             return
         for other in self.held.values():
             if other is not None and not set(other.names()) & set(view.names()) and self._stands(other):
@@ -150,8 +154,11 @@ class EqualCibs(Watcher):
     def __init__(self) -> None:
         self.digests: dict[Version, tuple[str, str]] = {}
         self.bytes: dict[Version, tuple[str, bytes]] = {}
+        self.armed = True
 
     def carrying_out(self, process: Process, effect: Effect) -> None:
+        if not self.armed:
+            return
         if isinstance(effect, Send) and isinstance(effect.message, Changed) and process.name == "cib":
             self._published(process.node.name, effect.message)
         elif isinstance(effect, Execute) and isinstance(effect.request, PublishCib):

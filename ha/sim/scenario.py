@@ -34,6 +34,8 @@ from ha.sim.cluster import Cluster, NotIdle, OperatorError
 from ha.sim.configuration import ConfigurationError, to_xml
 from ha.sim.power import SwitchFault
 from ha.sim.programs import Program
+from ha.sim.promises import EqualCibs, OneCopy, OneQuorum
+from ha.sim.register import Register
 from ha.sim.world import Stack, Violation, World
 
 DIVIDER = "----"
@@ -340,6 +342,24 @@ def _cut(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
 @verb(r"heal")
 def _heal(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     scenario.cluster.heal()
+
+
+@verb(r"tie-breaker is unreachable for (?P<nodes>[\w ]+)")
+def _cut_off_register(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    scenario.world.register.unreachable = {scenario.cluster.node(name).name for name in _names(match["nodes"])}
+
+
+@verb(r"tie-breaker is replaced")
+def _replace_register(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    scenario.note("the tie-breaker is replaced by an empty one")
+    scenario.world.register = Register()
+
+
+@verb(r"(?P<what>allow|forbid) split brain")
+def _allow_split_brain(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
+    for watcher in scenario.world.watchers:
+        if isinstance(watcher, (OneCopy, OneQuorum, EqualCibs)):
+            watcher.armed = match["what"] == "forbid"
 
 
 @verb(r"loss (?P<share>[\d.]+)%")

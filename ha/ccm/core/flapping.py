@@ -4,12 +4,15 @@
 Each return costs a change of view, and what runs is moved for nothing. Held out is a node only by members of a view
 with quorum that it is not in, so that holding out never costs anyone the quorum; a node that was started anew, or had
 left, is not flapping. The times grow as in the damping of routes that flap (RFC 2439), without its figures.
+
+A node that has quorum in a view of its own is never held out. That is split brain, which only a merge ends.
 """
 
 from __future__ import annotations
 
 from collections import deque
 
+from ha.ccm.msg import Report, View
 from ha.machine import Instant
 
 WINDOW_MS = 120_000
@@ -37,3 +40,20 @@ class Returns:
 
     def forget(self, node: str) -> None:
         self._returns.pop(node, None)
+
+
+class SharedViews:
+    """The latest view that this node shared with each other node."""
+
+    def __init__(self) -> None:
+        self._instances: dict[str, int] = {}
+
+    def record(self, view: View) -> None:
+        self._instances.update(dict.fromkeys(view.names(), view.id.instance))
+
+    def has_separate_quorum(self, report: Report) -> bool:
+        """Return True if the reporting node has quorum in a view that it formed after it last shared one with us.
+
+        Quorum in the shared view does not count: the report is old, or the node has not yet noticed the partition.
+        """
+        return report.quorate and report.view is not None and report.view.instance > self._instances.get(report.node, 0)

@@ -11,7 +11,7 @@ from ha.ccm.core.agreement import Agreement
 from ha.ccm.core.connectivity import SETTLED
 from ha.ccm.core.context import LOSSES, Context
 from ha.ccm.core.enrolment import Enrolment
-from ha.ccm.core.flapping import Returns
+from ha.ccm.core.flapping import Returns, SharedViews
 from ha.ccm.core.forced_quorum import ForcedQuorum
 from ha.ccm.core.reporter import Reporter
 from ha.ccm.msg import (
@@ -121,6 +121,7 @@ class Ccm:
         self._lives = 0
         self._review_from: Instant = 0
         self._returns = Returns()
+        self._shared_views = SharedViews()
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
         self.context.now = now
@@ -155,6 +156,8 @@ class Ccm:
         while self.enrolment.advance():  # each time something is decided that takes others to go on
             self.agreement.advance()
         self.agreement.doubt()
+        if self.context.state.view is not None:
+            self._shared_views.record(self.context.state.view)
         if self._hearing_grows():
             # Every node hears every other within moments of boot: that is told in few words, not node by node.
             self._unsaid = True
@@ -310,20 +313,29 @@ class Ccm:
                 self.context.arm(f"held/{node}", hold_ms)
 
     def _may_hold_out(self, node: str) -> bool:
-        """Whether we are the cluster without that node."""
+        """Return True if we have quorum without the node, and the node has none without us."""
         view = self.context.state.view
-        return view is not None and self.context.in_force and view.quorate and node not in view.names()
+        is_dispensable = view is not None and self.context.in_force and view.quorate and node not in view.names()
+        return is_dispensable and not self._has_separate_quorum(node)
+
+    def _has_separate_quorum(self, node: str) -> bool:
+        report = self.context.links.peers[node].report
+        return report is not None and self._shared_views.has_separate_quorum(report)
 
     def _let_in(self, node: str) -> None:
         self.context.disarm(f"held/{node}")
         self.context.links.hold_out(node, "")
 
     def _let_in_whom_we_need(self) -> None:
-        """Who is not the cluster (any more) holds nobody out."""
+        """End each hold-out whose condition no longer holds."""
         for node, peer in self.context.links.peers.items():
-            if peer.held and not self._may_hold_out(node):
+            if not peer.held or self._may_hold_out(node):
+                continue
+            if self._has_separate_quorum(node):
+                self.context.note("warning", f"node {node} is let in to end a split brain: its partition has quorum")
+            else:
                 self.context.note("notice", f"node {node} is let in: it is a member, or there is no quorum without it")
-                self._let_in(node)
+            self._let_in(node)
 
     def on_module_status(self, sender: object, message: ModuleStatus) -> None:
         if message.module != "ccm" or message.node == self.context.node or message.node not in self.context.links.peers:
