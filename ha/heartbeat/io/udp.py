@@ -28,7 +28,8 @@ LIMITED_BROADCAST = "255.255.255.255"  # for an interface whose address was set 
 LOOPBACK = "lo"
 IP_RECVERR, IPV6_RECVERR = 11, 25  # linux/in.h, linux/in6.h; socket has them from Python 3.14 on
 IP_MULTICAST_ALL, IPV6_MULTICAST_ALL = 49, 29  # the same
-FROM_AFAR = (errno.ECONNREFUSED, errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EPROTO, errno.EACCES)
+IP_MTU_DISCOVER, IP_PMTUDISC_DONT = 10, 0  # linux/in.h
+FROM_AFAR = (errno.ECONNREFUSED, errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EPROTO, errno.EACCES, errno.EMSGSIZE)
 """What ICMP says of an earlier datagram to any peer, and the socket reports at its next use."""
 
 
@@ -260,6 +261,9 @@ def _socket(reuse: bool = False, family: socket.AddressFamily = socket.AF_INET) 
         udp.setsockopt(socket.IPPROTO_IPV6, IPV6_MULTICAST_ALL, 0)
     else:
         udp.setsockopt(socket.IPPROTO_IP, IP_MULTICAST_ALL, 0)  # only what is for groups that this socket joins
+        # Let routers fragment. With "don't fragment", a tunnel whose ICMP is filtered drops every full packet while the
+        # small heartbeats pass. IPv6 routers never fragment: there, ICMPv6 or a smaller fragment_size is needed.
+        udp.setsockopt(socket.IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_DONT)
     if reuse:
         udp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     udp.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, RECEIVE_BUFFER_BYTES)
