@@ -17,5 +17,6 @@ directories  the node's directories with their owners
 mode         with a CRM or without
 configuration  rmd.cf and recoverymgrd.conf
 respawn      ha.cf's programs of a node without a CRM
+stopping     `rmd --stop`, also across a takeover
 systemd      readiness and watchdog notifications
 """

@@ -64,6 +64,8 @@ def _become_rmd(root: Root, call: Succession) -> int:
     Real-time scheduling is kept until the new rmd has started its workers: until then this node is silent, and its
     peers count the milliseconds. What it forks is ordinary (SCHED_RESET_ON_FORK).
     """
+    # The pid file names this process before it has handlers: a stop request must wait for them, not kill it.
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM, signal.SIGHUP])
     for variable in (CHANNEL_VARIABLE, BEATS_VARIABLE):
         os.environ.pop(variable, None)
     os.environ[SHORT_LIVES_VARIABLE] = str(call.short_lives)

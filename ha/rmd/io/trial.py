@@ -7,6 +7,7 @@ start, costs the node its workers, and at worst the services their only copy.
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import signal
@@ -100,8 +101,7 @@ def _check_worker(function: WorkerFunction, root: Root) -> None:
 
 def _workers(root: Root) -> Iterator[tuple[str, WorkerFunction]]:
     check_root_name(root)
-    # On a read-only system nothing else is writable.
-    with tempfile.TemporaryDirectory(dir=root.run_dir if os.access(root.run_dir, os.W_OK) else None) as place:
+    with _scratch_directory(root) as place:
         log_dir = root.log_dir if os.path.isdir(root.log_dir) else Path(place)
         path = write_configuration(root, stanzas(root), Path(place), log_dir)
         options = RootOptions(root, foreground=True, log_dir=log_dir)
@@ -109,6 +109,22 @@ def _workers(root: Root) -> Iterator[tuple[str, WorkerFunction]]:
     for config in (config for group in options.process_group_configs for config in group.process_configs):
         if (function := worker_function(config.command)) is not None:
             yield config.name, function
+
+
+@contextlib.contextmanager
+def _scratch_directory(root: Root) -> Iterator[str]:
+    """Yield a temporary directory that is also tempfile's default meanwhile, because supervisor asks for that.
+
+    On a read-only system only the run directory is writable, or its parent before the first start.
+    """
+    parent = next((path for path in (root.run_dir, root.run_dir.parent) if os.access(path, os.W_OK)), None)
+    default = tempfile.tempdir
+    with tempfile.TemporaryDirectory(dir=parent) as place:
+        tempfile.tempdir = place
+        try:
+            yield place
+        finally:
+            tempfile.tempdir = default
 
 
 def refused(root: Root) -> bool:
