@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Every fence agent of this machine under a real stonithd: `python -m tests.real.fence_agents > docs/fence-agents.md`.
+"""Every fence agent of this machine under a real stonithd.
 
+`python -m tests.real.fence_agents` prints the table at the end of docs/fence-agents.md.
 All are configured as devices at once, and tried by one drill: its meta-data must be read, and the drill must end with
 a reason for each that cannot work here. Those that can act on one machine without hardware then fence a node.
 """
@@ -38,7 +39,7 @@ NODES = ("n1", "n2", "n3")
 DRILL_TIMEOUT_S = 600.0
 AT_ONCE = 8
 LOG_PREFIX = re.compile(r"\d{4}-\d\d-\d\d [\d:,]+ ERROR: ")
-PACKAGES = "fence-agents 4.12.1, pacemaker 2.1.5"
+RESERVATIONS = "**yes**, with stand-ins for the disk and its tools: [reservation keys](#fence_scsi-and-fence_mpath)"
 CLOUDS = {"region", "apikey", "api_key", "token", "project", "subscriptionId", "auth_url", "instance", "zone"}
 WHY_NOT = {
     "fence_ack_manual": "its time is over: `stonith_admin --confirm NODE` takes a person's word",
@@ -50,12 +51,12 @@ WHY_NOT = {
     "fence_ibmz": "needs a z hardware management console",
     "fence_kdump": "waits for the crash kernel of the target; acts only when that node has crashed",
     "fence_kubevirt": "needs a Kubernetes cluster with KubeVirt",
-    "fence_mpath": "needs a multipath device with SCSI-3 persistent reservations",
+    "fence_mpath": RESERVATIONS,
     "fence_ovh": "needs an account at that service",
     "fence_powerman": "needs a powerman daemon",
     "fence_rcd_serial": "needs a serial line to the target's reset pins",
     "fence_sanbox2": "needs a Fibre Channel switch",
-    "fence_scsi": "needs a shared disk with SCSI-3 persistent reservations",
+    "fence_scsi": RESERVATIONS,
     "fence_vbox": "needs a VirtualBox host",
     "fence_vmware": "needs VMware's Perl toolkit and a server",
     "fence_watchdog": "**yes**, without being called: stonithd waits for the target's own watchdog (guide.md)",
@@ -111,8 +112,9 @@ EXERCISES: dict[str, tuple[Exercise, str]] = {
     "fence_dummy": (_dummy, "turns its state file to off"),
     "fence_heuristics_ping": (_ping, "allows the fence while 127.0.0.1 answers"),
     "fence_legacy": (_legacy, "calls cluster-glue's plug-in `null`"),
-    "fence_sbd": (_sbd, "leaves the message `off` in the node's slot on a loop device"),
-}
+    "fence_sbd": (_sbd, "leaves the message `off` in the node's slot on a loop device; "
+                        "the target must run the sbd daemon: see [sbd.md](sbd.md)"),
+}  # fmt: skip
 NEEDS = {"fence_sbd": ("sbd", "losetup"), "fence_legacy": ("stonith",), "fence_heuristics_ping": ("ping",)}
 
 
@@ -213,7 +215,7 @@ def row(agent: str, drill: DeviceDrill | None) -> str:
 
 
 def main(only: list[str]) -> int:
-    """The whole page, or the rows of some agents."""
+    """The whole table, or the rows of some agents."""
     names = sorted(only) or agents()
     if not names:
         print("fence_agents: there are no fence agents in /usr/sbin", file=sys.stderr)
@@ -221,17 +223,13 @@ def main(only: list[str]) -> int:
     with tempfile.TemporaryDirectory(prefix="ha-", dir="/tmp") as folder:
         drills = drill_all(names, Path(folder))
     if not only:
-        _head(len(names))
+        _head()
     for name in names:
         print(row(name, drills.get(name)))
     return 0
 
 
-def _head(count: int) -> None:
-    print("# Debian's fence agents\n")
-    print(f"All {count} of Debian 12 ({PACKAGES}), each configured as a device without parameters and tried by a")
-    print("drill; written by `python -m tests.real.fence_agents`. For Linux-HA plug-ins see")
-    print("tests/real/test_stonith_plugins.py.\n")
+def _head() -> None:
     print("| Agent | Actions by its meta-data | A drill without parameters says | Exercised here |")
     print("|---|---|---|---|")
 

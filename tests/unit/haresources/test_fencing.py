@@ -3,10 +3,12 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
 
+from ha.haresources.io import fencing
 from ha.haresources.io.fencing import fence
 from ha.haresources.model.execution import FenceDevice, FencePeer
 
@@ -20,6 +22,7 @@ REQUEST = FencePeer(FenceDevice("*", "external/switch", "alpha beta"), "beta")
         ('cat "$4"', True, "alpha beta"),
         ('echo "${PYTEST_CURRENT_TEST:-nothing of ours}"', True, "nothing of ours"),
         ("echo no power >&2; exit 1", False, "no power"),
+        ("echo $PCMK_service", True, "pacemaker-fenced"),
         ("exit 5", False, "exit code 5"),
     ],
 )
@@ -37,3 +40,17 @@ def test_the_programs_word_counts(
 def test_without_the_program_nothing_is_confirmed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     assert not fence(REQUEST).confirmed
+
+
+def test_the_timeout_also_ends_the_agent_behind_the_program(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    pipe = tmp_path / "pipe"
+    os.mkfifo(pipe)
+    program = tmp_path / "stonith"
+    program.write_text(f"#!/bin/sh\n(sleep 20; echo reset) >{pipe} &\nwait\n")
+    program.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(fencing, "TIMEOUT_S", 0.5)
+    with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as device:
+        assert not fence(REQUEST).confirmed
+        os.set_blocking(device.fileno(), True)
+        assert device.read() == b""

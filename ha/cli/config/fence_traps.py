@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Parameters of fence devices that are ignored, and what fence_scsi and fence_mpath lack; each with its remedy."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+import shutil
+from collections.abc import Iterator
+
+from lxml import etree
+
+from ha.pe.model.document import lxml_tree
+from ha.runner.places import SYSTEM_PATH
+from ha.stonith.io.scsi_keys import FENCE_SCSI
+from ha.stonith.model.configuration import parse_configuration
+from ha.stonith.model.device import AgentTraits, Device
+
+FENCE_MPATH = "fence_mpath"
+PROGRAMS = {
+    FENCE_SCSI: (
+        ("sg_persist_path", "/usr/bin/sg_persist", "sg3-utils"),
+        ("sg_turs_path", "/usr/bin/sg_turs", "sg3-utils"),
+    ),
+    FENCE_MPATH: (("mpathpersist_path", "/usr/sbin/mpathpersist", "multipath-tools"),),
+}
+"""By agent: the parameter that names a program, its default, and Debian's package."""
+RESERVATION_KEY = re.compile(r"[1-9a-f][0-9a-f]{0,15}")
+"""As mpathpersist prints a key. fence_mpath compares keys as text, so it never finds one in another spelling."""
+
+
+def fence_traps(cib: bytes) -> Iterator[tuple[str, str]]:
+    """Yield the problem and the remedy for each fence device that does not work as its author expects.
+
+    Raises CibError for an invalid CIB.
+    """
+    configuration = parse_configuration(etree.tostring(lxml_tree(cib), encoding="unicode"))
+    for device in configuration.devices.values():
+        for name in device.ignored_actions:
+            yield (
+                f"fence device {device.id}: {name}={device.parameters[name]} is ignored, because a fence with that "
+                "action might succeed and switch nothing off",
+                "if the agent has its own name for switching off, give it as pcmk_off_action or pcmk_reboot_action. "
+                f"Remove this one: crm_resource --resource {device.id} --delete-parameter {name}",
+            )
+        if device.agent in PROGRAMS:
+            nodes = sorted(device.host_list or configuration.node_attributes)
+            yield from _missing_programs(device)
+            yield from _missing_settings(device)
+            yield from _bad_keys(device, nodes)
+
+
+def _missing_programs(device: Device) -> Iterator[tuple[str, str]]:
+    for parameter, default, package in PROGRAMS[device.agent]:
+        program = (device.parameters.get(parameter, "").split() or [default])[0]
+        if shutil.which(program, path=SYSTEM_PATH) is None:
+            yield (
+                f"fence device {device.id}: {device.agent} needs {program}, which is not installed on this node, so it "
+                "can neither fence nor unfence",
+                f"install {package} on every node, or set {parameter}",
+            )
+
+
+def _missing_settings(device: Device) -> Iterator[tuple[str, str]]:
+    if not device.provides_unfencing:
+        yield (
+            f"fence device {device.id}: {device.agent} lacks the meta attribute provides=unfencing, so no node "
+            "registers its key, and a fence may succeed without cutting off the disk",
+            f"crm_resource --resource {device.id} --meta --set-parameter provides --parameter-value unfencing",
+        )
+    if device.agent == FENCE_MPATH and not device.parameters.get("devices"):
+        yield (
+            f"fence device {device.id}: fence_mpath lacks the parameter devices, so it can neither fence nor unfence",
+            f"crm_resource --resource {device.id} --set-parameter devices --parameter-value /dev/mapper/NAME",
+        )
+
+
+def _bad_keys(device: Device, nodes: list[str]) -> Iterator[tuple[str, str]]:
+    keys = {node: _key(device, node) for node in nodes}
+    remedy = "remove the parameters key and key_value, so that each node gets a key of its own"
+    if device.agent == FENCE_MPATH:
+        remedy = "map each node to the reservation_key of its multipath.conf, without 0x: pcmk_host_map=NODE:KEY;..."
+        if invalid := [node for node, key in keys.items() if not RESERVATION_KEY.fullmatch(key)]:
+            yield (
+                f"fence device {device.id}: fence_mpath has no valid reservation key for {', '.join(invalid)} (up to "
+                "16 lower-case hexadecimal digits, no leading zero), so a fence succeeds without cutting off the disk",
+                remedy,
+            )
+    values = list(keys.values())
+    if sharing := [node for node, key in keys.items() if values.count(key) > 1]:
+        yield (
+            f"fence device {device.id}: {device.agent} uses the same reservation key for {', '.join(sharing)}, so "
+            "these nodes cannot fence each other",
+            remedy,
+        )
+
+
+def _key(device: Device, node: str) -> str:
+    """Return the part of the node's reservation key that tells it from other nodes."""
+    if key := device.parameters.get("key"):
+        return key
+    if device.agent == FENCE_MPATH:
+        return device.outlet(node, AgentTraits())
+    if device.parameters.get("key_value") == "hash":
+        return hashlib.md5(node.encode(), usedforsecurity=False).hexdigest()[:4]
+    return node
