@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import contextlib
+import select
 import socket
 import subprocess
 import threading
@@ -11,11 +12,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from jeepney import new_method_return
+from jeepney import new_error, new_method_return
 
+from ha.lrm.core.units import UnitOutcome, action
+from ha.lrm.io.systemd import SystemBus
 from ha.lrm.msg import Agents, GetMetadata, ListAgents, Metadata
 from tests.real.lrm_node import LrmNode, lrm_node
 from tests.real.unit_manager import Manager, Unit, bus
+from tests.real.waiting import wait_for
 
 pytestmark = pytest.mark.real
 
@@ -41,7 +45,7 @@ def node(short_path: Path, daemon: object) -> Iterator[LrmNode]:
 
 
 def drop_in(node: LrmNode, unit: str = "web.service") -> Path:
-    return node.root.path("/run/systemd/system") / f"{unit}.d" / "50-heartbeat.conf"
+    return node.root.path("/run/systemd/system") / f"{unit}.d" / "zz-heartbeat.conf"
 
 
 def test_the_life_of_a_unit(node: LrmNode, manager: Manager) -> None:
@@ -58,7 +62,7 @@ def test_the_life_of_a_unit(node: LrmNode, manager: Manager) -> None:
     assert node.run("stop", "web", "systemd").rc == 0
     assert not drop_in(node).parent.exists()
     assert node.run("monitor", "web", "systemd").rc == 7
-    assert seen_at_reload == [True, False]  # systemd read it before it started the unit, and was told when it went
+    wait_for(lambda: seen_at_reload == [True, False], "systemd reloads before the start, and after the stop")
     assert node.run("stop", "web", "systemd", user_data="again").rc == 0
     assert manager.count("Reload") == 2
     assert node.run("promote", "web", "systemd").rc == 3
@@ -69,6 +73,7 @@ def test_units_that_are_not_there(node: LrmNode, manager: Manager) -> None:
         assert node.run(operation, "absent", "systemd").rc == rc
     result = node.run("start", "../../etc/passwd", "systemd")
     assert (result.rc, result.status) == (5, "not installed")
+    assert node.run("stop", "../../etc/passwd", "systemd").rc == 0
 
 
 def test_states_and_jobs(node: LrmNode, manager: Manager) -> None:
@@ -121,6 +126,42 @@ def test_a_manager_that_never_answers_costs_the_timeout_and_nobody_else(
     assert node.run("monitor", id="r2").rc == 0
     manager.silent.clear()
     assert node.run("start", "web", "systemd", user_data="again").rc == 0
+
+
+def test_a_unit_is_stopped_though_systemd_cannot_reload(node: LrmNode, manager: Manager) -> None:
+    assert node.run("start", "web", "systemd").rc == 0
+    manager.instead["Reload"] = lambda message: new_error(message, "org.freedesktop.systemd1.DiskFull")
+    assert node.run("stop", "web", "systemd").rc == 0
+    assert manager.units["web.service"].state == "inactive"
+    result = node.run("start", "web", "systemd")
+    assert (result.rc, "DiskFull" in result.exit_reason) == (1, True)
+
+
+class TimelessLoop:
+    """Watches one socket, and fires no timer."""
+
+    def watch(self, fd, on_readable):
+        self.fd, self.on_readable = fd, on_readable
+
+    def now(self):
+        return 0
+
+    def unwatch(self, *_):
+        pass
+
+    watch_writable = call_at = unwatch
+
+
+def test_more_stops_at_once_than_the_bus_allows_pending_replies(short_path: Path, manager: Manager) -> None:
+    manager.units = {f"web{number}.service": Unit("active") for number in range(150)}
+    loop, outcomes = TimelessLoop(), []
+    system_bus = SystemBus(str(short_path / "bus"), short_path, loop, print)
+    for unit in manager.units:
+        system_bus.run(action("stop", unit), 20_000, outcomes.append)
+    while len(outcomes) < 150 and select.select([loop.fd], [], [], 20)[0]:
+        loop.on_readable()
+    system_bus.close()
+    assert outcomes == [UnitOutcome(0)] * 150
 
 
 def test_answers_of_the_wrong_form(node: LrmNode, manager: Manager) -> None:

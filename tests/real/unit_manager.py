@@ -118,6 +118,8 @@ class Manager:
         wanted = message.body[1]
         if wanted == "LoadState":
             answer: tuple[str, object] = ("s", "loaded" if unit else "not-found")
+        elif wanted == "Type":
+            answer = ("s", "notify")
         elif wanted == "MainPID":
             answer = ("u", unit.main_pid if unit else 0)
         else:
@@ -131,6 +133,9 @@ class Manager:
             unit.passing_answers -= 1
             return "activating"
         return unit.state
+
+    def _on_getunitprocesses(self, message: Message) -> None:
+        self.connection.send(new_method_return(message, "a(sus)", ([],)))
 
     def _on_startunit(self, message: Message) -> None:
         self._job(message, "active")

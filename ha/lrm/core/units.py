@@ -1,83 +1,44 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How each action on a systemd unit goes: a dialogue with the manager on the bus, decided here, carried out by io.
+"""The actions on a systemd unit, each as a dialogue with the manager (see `unit_steps`) that the shell carries out.
 
-A dialogue is a generator: it yields a step, is sent what came of it, and returns a UnitOutcome (or what it was asked
-for). A call that the manager refuses is thrown into it as Refused. It knows no time but Pause: io bounds the whole.
+    start    write the drop-in, shared reload, StartUnit ──► JobRemoved ──► the unit must be active
+    stop     StopUnit ──► JobRemoved ──► the unit's processes must be gone ──► remove the drop-in
+    monitor  ActiveState, polled while it is in transition ──► an inactive unit must have no processes
 
-    start    LoadUnit, drop-in, Reload, StartUnit ──► JobRemoved ──► ActiveState
-    stop     LoadUnit, no drop-in, Reload, StopUnit ──► JobRemoved
-    monitor  GetUnit ──► ActiveState, again and again while it is passing
-
-Source: org.freedesktop.systemd1(5). Answers are checked: whoever sits on the bus may say anything.
+The result of a job proves little: "done" is also the result of a start that was skipped, and of a stop that gave up.
 """
 
 from __future__ import annotations
 
-import contextlib
-import re
 from collections.abc import Generator
 from typing import Any
 
 from msgspec import Struct
 
+from ha.lrm.core.unit_processes import await_exec, describe, remaining_processes
+from ha.lrm.core.unit_steps import (
+    INVALID_ARGUMENTS,
+    NO_SUCH_UNIT,
+    SERVICE,
+    UNIT,
+    Ask,
+    AwaitJob,
+    AwaitReload,
+    Nonsense,
+    Pause,
+    Refused,
+    RemoveDropIn,
+    Step,
+    WriteDropIn,
+    get_property,
+    object_path,
+)
 from ha.lrm.model import codes
-from ha.lrm.model.units import LISTED_SUFFIXES, PASSING_STATES, drop_in, resource_name, state_code
+from ha.lrm.model.units import LISTED_SUFFIXES, PASSING_STATES, RUNNING_STATES, STOPPED_STATES, drop_in, resource_name
 
-MANAGER_PATH = "/org/freedesktop/systemd1"
-MANAGER = "org.freedesktop.systemd1.Manager"
-UNIT = "org.freedesktop.systemd1.Unit"
-SERVICE = "org.freedesktop.systemd1.Service"
-PROPERTIES = "org.freedesktop.DBus.Properties"
-NO_SUCH_UNIT = "org.freedesktop.systemd1.NoSuchUnit"
-
-PASSING_PAUSE_MS = 100
-JOB_PATIENCE_MS = 2_000
-"""Then the unit's state is looked at: the end of a job is not told by a manager that was itself restarted."""
+STATE_POLL_MS = 100
+PROCESS_POLL_MS = 250
 MAX_LISTED_UNITS = 20_000
-OBJECT_PATH = re.compile(r"/|(/[A-Za-z0-9_]{1,255}){1,20}")
-
-
-class Refused(Exception):
-    """The manager, or the bus, answered a call with an error; `name` is the D-Bus name of it."""
-
-    def __init__(self, name: str, text: str) -> None:
-        super().__init__(f"{text} ({name})" if text else name)
-        self.name = name
-
-
-class Nonsense(Exception):
-    """An answer that is not of the form that the interface promises."""
-
-
-class Ask(Struct, frozen=True):
-    """A method call; what is sent back is the answer's body, a tuple."""
-
-    method: str
-    signature: str = ""
-    arguments: tuple[object, ...] = ()
-    path: str = MANAGER_PATH
-    interface: str = MANAGER
-
-
-class DropIn(Struct, frozen=True):
-    """Write the unit's drop-in (`text` None: remove it). Sent back: whether that changed anything."""
-
-    unit: str
-    text: str | None
-
-
-class AwaitJob(Struct, frozen=True):
-    """Sent back: the result that JobRemoved told, "" when it told none within `patience_ms`."""
-
-    job: str
-    patience_ms: int = JOB_PATIENCE_MS
-
-
-class Pause(Struct, frozen=True):
-    duration_ms: int
-
-
-Step = Ask | DropIn | AwaitJob | Pause
 
 
 class UnitOutcome(Struct, frozen=True):
@@ -108,54 +69,88 @@ def action(operation: str, unit: str) -> Dialogue:
 def _start(unit: str) -> Dialogue:
     path = yield from _load(unit)
     if not path:
-        return UnitOutcome(codes.ERR_INSTALLED, f"systemd knows no unit {unit}")
-    yield from _set_drop_in(unit, drop_in(unit))
-    result = yield from _job("StartUnit", unit, path, wanted=codes.SUCCESS)
-    if result != "done":
-        return UnitOutcome(codes.ERR_GENERIC, f"systemd's job to start {unit} ended as {result}")
-    state = yield from _property(path, UNIT, "ActiveState", str)
-    if state == "failed":  # a process that was started and died at once is a job well done
-        return UnitOutcome(codes.ERR_GENERIC, f"{unit} was started and is in state failed")
-    return UnitOutcome(codes.SUCCESS)
-
-
-def _stop(unit: str) -> Dialogue:
-    path = yield from _load(unit)
-    if not path:
-        yield DropIn(unit, None)
-        return UnitOutcome(codes.SUCCESS)
-    with contextlib.suppress(Refused):  # with less than 16 MiB free in /run systemd reloads nothing, and stops
-        yield from _set_drop_in(unit, None)
-    result = yield from _job("StopUnit", unit, path, wanted=codes.NOT_RUNNING)
-    if result != "done":
-        return UnitOutcome(codes.ERR_GENERIC, f"systemd's job to stop {unit} ended as {result}")
-    return UnitOutcome(codes.SUCCESS)
+        return _not_installed(unit)
+    yield WriteDropIn(unit, drop_in(unit))
+    yield AwaitReload()  # even if the file is unchanged: the start that wrote it may have ended before its reload
+    return (yield from _activate("StartUnit", "start", unit, path))
 
 
 def _restart(unit: str) -> Dialogue:
     path = yield from _load(unit)
     if not path:
-        return UnitOutcome(codes.ERR_INSTALLED, f"systemd knows no unit {unit}")
-    result = yield from _job("RestartUnit", unit, path, wanted=codes.SUCCESS)
+        return _not_installed(unit)
+    return (yield from _activate("RestartUnit", "restart", unit, path))
+
+
+def _activate(method: str, verb: str, unit: str, path: str) -> Dialogue:
+    result = yield from _job(method, unit, path, wanted=RUNNING_STATES)
     if result != "done":
-        return UnitOutcome(codes.ERR_GENERIC, f"systemd's job to restart {unit} ended as {result}")
+        return UnitOutcome(codes.ERR_GENERIC, f"systemd's job to {verb} {unit} ended as {result}")
+    yield from await_exec(unit, path)
+    state = yield from _settled_state(unit, path)
+    if state in RUNNING_STATES:
+        return UnitOutcome(codes.SUCCESS)
+    cause = ": one of its conditions is not met, or it exited and lacks RemainAfterExit=yes"
+    return UnitOutcome(
+        codes.ERR_GENERIC, f"{unit} was started and is in state {state}{cause if state == 'inactive' else ''}"
+    )
+
+
+def _stop(unit: str) -> Dialogue:
+    """Stop the unit. After a failure the drop-in stays, because the service may still run."""
+    path = yield from _load(unit)
+    if path:
+        try:
+            result = yield from _job("StopUnit", unit, path, wanted=STOPPED_STATES)
+        except Refused as refusal:
+            if refusal.name != NO_SUCH_UNIT:  # the reply for an inactive unit whose file is missing or invalid
+                raise
+            result = "done"
+        if result != "done":
+            return UnitOutcome(codes.ERR_GENERIC, f"systemd's job to stop {unit} ended as {result}")
+        while True:
+            state = yield from _settled_state(unit, path)
+            if state not in STOPPED_STATES:
+                return UnitOutcome(codes.ERR_GENERIC, f"{unit} was stopped and is in state {state} again")
+            remaining = yield from remaining_processes(unit, path)
+            if not remaining:
+                break
+            yield Pause(PROCESS_POLL_MS, f"{describe(remaining)} of {unit} to exit, which systemd left running")
+    yield RemoveDropIn(unit)
     return UnitOutcome(codes.SUCCESS)
 
 
 def _monitor(unit: str) -> Dialogue:
-    path = yield from _loaded(unit)
+    path = (yield from _find("GetUnit", unit)) or (yield from _load(unit))
     if not path:
-        path = yield from _load(unit)
-    if not path:
-        return UnitOutcome(codes.ERR_INSTALLED, f"systemd knows no unit {unit}")
-    while (state := (yield from _property(path, UNIT, "ActiveState", str))) in PASSING_STATES:
-        yield Pause(PASSING_PAUSE_MS)
-    return UnitOutcome(state_code(state), f"{unit} is in state failed" if state == "failed" else "")
+        return _not_installed(unit)
+    state = yield from _settled_state(unit, path)
+    remaining = (yield from remaining_processes(unit, path)) if state in STOPPED_STATES else []
+    if remaining:  # they may belong to a start by someone else since the state was read
+        state = yield from _settled_state(unit, path)
+    if state in RUNNING_STATES:
+        return UnitOutcome(codes.SUCCESS)
+    if state not in STOPPED_STATES:
+        return UnitOutcome(codes.ERR_GENERIC, f"{unit} is in the unknown state {state[:40]!r}")
+    if remaining:
+        return UnitOutcome(codes.ERR_GENERIC, f"{unit} is in state {state}, but still has {describe(remaining)}")
+    return UnitOutcome(codes.NOT_RUNNING, f"{unit} is in state failed" if state == "failed" else "")
 
 
 def _not_implemented(operation: str) -> Dialogue:
+    yield from ()
     return UnitOutcome(codes.ERR_UNIMPLEMENTED, f"systemd units have no action {operation}")
-    yield Pause(0)  # a generator, as the others
+
+
+def _not_installed(unit: str) -> UnitOutcome:
+    if unit.rpartition(".")[0].endswith("@"):
+        return UnitOutcome(codes.ERR_INSTALLED, f"{unit} is a template: name an instance after the @")
+    return UnitOutcome(codes.ERR_INSTALLED, f"systemd knows no unit {unit}")
+
+
+def reload() -> Generator[Step, Any, None]:
+    """The daemon-reload that other dialogues wait for."""
+    yield Ask("Reload")
 
 
 def exists(unit: str) -> Generator[Step, Any, bool]:
@@ -165,10 +160,10 @@ def exists(unit: str) -> Generator[Step, Any, bool]:
 
 def main_pid(unit: str) -> Generator[Step, Any, int]:
     """The process that makes out the service, 0 for none."""
-    path = yield from _loaded(unit)
+    path = yield from _find("GetUnit", unit)
     if not path or not unit.endswith(".service"):
         return 0
-    pid: int = yield from _property(path, SERVICE, "MainPID", int)
+    pid: int = yield from get_property(path, SERVICE, "MainPID", int)
     return pid
 
 
@@ -193,59 +188,38 @@ def list_units() -> Generator[Step, Any, tuple[str, ...]]:
 
 
 def _load(unit: str) -> Generator[Step, Any, str]:
-    """The unit's object, "" when systemd knows no such unit."""
+    """Return the unit's object path, or "" if it has no unit file and nothing of it runs.
+
+    systemd keeps a unit running when its file is removed.
+    """
+    path = yield from _find("LoadUnit", unit)
+    if not path or (yield from get_property(path, UNIT, "LoadState", str)) != "not-found":
+        return path
+    if (yield from get_property(path, UNIT, "ActiveState", str)) not in STOPPED_STATES:
+        return path
+    return path if (yield from remaining_processes(unit, path)) else ""
+
+
+def _find(method: str, unit: str) -> Generator[Step, Any, str]:
+    """Return the object path from LoadUnit or GetUnit, or "". GetUnit finds only loaded units; running ones are."""
     try:
-        path = _object((yield Ask("LoadUnit", "s", (unit,))))
+        return object_path((yield Ask(method, "s", (unit,))))
     except Refused as refusal:
-        if refusal.name == NO_SUCH_UNIT:
+        if refusal.name in (NO_SUCH_UNIT, INVALID_ARGUMENTS):  # the second for an invalid name, such as a template's
             return ""
         raise
-    state = yield from _property(path, UNIT, "LoadState", str)
-    return "" if state == "not-found" else path
 
 
-def _loaded(unit: str) -> Generator[Step, Any, str]:
-    """The object of a unit that systemd has in memory (every running one is), else ""."""
-    try:
-        return _object((yield Ask("GetUnit", "s", (unit,))))
-    except Refused as refusal:
-        if refusal.name == NO_SUCH_UNIT:
-            return ""
-        raise
+def _settled_state(unit: str, path: str) -> Generator[Step, Any, str]:
+    while (state := (yield from get_property(path, UNIT, "ActiveState", str))) in PASSING_STATES:
+        yield Pause(STATE_POLL_MS, f"{unit} to leave the state {state}")
+    return str(state)
 
 
-def _property(path: str, interface: str, name: str, kind: type) -> Generator[Step, Any, Any]:
-    body = yield Ask("Get", "ss", (interface, name), path=path, interface=PROPERTIES)
-    variant = _one(body, tuple)
-    if len(variant) != 2 or type(variant[1]) is not kind:
-        raise Nonsense(f"property {name} is {variant!r}")
-    return variant[1]
-
-
-def _set_drop_in(unit: str, text: str | None) -> Generator[Step, Any, None]:
-    changed = yield DropIn(unit, text)
-    if changed:
-        yield Ask("Reload")
-
-
-def _job(method: str, unit: str, path: str, *, wanted: int) -> Generator[Step, Any, str]:
-    """Have the manager do it; the job's result as JobRemoved tells it, or "done" by the state that was `wanted`."""
-    job = _object((yield Ask(method, "ss", (unit, "replace"))))
+def _job(method: str, unit: str, path: str, *, wanted: frozenset[str]) -> Generator[Step, Any, str]:
+    """Run a job and return its result. If the signal JobRemoved is lost, a `wanted` state counts as "done"."""
+    job = object_path((yield Ask(method, "ss", (unit, "replace"))))
     while not (result := (yield AwaitJob(job))):
-        state = yield from _property(path, UNIT, "ActiveState", str)
-        if state not in PASSING_STATES and state_code(state) == wanted:
-            return "done"  # "failed" tells nothing yet: it may be left of the life before, while the job still waits
+        if (yield from get_property(path, UNIT, "ActiveState", str)) in wanted:
+            return "done"  # other states prove nothing: "failed" may be from the last run, while the job still waits
     return str(result)
-
-
-def _object(body: object) -> str:
-    path: str = _one(body, str)
-    if not OBJECT_PATH.fullmatch(path):
-        raise Nonsense(f"{path[:80]!r} is no object of the bus")
-    return path
-
-
-def _one(body: object, kind: type) -> Any:
-    if not isinstance(body, tuple) or len(body) != 1 or not isinstance(body[0], kind):
-        raise Nonsense(f"{str(body)[:80]} is not one {kind.__name__}")
-    return body[0]

@@ -41,6 +41,8 @@ class UnitAdapter:
         try:
             unit = unit_name(agent_type)
         except ValueError as error:
+            if operation == "stop":  # nothing can run under this name, and a failed stop would fence the node
+                return on_end(AgentResult(rc=codes.SUCCESS, status="done"))
             return on_end(AgentResult(rc=codes.ERR_INSTALLED, status="not installed", exit_reason=str(error)))
 
         def ended(outcome: object) -> None:
@@ -48,7 +50,7 @@ class UnitAdapter:
             on_end(_result(operation, outcome, started_ms, self._loop.now()))
 
         self._running[job] = lambda: None
-        give_up = self._system_bus().run(action(operation, unit), timeout_ms, ended)
+        give_up = self._system_bus().run(action(operation, unit), timeout_ms, ended, is_stop=operation == "stop")
         if job in self._running:
             self._running[job] = give_up
         return None

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Units of systemd as resources: their names, what their states mean in OCF's codes, the drop-in, the meta-data.
+"""Units of systemd as resources: their names, their states, the drop-in, the meta-data.
 
 Sources: systemd's org.freedesktop.systemd1(5) and systemd.unit(5); for the drop-in, the codes and the timeouts
 Pacemaker 2.1.5's executor as described in agents.md section 5.
@@ -9,18 +9,21 @@ from __future__ import annotations
 
 import re
 
-from ha.lrm.model import codes
 from ha.lrm.model.metadata import document
 
 SUFFIXES = (".service", ".socket", ".mount", ".timer", ".path", ".target", ".device", ".swap", ".slice", ".scope")
 LISTED_SUFFIXES = (".service", ".socket", ".mount", ".timer", ".path")
 UNIT_NAME = re.compile(r"[A-Za-z0-9:_.\\@-]{1,240}")
 
-RUNNING_STATES = frozenset({"active", "reloading"})
-PASSING_STATES = frozenset({"activating", "deactivating"})
+RUNNING_STATES = frozenset({"active", "reloading", "refreshing"})
+STOPPED_STATES = frozenset({"inactive", "failed"})
+PASSING_STATES = frozenset({"activating", "deactivating", "maintenance"})
 """Neither running nor stopped: whoever asks has to wait."""
 
-DROP_IN_NAME = "50-heartbeat.conf"
+DROP_IN_NAME = "zz-heartbeat.conf"
+"""systemd applies drop-ins in the order of their names, and this one must follow override.conf of `systemctl edit`."""
+OLD_DROP_IN_NAME = "50-heartbeat.conf"
+"""Release 0.1.0 wrote this one. It is still there for units that kept running through the upgrade."""
 
 
 def unit_name(agent_type: str) -> str:
@@ -35,18 +38,13 @@ def resource_name(unit: str) -> str:
     return unit.removesuffix(".service")
 
 
-def state_code(active_state: str) -> int:
-    """The OCF code of a state that is not passing."""
-    return codes.SUCCESS if active_state in RUNNING_STATES else codes.NOT_RUNNING
-
-
 def drop_in(unit: str) -> str:
     """Keeps systemd from restarting the unit by itself, and from stopping it at shutdown before the cluster does."""
     text = (
         f"# Written by Heartbeat while it manages {unit}; removed when it stops the unit.\n"
         f"[Unit]\nDescription=Cluster Controlled {unit}\nBefore=heartbeat.service\n"
     )
-    return text + ("\n[Service]\nRestart=no\n" if unit.endswith(".service") else "")
+    return text + ("\n[Service]\nRestart=no\nRestartForceExitStatus=\n" if unit.endswith(".service") else "")
 
 
 def unit_metadata(agent_type: str) -> str:

@@ -11,8 +11,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ha.lrm.core.units import Ask, DropIn, Nonsense, Refused, UnitOutcome, action, list_units
-from ha.lrm.model.units import drop_in, unit_metadata, unit_name
+from ha.lrm.core.unit_steps import Nonsense, Refused
+from ha.lrm.core.units import UnitOutcome, action, list_units
+from ha.lrm.model.units import unit_metadata, unit_name
 
 values = st.recursive(
     st.none() | st.integers() | st.text(max_size=8) | st.just("/org/unit") | st.just("active"),
@@ -46,19 +47,6 @@ def test_any_list_is_a_list_or_nonsense(answer: Any) -> None:
     dialogue.close()
 
 
-def test_the_drop_in_is_read_before_the_start() -> None:
-    dialogue = action("start", "web.service")
-    steps = [dialogue.send(None)]
-    for answer in (("/u",), (("s", "loaded"),), True, (), ("/job/1",), "done"):
-        steps.append(dialogue.send(answer))
-    said = [step.method if isinstance(step, Ask) else type(step).__name__ for step in steps]
-    assert said == ["LoadUnit", "Get", "DropIn", "Reload", "StartUnit", "AwaitJob", "Get"]
-    assert steps[2] == DropIn("web.service", drop_in("web.service"))
-    with pytest.raises(StopIteration) as end:
-        dialogue.send((("s", "active"),))
-    assert end.value.value == UnitOutcome(0)
-
-
 @pytest.mark.parametrize(
     ("name", "unit"), [("web", "web.service"), ("x@y", "x@y.service"), ("a.socket", "a.socket"), ("v.1", "v.1.service")]
 )
@@ -76,12 +64,3 @@ def test_what_is_no_name(name: str) -> None:
 def test_a_node_without_units_does_not_load_the_library() -> None:
     look = "import sys, ha.lrm.daemon; print('jeepney' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", look], capture_output=True, text=True, check=True).stdout == "False\n"
-
-
-def test_a_unit_is_stopped_though_systemd_cannot_reload() -> None:
-    talk = action("stop", "db.service")
-    talk.send(None)
-    talk.send(("/unit/db",))
-    assert talk.send((("s", "loaded"),)) == DropIn("db.service", None)
-    assert talk.send(True).method == "Reload"
-    assert talk.throw(Refused("org.freedesktop.systemd1.DiskFull", "not enough space")).method == "StopUnit"

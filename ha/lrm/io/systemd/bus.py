@@ -3,7 +3,7 @@
 
     run(dialogue) ──► step ──► method call ──► bus ──► answer ──► the dialogue's next step ... ──► on_end(outcome)
 
-Nothing here blocks, and nothing is believed: a message that cannot be parsed, or that is too large, ends the
+Nothing but `close` blocks, and nothing is believed: a message that cannot be parsed, or that is too large, ends the
 connection and with it every dialogue that waits on it; the next dialogue connects anew. Each dialogue has a deadline of
 its own, so that a manager that never answers costs its caller that long and nobody else anything.
 """
@@ -12,7 +12,9 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import selectors
 import socket
+import time
 from collections import OrderedDict
 from collections.abc import Callable, Generator
 from pathlib import Path
@@ -23,8 +25,22 @@ from jeepney.auth import BEGIN, AuthenticationError, Authenticator
 from jeepney.low_level import Parser
 from msgspec import Struct, field
 
-from ha.lrm.core.units import MANAGER, MANAGER_PATH, Ask, AwaitJob, DropIn, Nonsense, Pause, Refused, Step
-from ha.lrm.io.systemd.files import set_drop_in
+from ha.lrm.core.unit_steps import (
+    MANAGER,
+    MANAGER_PATH,
+    Ask,
+    AwaitJob,
+    AwaitReload,
+    Nonsense,
+    Pause,
+    Refused,
+    RemoveDropIn,
+    Step,
+    WriteDropIn,
+)
+from ha.lrm.core.unit_traffic import Reloads, may_call
+from ha.lrm.core.units import reload
+from ha.lrm.io.systemd.files import remove_drop_in, write_drop_in
 
 DESTINATION = "org.freedesktop.systemd1"
 BUS = DBusAddress("/org/freedesktop/DBus", bus_name="org.freedesktop.DBus", interface="org.freedesktop.DBus")
@@ -35,6 +51,9 @@ MAX_BUFFERED_BYTES = 16_000_000
 """Of a message that has not come whole yet, and of what the bus has not taken yet."""
 MAX_REMEMBERED_JOBS = 1_000
 MAX_ERROR_TEXT_LENGTH = 300
+RELOAD_TIMEOUT_MS = 600_000
+"""Only a backstop: each operation that waits for a reload has its own timeout."""
+LAST_RELOAD_WAIT_S = 0.5
 
 
 class BusFailure(Struct, frozen=True):
@@ -99,13 +118,19 @@ class SystemBus:
         self._note = note
         self._link: Link | None = None
         self._talks: dict[Talk, None] = {}
-        self._waiting: list[tuple[Talk, Ask]] = []  # until the link is ready
+        self._waiting: dict[Talk, Ask] = {}  # until the link is ready and has room for another pending reply
+        self._reloads: Reloads[Talk] = Reloads()
+        self._reload_timer: int | None = None
         self._removed: OrderedDict[str, str] = OrderedDict()  # job -> result, of jobs that ended
 
-    def run(self, dialogue: Generator[Step, Any, Answer], timeout_ms: int, on_end: OnEnd) -> Callable[[], None]:
+    def run(
+        self, dialogue: Generator[Step, Any, Answer], timeout_ms: int, on_end: OnEnd, *, is_stop: bool = False
+    ) -> Callable[[], None]:
         """Carry the dialogue out; `on_end` is called exactly once, within `timeout_ms`. Returns what gives it up."""
         talk = Talk(dialogue, on_end)
         self._talks[talk] = None
+        if is_stop:
+            self._reloads.on_stop_begun(talk)
 
         def give_up() -> None:
             self._end(talk, BusFailure(f"no end while {talk.doing}", late=True))
@@ -115,12 +140,18 @@ class SystemBus:
         return give_up
 
     def close(self) -> None:
-        """Let go of the bus. What systemd was told to do it does."""
+        """Close the connection, after the reload that removed drop-ins still need. systemd finishes its jobs."""
+        for talk in self._talks:
+            talk.ended = True
+        self._talks.clear()
+        self._waiting.clear()
+        if self._reloads.has_removed_drop_ins:
+            self._reload_before_closing()
+        self._reloads = Reloads()
         if self._link is not None:
             self._watcher.unwatch(self._link.socket.fileno())
             self._link.socket.close()
             self._link = None
-        self._talks.clear()
 
     # Dialogues -------------------------------------------------------------------------------------------------------
 
@@ -143,21 +174,31 @@ class SystemBus:
             case Ask():
                 talk.doing = f"asking systemd to {step.method}"
                 self._ask(talk, step)
-            case DropIn(unit, text):
-                talk.doing = f"writing the drop-in of {unit}"
+            case WriteDropIn(unit, text):
                 try:
-                    changed = set_drop_in(self._drop_ins, unit, text)
+                    write_drop_in(self._drop_ins, unit, text)
                 except OSError as error:
                     return self._end(talk, BusFailure(f"the drop-in of {unit} cannot be written: {error}"))
-                self._go_on(talk, changed)
-            case AwaitJob(job, patience_ms):
+                self._go_on(talk, None)
+            case RemoveDropIn(unit):
+                try:
+                    if remove_drop_in(self._drop_ins, unit):
+                        self._reloads.on_drop_in_removed(self._watcher.now())
+                except OSError as error:
+                    self._note("warning", f"{unit} is stopped, but its drop-in cannot be removed: {error}")
+                self._go_on(talk, None)
+            case AwaitReload():
+                talk.doing = "waiting for systemd to Reload"
+                self._reloads.request(talk, self._watcher.now())
+                self._schedule_reload()
+            case AwaitJob(job, timeout_ms):
                 talk.doing = f"waiting for the end of systemd's job {job.rpartition('/')[2]}"
                 if job in self._removed:
                     return self._go_on(talk, self._removed.pop(job))
                 talk.awaited_job = job
-                self._later(talk, patience_ms, "")
-            case Pause(duration_ms):
-                talk.doing = "waiting for the unit to be either active or inactive"
+                self._later(talk, timeout_ms, "")
+            case Pause(duration_ms, waiting_for):
+                talk.doing = f"waiting for {waiting_for}"
                 self._later(talk, duration_ms, None)
         return None
 
@@ -175,8 +216,51 @@ class SystemBus:
             return
         talk.ended = True
         self._talks.pop(talk, None)
+        self._waiting.pop(talk, None)
+        self._reloads.release(talk, self._watcher.now())
+        self._schedule_reload()
         talk.dialogue.close()
         talk.on_end(outcome)
+
+    # Reloads ---------------------------------------------------------------------------------------------------------
+
+    def _schedule_reload(self) -> None:
+        due = self._reloads.due_at()
+        if due is not None and due != self._reload_timer:
+            self._reload_timer = due
+            self._watcher.call_at(due, self._reload_if_due)
+
+    def _reload_if_due(self) -> None:
+        due = self._reloads.due_at()
+        if due is None or due > self._watcher.now():
+            return
+        self._reload_timer = None
+        served = self._reloads.begin()
+
+        def reloaded(failure: BusFailure | None) -> None:
+            if failure is not None and not served:
+                self._note("warning", f"systemd may still apply the drop-ins of stopped units: {failure.reason}")
+            for talk in served:
+                self._reloads.release(talk, self._watcher.now())
+                if failure is not None:
+                    self._end(talk, failure)
+                elif not talk.ended:
+                    self._go_on(talk, None)
+            self._schedule_reload()
+
+        self.run(reload(), RELOAD_TIMEOUT_MS, reloaded)
+
+    def _reload_before_closing(self) -> None:
+        """Send a reload and stay connected briefly: systemd asks the bus who the caller is before it obeys."""
+        outcomes: list[BusFailure | None] = []
+        deadline = time.monotonic() + LAST_RELOAD_WAIT_S
+        self.run(reload(), RELOAD_TIMEOUT_MS, outcomes.append)
+        while not outcomes and (link := self._link) is not None:
+            with selectors.DefaultSelector() as selector:
+                selector.register(link.socket, selectors.EVENT_READ)
+                if (left := deadline - time.monotonic()) <= 0 or not selector.select(left):
+                    return
+            self._readable(link)
 
     # Calls -----------------------------------------------------------------------------------------------------------
 
@@ -186,9 +270,15 @@ class SystemBus:
         link = self._link
         if link is None:  # the bus refused us at once, and the talk has ended with all others
             return
-        if not link.ready:
-            self._waiting.append((talk, ask))
-            return
+        self._waiting[talk] = ask
+        self._send_waiting(link)
+
+    def _send_waiting(self, link: Link) -> None:
+        while self._link is link and link.ready and self._waiting and may_call(len(link.asked)):
+            talk = next(iter(self._waiting))
+            self._send_call(link, talk, self._waiting.pop(talk))
+
+    def _send_call(self, link: Link, talk: Talk, ask: Ask) -> None:
         turn = talk.turn
         address = DBusAddress(ask.path, bus_name=DESTINATION, interface=ask.interface)
 
@@ -294,11 +384,7 @@ class SystemBus:
             self._call(link, new_method_call(BUS, "AddMatch", "s", (JOB_REMOVED,)), self._complain)
             self._call(link, new_method_call(manager, "Subscribe"), self._complain)
             link.ready = True
-            waiting, self._waiting = self._waiting, []
-            for talk, ask in waiting:
-                if not talk.ended:
-                    self._ask(talk, ask)
-            return None
+            return self._send_waiting(link)
 
         self._call(link, new_method_call(BUS, "Hello"), named)
 
@@ -313,6 +399,7 @@ class SystemBus:
                 on_answer = link.asked.pop(fields.get(HeaderFields.reply_serial, 0), None)
                 if on_answer is not None:
                     on_answer(message)
+                    self._send_waiting(link)
             case MessageType.signal if fields.get(HeaderFields.member) == "JobRemoved":
                 if link.manager and fields.get(HeaderFields.sender) == link.manager:
                     self._job_removed(message.body)

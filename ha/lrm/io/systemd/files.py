@@ -4,11 +4,10 @@
 from __future__ import annotations
 
 import os
-import shutil
 from collections.abc import Mapping
 from pathlib import Path
 
-from ha.lrm.model.units import DROP_IN_NAME
+from ha.lrm.model.units import DROP_IN_NAME, OLD_DROP_IN_NAME
 from ha.root import Root
 
 ADDRESS_VARIABLE = "DBUS_SYSTEM_BUS_ADDRESS"
@@ -36,24 +35,23 @@ def bus_address(root: Root, environment: Mapping[str, str] = os.environ) -> str 
     raise ValueError(f"{ADDRESS_VARIABLE}={address!r} names no unix socket by path or abstract")
 
 
-def set_drop_in(directory: Path, unit: str, text: str | None) -> bool:
-    """Write or remove the unit's drop-in; whether anything changed. Raises OSError."""
+def write_drop_in(directory: Path, unit: str, text: str) -> None:
+    """Write the unit's drop-in, in place of one that release 0.1.0 left. Raises OSError."""
     folder = directory / f"{unit}.d"
-    path = folder / DROP_IN_NAME
-    try:
-        known = path.read_text(encoding="utf-8")
-    except FileNotFoundError:
-        known = None
-    if known == text:
-        return False
-    if text is None:
-        path.unlink()
-        if not any(folder.iterdir()):
-            shutil.rmtree(folder)
-        return True
     folder.mkdir(mode=0o755, parents=True, exist_ok=True)
-    scratch = path.with_name(f".{DROP_IN_NAME}-{os.getpid()}")
+    scratch = folder / f".{DROP_IN_NAME}-{os.getpid()}"
     scratch.write_text(text, encoding="utf-8")
     scratch.chmod(0o644)
-    scratch.rename(path)
-    return True
+    scratch.rename(folder / DROP_IN_NAME)
+    (folder / OLD_DROP_IN_NAME).unlink(missing_ok=True)
+
+
+def remove_drop_in(directory: Path, unit: str) -> bool:
+    """Remove the unit's drop-in of this or an earlier release, and return True if there was one. Raises OSError."""
+    folder = directory / f"{unit}.d"
+    present = [path for path in (folder / DROP_IN_NAME, folder / OLD_DROP_IN_NAME) if path.exists()]
+    for path in present:
+        path.unlink()
+    if present and not any(folder.iterdir()):
+        folder.rmdir()
+    return bool(present)

@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The steps that a dialogue with systemd consists of, and the checks of systemd's replies.
+
+A dialogue is a generator: it yields a step and is sent the step's result. An error reply is thrown into it as Refused.
+It has no clock: the shell enforces the timeout of the whole dialogue.
+
+Source: org.freedesktop.systemd1(5). Every reply is checked, since a peer on the bus can send anything.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Generator
+from typing import Any
+
+from msgspec import Struct
+
+MANAGER_PATH = "/org/freedesktop/systemd1"
+MANAGER = "org.freedesktop.systemd1.Manager"
+UNIT = "org.freedesktop.systemd1.Unit"
+SERVICE = "org.freedesktop.systemd1.Service"
+PROPERTIES = "org.freedesktop.DBus.Properties"
+NO_SUCH_UNIT = "org.freedesktop.systemd1.NoSuchUnit"
+INVALID_ARGUMENTS = "org.freedesktop.DBus.Error.InvalidArgs"
+UNKNOWN_METHOD = "org.freedesktop.DBus.Error.UnknownMethod"
+
+JOB_SIGNAL_TIMEOUT_MS = 2_000
+"""After this time the unit's state is polled: a manager that was restarted does not signal the end of a job."""
+OBJECT_PATH = re.compile(r"/|(/[A-Za-z0-9_]{1,255}){1,20}")
+
+
+class Refused(Exception):
+    """The manager, or the bus, answered a call with an error; `name` is the D-Bus name of it."""
+
+    def __init__(self, name: str, text: str) -> None:
+        super().__init__(f"{text} ({name})" if text else name)
+        self.name = name
+
+
+class Nonsense(Exception):
+    """An answer that is not of the form that the interface promises."""
+
+
+class Ask(Struct, frozen=True):
+    """A method call; what is sent back is the answer's body, a tuple."""
+
+    method: str
+    signature: str = ""
+    arguments: tuple[object, ...] = ()
+    path: str = MANAGER_PATH
+    interface: str = MANAGER
+
+
+class WriteDropIn(Struct, frozen=True):
+    unit: str
+    text: str
+
+
+class RemoveDropIn(Struct, frozen=True):
+    """Remove the unit's drop-in. The daemon-reload follows later, and the dialogue does not wait for it."""
+
+    unit: str
+
+
+class AwaitReload(Struct, frozen=True):
+    """Wait for the end of a daemon-reload that begins after this step. Other dialogues share it."""
+
+
+class AwaitJob(Struct, frozen=True):
+    """Sent back: the result in the signal JobRemoved, or "" if none arrived within `timeout_ms`."""
+
+    job: str
+    timeout_ms: int = JOB_SIGNAL_TIMEOUT_MS
+
+
+class Pause(Struct, frozen=True):
+    duration_ms: int
+    waiting_for: str
+    """Becomes part of the exit reason if the operation times out."""
+
+
+Step = Ask | WriteDropIn | RemoveDropIn | AwaitReload | AwaitJob | Pause
+
+
+def get_property(path: str, interface: str, name: str, kind: type) -> Generator[Step, Any, Any]:
+    body = yield Ask("Get", "ss", (interface, name), path=path, interface=PROPERTIES)
+    variant = single_value(body, tuple)
+    if len(variant) != 2 or type(variant[1]) is not kind:
+        raise Nonsense(f"property {name} is {variant!r}")
+    return variant[1]
+
+
+def object_path(body: object) -> str:
+    path: str = single_value(body, str)
+    if not OBJECT_PATH.fullmatch(path):
+        raise Nonsense(f"{path[:80]!r} is no object of the bus")
+    return path
+
+
+def single_value(body: object, kind: type) -> Any:
+    if not isinstance(body, tuple) or len(body) != 1 or not isinstance(body[0], kind):
+        raise Nonsense(f"{str(body)[:80]} is not one {kind.__name__}")
+    return body[0]
