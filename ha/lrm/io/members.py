@@ -15,6 +15,7 @@ import time
 from pathlib import Path
 from urllib.parse import quote
 
+from ha import system_calls
 from ha.lrm.io.cgroups import Cgroups
 from ha.lrm.model.execution import EvidenceKept, GatherEvidence, KillProcesses, ProcessesKilled
 from ha.root import Root
@@ -85,13 +86,13 @@ class Members:
 
     def _kill(self, pid: int, resource_id: str, deadline: float) -> None:
         try:
-            pidfd = os.pidfd_open(pid)
+            pidfd = system_calls.pidfd_open(pid)
         except ProcessLookupError:
             return
         try:
             # Looked at once more, now that nobody else can get the number.
             if pid in self._cgroups.members(resource_id) or _carries(pid, self._marks(resource_id)):
-                signal.pidfd_send_signal(pidfd, signal.SIGKILL)
+                system_calls.pidfd_send_signal(pidfd, signal.SIGKILL)
                 poll = select.poll()
                 poll.register(pidfd, select.POLLIN)
                 poll.poll(max(0, (deadline - time.monotonic()) * 1000))

@@ -8,6 +8,7 @@ import stat
 from pathlib import Path
 from urllib.parse import quote
 
+from ha import system_calls
 from ha.lrm.io.units import UnitAdapter
 from ha.lrm.model.execution import FindProcess, ProcessEnded, ProcessFound, ProcessUnknown, WatchProcess
 from ha.runner.process import has_ended, start_ticks
@@ -46,7 +47,7 @@ class ProcessWatcher:
 
     def watch(self, operation: str, request: WatchProcess) -> None:
         try:
-            pidfd = os.pidfd_open(request.pid)
+            pidfd = system_calls.pidfd_open(request.pid)
         except OSError:  # gone; what else may be wrong, the monitor that follows will tell
             return self._loop.finish(operation, ProcessEnded())
         if start_ticks(request.pid) != request.start_ticks or has_ended(pidfd):
