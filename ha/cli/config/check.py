@@ -5,11 +5,7 @@ against each other; each finding with its remedy."""
 from __future__ import annotations
 
 import contextlib
-import os
-import pwd
-import select
-import signal
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Literal
 
@@ -28,7 +24,6 @@ from ha.heartbeat.io.config import check_membership, load, load_key_file
 from ha.heartbeat.model import hostcache
 from ha.heartbeat.model.authkeys import LEGACY, AuthKeys, AuthKeysError
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
-from ha.heartbeat.model.tie_breaker import TieBreakerConfig
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root, RootError
 
@@ -93,7 +88,9 @@ def _findings(root: Root) -> Iterator[Finding]:
     if ha_cf is not None:
         yield from _ha_cf(root, ha_cf)
         if ha_cf.tie_breaker is not None:
-            yield from _tie_breaker(root, ha_cf.tie_breaker)
+            from ha.cli.config.tie_breaker import tie_breaker_errors
+
+            yield from (Finding("error", *found) for found in tie_breaker_errors(root, ha_cf.tie_breaker))
         yield from _workers_are_kept_out(root)
     try:
         key_file = load_key_file(root)
@@ -274,52 +271,11 @@ def _ha_cf(root: Root, ha_cf: HaCf) -> Iterator[Finding]:
         )  # fmt: skip
 
 
-def _tie_breaker(root: Root, config: TieBreakerConfig) -> Iterator[Finding]:
-    """It is needed once the cluster is split, and nobody can mend it then."""
-    from ha.ccm.io import register_of
-    from ha.rmd.io.directories import cluster_owner
-
-    register = register_of(config)
-    trouble = "" if register is None else _tried(register.trouble, cluster_owner(root), 3 * config.timeout_ms)
-    if trouble:
-        remedy = f"mount it, let hacluster write there, then once: touch {config.target}/tie-breaker"
-        if config.kind == "http":
-            remedy = "it has to answer GET and conditional PUT (docs/ha.cf.md)"
-        yield Finding("error", f"the tie-breaker cannot decide: {trouble}", remedy)
-
-
-def _tried(trouble: Callable[[], str], owner: tuple[int, int] | None, limit_ms: int) -> str:
-    """As the user that ccm runs as: root may write where it may not. In a process of its own: where the share hangs,
-    that does too, and just then somebody asks for a report."""
-    ours, theirs = os.pipe()
-    pid = os.fork()
-    if pid == 0:
-        said = "the trial failed"
-        try:
-            if owner is not None:
-                os.initgroups(pwd.getpwuid(owner[0]).pw_name, owner[1])
-                os.setgid(owner[1])
-                os.setuid(owner[0])
-            said = trouble()
-        except OSError as error:
-            said = str(error)
-        finally:
-            os.write(theirs, said.encode(errors="replace"))
-            os._exit(0)
-    os.close(theirs)
-    with open(ours, "rb") as answer:
-        if not select.select([answer], [], [], limit_ms / 1000)[0]:
-            os.kill(pid, signal.SIGKILL)
-            return f"no answer within {limit_ms} ms"
-        said = answer.read().decode(errors="replace")
-    os.waitpid(pid, 0)
-    return said
-
-
 def _cib(data: bytes) -> Iterator[Finding]:
     from ha.cib.language.values import milliseconds
     from ha.cli.cib_findings import fences, fences_by_watchdog, unknown_options, value_errors
     from ha.cli.config.cib_traps import traps
+    from ha.cli.config.fence_traps import fence_traps
     from ha.cli.source.cluster import view_of
     from ha.pe.model.document import CibError
 
@@ -358,4 +314,4 @@ def _cib(data: bytes) -> Iterator[Finding]:
         )  # fmt: skip
     yield from (Finding("error", error) for error in value_errors(cluster))
     yield from (Finding("warning", warning) for warning in unknown_options(cluster))
-    yield from (Finding("warning", what, remedy) for what, remedy in traps(cluster))
+    yield from (Finding("warning", what, remedy) for what, remedy in (*traps(cluster), *fence_traps(data)))
