@@ -73,4 +73,4 @@ def test_crm_mon_keeps_a_file_up_to_date_in_the_background(tmp_path: Path) -> No
         os.kill(background, signal.SIGTERM)
     wait_for(lambda: not pid.exists(), "it ends by the signal and takes its pid file away")
     refused = subprocess.run([BIN / "crm_mon", "-d"], capture_output=True, text=True, timeout=60, check=False)
-    assert refused.returncode == 64 and "needs a file" in refused.stderr
+    assert refused.returncode == 64 and "--daemonize needs" in refused.stderr

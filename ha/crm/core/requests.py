@@ -191,6 +191,7 @@ class Requests:
 
     def _forget(self, node: str, resource_id: str) -> None:
         self.crmd.status.forget_history(node, resource_id)
+        self.crmd.restarts.clear(resource_id, node)
         if self.crmd.join.is_confirmed(node):
             self.crmd.clean_ups.order(
                 node, ForgetResource(resource_id=resource_id, user_data=f"clean-up-{self.context.request_id()}")

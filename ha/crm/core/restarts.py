@@ -91,6 +91,10 @@ class Restarts:
         ]
         return tuple(sorted(found, key=lambda loop: (-loop.restarts, loop.resource_id, loop.node))[:MAX_REPORTED])
 
+    def clear(self, resource_id: str, node: str) -> None:
+        """Count from zero after an operator's cleanup of this resource on this node."""
+        self._series.pop((resource_id, node), None)
+
     def forget(self) -> None:
         self._series = {}
 

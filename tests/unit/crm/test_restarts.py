@@ -61,3 +61,11 @@ def test_moves_between_nodes_count_only_after_failures(failing):
         report(restarts, at_ms + 119_500, "stop", node=node)
     problems = [problem for problem, _ in restart_findings(restarts.loops(960_000))]
     assert problems == ["web keeps restarting on n1, n2: 6 times in 721 s, last after a failed monitor"] * failing
+
+
+def test_a_cleanup_ends_the_report():
+    restarts = restarted(3, 100)
+    restarts.clear("web", "n2")
+    assert len(restarts.loops(400)) == 1
+    restarts.clear("web", "n1")
+    assert restarts.loops(400) == ()
