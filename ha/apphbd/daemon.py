@@ -9,17 +9,19 @@ import sys
 from msgspec.structs import replace
 
 from ha.apphbd.core import build
-from ha.apphbd.io import failure_file, in_force, lease_file
+from ha.apphbd.io import failure_file, in_force, lease_file, stop_notice, sysfs
 from ha.apphbd.io.beats import inherited_line
 from ha.apphbd.io.loop import Loop, boot_time_ms
 from ha.apphbd.io.realtime import PRIORITY, lock_memory, stop_collecting, take_priority
 from ha.apphbd.io.rmd import Rmd, Succession, short_lives
+from ha.apphbd.io.stderr import to_stderr
 from ha.apphbd.io.watchdog import Watchdog, WatchdogError
-from ha.apphbd.model import Settings, read_apphbd_cf, watchdog_of_ha_cf
+from ha.apphbd.model import PLAYGROUND_MARKER, Settings, driver, read_apphbd_cf, watchdog_of_ha_cf
 from ha.apphbd.msg import ClientEvent
 from ha.directives import ConfigError
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root
+from ha.sbd.settings import refuse_shared_watchdog
 from ha.whole_file import config_text
 
 WATCHDOG_VARIABLE = "HA_WATCHDOG"
@@ -41,13 +43,12 @@ def main(root: Root) -> int:
         # rmd died while it started us: what apphbd exists for has happened already.
         raise Succession("it died while it started apphbd", short_lives() + 1) from error
     try:
-        watchdog = None
-        if settings.watchdog_device:
-            watchdog = Watchdog(settings.watchdog_device, settings.watchdog_timeout_ms, settings.watchdog_pretimeout_ms)
+        watchdog = Watchdog(settings, fakes_allowed=allows_fakes(root)) if settings.watchdog_device else None
     except WatchdogError as error:
         print(error, file=sys.stderr)
         return EXIT_DEVICE
-    in_force.keep(root, in_force.InForce(pair, settings))
+    in_force.keep(root, in_force.InForce(pair, settings, watchdog.driver if watchdog else None))
+    stop_notice.keep(root, None)
     try:
         lease_until = lease_file.load(root)
     except lease_file.LeaseFileError as error:
@@ -56,8 +57,9 @@ def main(root: Root) -> int:
         lease_until = boot_time_ms()
     machine = build(
         rmd_pid=rmd.pid if rmd else None,
-        watchdog_interval_ms=settings.watchdog_interval_ms if watchdog else None,
-        watchdog_timeout_ms=watchdog.timeout_ms() if watchdog else 0,
+        watchdog_interval_ms=driver.pet_interval_ms(settings, watchdog.driver) if watchdog else None,
+        watchdog_timeout_ms=watchdog.driver.timeout_ms if watchdog else 0,
+        watchdog_stops_on_close=watchdog is not None and watchdog.driver.stops_on_close,
         short_lives=short_lives(),
         lease_until=lease_until,
         failure=former_failure(root),
@@ -69,6 +71,8 @@ def main(root: Root) -> int:
         loop.note("info", warning)
     if watchdog is not None:
         loop.note("info", watchdog.identity())
+        for concern in driver.concerns(settings, watchdog.driver):
+            loop.note("warning", f"{concern.what}; {concern.remedy}")
         if reasons := watchdog.boot_reasons():
             loop.note("warning", f"watchdog {watchdog.device} on the machine's last reset: {', '.join(reasons)}")
     loop.begin()
@@ -76,7 +80,27 @@ def main(root: Root) -> int:
         loop.note("info", warning)
     status = loop.run()
     in_force.keep(root, None)
+    if watchdog and (notice := driver.stop_notice(watchdog.device, watchdog.driver, disarmed=watchdog.is_disarmed)):
+        to_stderr(f"warning: {notice.text}\n")
+        stop_notice.keep(root, notice)
     return status
+
+
+def allows_fakes(root: Root) -> bool:
+    """Return True if the node is marked as part of a test or playground, where a plain file may act as its watchdog."""
+    return WATCHDOG_VARIABLE in os.environ or (bool(root.prefix) and root.path(PLAYGROUND_MARKER).exists())
+
+
+def check_watchdog(root: Root) -> None:
+    """Raise ConfigError if apphbd could not use the configured device. It is not opened: that would start it."""
+    device = read_settings(root).watchdog_device
+    if not device:
+        return
+    refuse_shared_watchdog(root, device)
+    if not os.path.exists(device):
+        raise ConfigError(f"watchdog {device}: no such device: load its driver, or remove it from the configuration")
+    if reason := driver.refusal(device, sysfs.kind_of(os.stat(device)), fakes_allowed=allows_fakes(root)):
+        raise ConfigError(reason)
 
 
 def former_failure(root: Root) -> ClientEvent | None:
@@ -93,12 +117,18 @@ def choose_settings(root: Root, pair: str) -> Settings:
     ConfigError."""
     former = in_force.load(root)
     if former is None or former.pair != pair:
-        return read_settings(root)
+        return _unshared_settings(root)
     try:
-        settings = read_settings(root)
+        settings = _unshared_settings(root)
         check_device(former.settings, settings)
     except ConfigError as error:
         return replace(former.settings, warnings=(f"the settings of the former apphbd hold: {error}",))
+    return settings
+
+
+def _unshared_settings(root: Root) -> Settings:
+    settings = read_settings(root)
+    refuse_shared_watchdog(root, settings.watchdog_device)
     return settings
 
 

@@ -158,6 +158,8 @@ class Watchdog(Message, frozen=True, kw_only=True):
     """To rmd: a watchdog is petted that resets the node `timeout_ms` after its last pet."""
 
     timeout_ms: int
+    stops_on_close: bool = False
+    """Killing apphbd would stop the watchdog, so peers must not rely on it."""
 
 
 class Lease(Message, frozen=True, kw_only=True):

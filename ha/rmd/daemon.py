@@ -10,7 +10,6 @@ import select
 import signal
 import sys
 import tempfile
-import time
 import uuid
 from collections.abc import Sequence
 from pathlib import Path
@@ -21,29 +20,30 @@ from setproctitle import setproctitle
 import ha
 from ha import system_calls, whole_file
 from ha.apphbd.daemon import read_settings as read_apphbd_settings
+from ha.apphbd.io import stop_notice
 from ha.directives import ConfigError
 from ha.rmd.core.handover import Handover
 from ha.rmd.io import handover, image, pidfile
+from ha.rmd.io.announcement import announce
 from ha.rmd.io.configuration import read_settings
 from ha.rmd.io.directories import KEPT_STANZAS, DirectoryError, keep_stanzas, prepare, stanzas
 from ha.rmd.io.loop import STOP_ASKED, RootSupervisor
 from ha.rmd.io.mode import haresources_mode
 from ha.rmd.io.options import CLIENT_CONFIGURATION, CONFIGURATION, RootOptions, write_configuration
 from ha.rmd.io.pidfile import AlreadyRunning, PidFile
+from ha.rmd.io.stopping import TAKEOVER_WAIT_MS, running_rmd, stop_and_wait
 from ha.rmd.io.systemd import Systemd
 from ha.rmd.io.trial import refused, verify
 from ha.rmd.model import Settings
 from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import NAME_IN_USE, Root, RootError
+from ha.sbd.settings import refuse_shared_watchdog
 
 EXIT_FAILED = 1
 EXIT_NOT_RUNNING = 7
 EXIT_CONFIG = 78
 EXIT_GAVE_UP = 75
 """A worker could not be kept alive, or the node was to be reset: init must not simply start it again."""
-
-TAKEOVER_WAIT_MS = 5_000
-"""How long a new rmd that apphbd starts waits for the lock of the one that died."""
 
 READY_TIMEOUT_S = 30
 """How long the starting command waits for the workers before it leaves them to rmd."""
@@ -116,6 +116,12 @@ def parser() -> argparse.ArgumentParser:
 
 def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
     former = handover.inherited()
+    systemd = Systemd(os.environ)
+    if foreground and systemd.present and takeover is None and former is None:
+        # Before any file is read: a half-edited configuration must not leave a running node outside its unit.
+        pid_file = root.run_dir / "rmd.pid"
+        if (running := pidfile.holder(pid_file)) is not None:
+            return _adopt(systemd, AlreadyRunning(pid_file, running))
     node = root.node_name(anew=takeover is None and former is None)
     try:
         prepare(root, takeover=takeover is not None)
@@ -126,14 +132,15 @@ def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
     tempfile.tempdir = str(root.run_dir)  # supervisor wants one, and on a read-only system nothing else is writable
     settings = read_settings(root, takeover=takeover is not None)
     # A mistake in apphbd.cf is better told here than by a dead apphbd.
-    has_watchdog = takeover is None and bool(read_apphbd_settings(root).watchdog_device)
+    watchdog = read_apphbd_settings(root).watchdog_device if takeover is None else ""
     configuration = _read_stanzas(root, foreground=foreground, takeover=takeover is not None)
     if takeover is None and former is None:
         (root.run_dir / STOP_ASKED).unlink(missing_ok=True)
-        if _is_refused(root, has_watchdog=has_watchdog):
+        if pidfile.holder(root.run_dir / "rmd.pid") is None:
+            refuse_shared_watchdog(root, watchdog)
+        if _is_refused(root, has_watchdog=bool(watchdog)):
             return EXIT_CONFIG
     lock = PidFile(root.run_dir / "rmd.pid", wait_ms=TAKEOVER_WAIT_MS if takeover else 0)
-    systemd = Systemd(os.environ)
     if takeover is None and former is None:
         os.environ[PAIR_VARIABLE] = uuid.uuid4().hex
     if foreground:
@@ -261,8 +268,11 @@ def _serve(
     if ended == "stopped":
         for name in (STOP_ASKED, NAME_IN_USE):
             (root.run_dir / name).unlink(missing_ok=True)
+    notice = stop_notice.load(root) if ended == "stopped" else None
+    if notice is not None:
+        announce(root, notice, options.logger.critical if notice.is_certain else options.logger.warn)
     if supervisor.failure and ready_pipe is not None:
-        _say(ready_pipe, f"rmd: {supervisor.failure}")
+        _say(ready_pipe, f"rmd: {supervisor.failure}" + (f"\nrmd: {notice.text}" if notice else ""))
     options.close_logger()
     if ended == "reload":
         handover.execute_anew(root, supervisor.hand_over(lock.fileno()))
@@ -285,41 +295,17 @@ def _say(pipe: int, text: str) -> None:
 
 def _stop(root: Root) -> int:
     """Waits for the node's end, however long the resources take to stop, and whoever is rmd meanwhile."""
-    pid = pidfile.holder(root.run_dir / "rmd.pid")
+    pid = running_rmd(root)
     if pid is None:
         print("rmd: not running", file=sys.stderr)
         return 0
-    is_asked = root.run_dir / STOP_ASKED
-    if not is_asked.exists():  # said twice it is not done in good order
-        os.kill(pid, signal.SIGTERM)
-    while pid is not None:
-        _await_end(pid)
-        pid = _successor(root) if is_asked.exists() else None
-    if is_asked.exists():
+    has_stopped = stop_and_wait(root, pid)
+    if (notice := stop_notice.load(root)) is not None:
+        print(f"rmd: {notice.text}", file=sys.stderr)
+    if not has_stopped:
         print("rmd has died while it stopped the node: see its log", file=sys.stderr)
         return EXIT_FAILED
     return 0
-
-
-def _await_end(pid: int) -> None:
-    try:
-        life = system_calls.pidfd_open(pid)
-    except ProcessLookupError:
-        return
-    poll = select.poll()
-    poll.register(life, select.POLLIN)
-    poll.poll()
-    os.close(life)
-
-
-def _successor(root: Root) -> int | None:
-    """The rmd that apphbd makes of itself when one has died."""
-    deadline = time.monotonic() + TAKEOVER_WAIT_MS / 1000
-    while time.monotonic() < deadline:
-        if (pid := pidfile.holder(root.run_dir / "rmd.pid")) is not None:
-            return pid
-        time.sleep(0.05)
-    return None
 
 
 def _reload(root: Root) -> int:

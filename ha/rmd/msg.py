@@ -50,6 +50,8 @@ class WatchdogArmed(Message, frozen=True, kw_only=True):
 
     timeout_ms: int
     leased: bool = False
+    stops_on_close: bool = False
+    """Killing apphbd would stop the watchdog, so peers must not rely on it."""
 
 
 class LeaseKept(Message, frozen=True, kw_only=True):

@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from ha.apphbd.core import MAX_SHORT_LIVES
+from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.apphbd.msg import Clients, GetClients
 from ha.ipc.client import Connection
 from ha.rmd.msg import ResetNode
@@ -174,7 +175,7 @@ def test_the_fake_watchdog_is_petted_and_disarmed_by_an_orderly_stop_only() -> N
 def test_the_device_is_given_the_configured_times_and_its_boot_status_is_reported() -> None:
     configured = "watchdog_device /dev/null\nwatchdog_timeout_ms 15000\nwatchdog_pretimeout_ms 5000\n"
     stanzas = {"apphbd": {"command": "tests.real.workers:apphbd_after_a_reset"}}
-    with Node(stanzas, files={"apphbd.cf": configured}).start() as node:
+    with Node(stanzas, files={"apphbd.cf": configured}, environment={"HA_WATCHDOG": "/dev/null"}).start() as node:
         reported = "warning: watchdog /dev/null on the machine's last reset: a watchdog had reset it"
         wait_for(lambda: reported in node.log("apphbd"), "the boot status is reported")
         wait_for(lambda: "driver: timeout 15 s\ndriver: pre-timeout 5 s\n" in node.log("apphbd"), "both times are set")
@@ -314,6 +315,7 @@ def test_no_reload_leaves_a_running_watchdog_without_pets(tmp_path: Path) -> Non
     device.touch()
     with Node({"one": BEATING}, files={"apphbd.cf": f"watchdog_device {device}\n"}) as node:
         node.environment.pop("HA_WATCHDOG", None)
+        node.root.path(PLAYGROUND_MARKER).touch()
         node.start()
         assert node.run("--check").returncode == 0
         rmd, apphbd = node.rmd_pid, node.pid("apphbd")

@@ -13,7 +13,7 @@ import sys
 
 from ha.apphbd import daemon
 from ha.apphbd.io.loop import boot_time_ms
-from ha.apphbd.io.watchdog import WDIOC_GETBOOTSTATUS, WDIOC_SETPRETIMEOUT, WDIOC_SETTIMEOUT
+from ha.apphbd.io.watchdog import WDIOC_GETBOOTSTATUS, WDIOC_GETSUPPORT, WDIOC_SETPRETIMEOUT, WDIOC_SETTIMEOUT
 from ha.apphbd.msg import BEATS_VARIABLE, Beat, Goodbye
 from ha.ipc import codec
 from ha.ipc.frames import FrameReader, frame
@@ -153,6 +153,16 @@ def misconfigured(root: Root) -> int:
     """Cannot obey its configuration."""
     print("test.cf:1: this is a mistake", file=sys.stderr)
     return 78
+
+
+def apphbd_without_magic_close(root: Root) -> int:
+    """The real apphbd, on a driver with a fixed timeout of 30 s that stops when it is closed."""
+
+    def driver(descriptor: int, request: int, argument: bytes) -> bytes:
+        return struct.pack("=II32s", 0x8000, 0, b"plain") if request == WDIOC_GETSUPPORT else struct.pack("i", 30)
+
+    fcntl.ioctl = driver  # type: ignore[assignment]
+    return daemon.main(root)
 
 
 def apphbd_after_a_reset(root: Root) -> int:

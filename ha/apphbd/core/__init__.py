@@ -95,13 +95,14 @@ RMD_START_MS = 8_000
 class Apphbd:
     def __init__(
         self, *, rmd_pid: int | None, watchdog_interval_ms: int | None, watchdog_timeout_ms: int, short_lives: int,
-        lease_until: Instant | None, failure: ClientEvent | None,
+        lease_until: Instant | None, failure: ClientEvent | None, watchdog_stops_on_close: bool = False,
     ) -> None:  # fmt: skip
         """See `build`."""
         self._rmd_pid = rmd_pid
         self._short_lives = short_lives
         self._started: Instant = 0
         self._watchdog_interval_ms = watchdog_interval_ms
+        self._watchdog_stops_on_close = watchdog_stops_on_close
         self._lease = LeaseWatch(lease_until, watchdog_timeout_ms)
         self._clients: dict[Key, Watched] = {}
         self._applications = Applications(self._clients)
@@ -204,7 +205,8 @@ class Apphbd:
             self._pet(now, effects)
             self._arm_lease(now, effects)
             if self._rmd_pid is not None and self._lease.timeout_ms:
-                effects.append(Send(RMD, Watchdog(timeout_ms=self._lease.timeout_ms)))
+                armed = Watchdog(timeout_ms=self._lease.timeout_ms, stops_on_close=self._watchdog_stops_on_close)
+                effects.append(Send(RMD, armed))
         if self._failure is not None:
             label = f"{self._failure.module} (pid {self._failure.pid})"
             effects.append(Note("critical", f"{label} failed under a former apphbd: the node's reset is still due"))
@@ -505,6 +507,7 @@ class Apphbd:
 def build(
     *, rmd_pid: int | None = None, watchdog_interval_ms: int | None = None, watchdog_timeout_ms: int = 0,
     short_lives: int = 0, lease_until: Instant | None = None, failure: ClientEvent | None = None,
+    watchdog_stops_on_close: bool = False,
 ) -> Machine:  # fmt: skip
     """`rmd_pid` is None when apphbd runs alone, `watchdog_interval_ms` is None without a watchdog device, whose timeout
     may be unknown (0: then no lease is ever given); `short_lives` counts the rmds before this one that apphbds had to
@@ -513,4 +516,5 @@ def build(
     return Apphbd(
         rmd_pid=rmd_pid, watchdog_interval_ms=watchdog_interval_ms, watchdog_timeout_ms=watchdog_timeout_ms,
         short_lives=short_lives, lease_until=lease_until, failure=failure,
+        watchdog_stops_on_close=watchdog_stops_on_close,
     )  # fmt: skip

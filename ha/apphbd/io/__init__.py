@@ -15,5 +15,7 @@ links     a listening stream socket for workers and programs (rmd uses it too)
 stderr    standard error, without ever waiting for it (rmd uses it too)
 rmd       the other half of the root pair: its channel, its life, its replacement
 watchdog  the kernel's watchdog device
+sysfs     facts about a watchdog that need no open device
+stop_notice  the announcement of a reset after apphbd's exit (rmd reads it)
 realtime  scheduling and locked memory
 """

@@ -9,6 +9,7 @@ import msgspec
 
 from ha import whole_file
 from ha.apphbd.model import Settings
+from ha.apphbd.model.driver import Driver
 from ha.root import Root
 
 FILE = "apphbd.json"
@@ -20,6 +21,8 @@ class InForce(msgspec.Struct, frozen=True):
 
     pair: str
     settings: Settings
+    driver: Driver | None = None
+    """Of the open watchdog, for `ha config check`."""
 
 
 _decoder = msgspec.json.Decoder(InForce)

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The kernel's watchdog device; a plain file serves as a fake.
+"""The kernel's watchdog device. In tests and playgrounds a plain file serves as a fake.
 
-Source: Linux Documentation/watchdog/watchdog-api.rst and include/uapi/linux/watchdog.h: opening starts it, any write
-pets it, closing stops it only after the magic character 'V'. A device may know more than that, or not: each question it
-does not answer is left out.
+Opening starts the watchdog and any write pets it. `ha.apphbd.model.driver` has the rules for drivers that differ.
+Source: Linux Documentation/watchdog/watchdog-api.rst, include/uapi/linux/watchdog.h, and asm/ioctl.h per architecture.
 """
 
 from __future__ import annotations
@@ -13,14 +12,36 @@ import fcntl
 import os
 import stat
 import struct
+from pathlib import Path
 
-WDIOC_GETSUPPORT = 0x80285700
-WDIOC_GETBOOTSTATUS = 0x80045702
-WDIOC_SETTIMEOUT = 0xC0045706
-WDIOC_GETTIMEOUT = 0x80045707
-WDIOC_SETPRETIMEOUT = 0xC0045708
+from msgspec.structs import replace
+
+from ha.apphbd.io import sysfs
+from ha.apphbd.model import Settings
+from ha.apphbd.model.driver import (
+    WDIOF_MAGICCLOSE,
+    WDIOF_SETTIMEOUT,
+    Driver,
+    nearest_timeout_ms,
+    pretimeout_to_set_ms,
+    refusal,
+)
+
 _INT = struct.Struct("i")
 _SUPPORT = struct.Struct("=II32s")
+
+
+def read_request(number: int, size: int, machine: str) -> int:
+    """Return _IOR('W', number, size) for an architecture as uname names it. _IOWR is the same on all of them."""
+    is_generic = not machine.startswith(("ppc", "mips", "sparc", "alpha", "parisc"))
+    return (0x80000000 if is_generic else 0x40000000) | size << 16 | ord("W") << 8 | number
+
+
+WDIOC_GETSUPPORT = read_request(0, _SUPPORT.size, os.uname().machine)
+WDIOC_GETBOOTSTATUS = read_request(2, _INT.size, os.uname().machine)
+WDIOC_GETTIMEOUT = read_request(7, _INT.size, os.uname().machine)
+WDIOC_SETTIMEOUT = 0xC0045706
+WDIOC_SETPRETIMEOUT = 0xC0045708
 BOOT_REASONS = {
     0x01: "overheated", 0x02: "a fan failed", 0x04: "external relay 1", 0x08: "external relay 2",
     0x10: "power was bad", 0x20: "a watchdog had reset it", 0x40: "power was over the limit",
@@ -28,6 +49,11 @@ BOOT_REASONS = {
 """Bits of the boot status."""
 KEEPALIVE = b"1"
 MAGIC_CLOSE = b"V"
+
+ONE_OWNER = (
+    "only one process can own a watchdog; stop the other one (for systemd, unset RuntimeWatchdogSec), "
+    "or remove the watchdog from this node's configuration"
+)
 
 MAX_DESCRIPTORS = 256
 """Looked at in each process when the holder of a busy device is searched."""
@@ -38,31 +64,52 @@ class WatchdogError(OSError):
 
 
 class Watchdog:
-    def __init__(self, device: str, timeout_ms: int, pretimeout_ms: int = 0) -> None:
-        """Opens (and so starts) the device. `timeout_ms` 0 leaves the device's own; with `pretimeout_ms` the kernel
-        acts that long before the reset, as its pre-timeout governor says (panic: a crash dump). Raises WatchdogError.
-        """
+    def __init__(self, settings: Settings, *, fakes_allowed: bool = False) -> None:
+        """Open and so start the configured device. Raises WatchdogError, but only if it was not started."""
+        self.device = device = settings.watchdog_device
+        self.is_disarmed = False
         try:
+            status = os.stat(device)
+            if reason := refusal(device, sysfs.kind_of(status), fakes_allowed=fakes_allowed):
+                raise WatchdogError(reason)
             self._descriptor = os.open(device, os.O_WRONLY | os.O_CLOEXEC)
+        except WatchdogError:
+            raise
         except OSError as error:
-            holders = _holders(device) if error.errno == errno.EBUSY else ""
-            raise WatchdogError(f"watchdog {device}: {error.strerror}{holders}") from error
-        self.device = device
-        # A file as a fake has nothing to set.
-        self._is_real = stat.S_ISCHR(os.fstat(self._descriptor).st_mode)
-        self._wanted_ms = timeout_ms
-        self._set(WDIOC_SETTIMEOUT, "timeout", timeout_ms)
-        self._set(WDIOC_SETPRETIMEOUT, "pre-timeout", pretimeout_ms)
+            busy = f"{_holders(device)}: {ONE_OWNER}" if error.errno == errno.EBUSY else ""
+            raise WatchdogError(f"watchdog {device}: {error.strerror}{busy}") from error
+        if stat.S_ISREG(status.st_mode):
+            self.driver = _fake_driver(settings)
+        else:
+            self.driver = self._configure(settings, sysfs.read_driver(status))
 
-    def _set(self, request: int, what: str, length_ms: int) -> None:
-        if not length_ms or not self._is_real:
-            return
-        seconds = -(-length_ms // 1000)
+    def _configure(self, settings: Settings, driver: Driver) -> Driver:
+        """Set the times as far as the driver accepts them, and return what is in effect."""
+        wanted_ms = settings.watchdog_timeout_ms
+        rejected = bool(wanted_ms) and not self._set(WDIOC_SETTIMEOUT, wanted_ms)
+        if rejected and (nearest_ms := nearest_timeout_ms(wanted_ms, driver)) != wanted_ms:
+            self._set(WDIOC_SETTIMEOUT, nearest_ms)  # the result is read back below
+        support, timeout = self._ask(WDIOC_GETSUPPORT, _SUPPORT.size), self._ask(WDIOC_GETTIMEOUT, _INT.size)
+        timeout_ms = max(0, _INT.unpack(timeout)[0]) * 1000 if timeout else 0
+        driver = replace(
+            driver,
+            options=_SUPPORT.unpack(support)[0] if support else driver.options,
+            timeout_ms=timeout_ms,
+            timeout_rejected=rejected and timeout_ms != _seconds(wanted_ms) * 1000,
+            is_open=True,
+        )
+        pretimeout_ms = pretimeout_to_set_ms(settings, driver)
+        if pretimeout_ms and self._set(WDIOC_SETPRETIMEOUT, pretimeout_ms):
+            return replace(driver, pretimeout_ms=_seconds(pretimeout_ms) * 1000)
+        return driver
+
+    def _set(self, request: int, length_ms: int) -> bool:
+        """Return False if the driver rejects the value."""
         try:
-            fcntl.ioctl(self._descriptor, request, _INT.pack(seconds))
-        except OSError as error:
-            self.close()
-            raise WatchdogError(f"watchdog {self.device}: no {what} of {seconds} s: {error.strerror}") from error
+            fcntl.ioctl(self._descriptor, request, _INT.pack(_seconds(length_ms)))
+        except OSError:
+            return False
+        return True
 
     def _ask(self, request: int, size: int) -> bytes | None:
         """None when the device does not know."""
@@ -78,13 +125,6 @@ class Watchdog:
         seconds = f", timeout {_INT.unpack(timeout)[0]} s" if timeout else ""
         return f"watchdog {self.device} ({name}{seconds})"
 
-    def timeout_ms(self) -> int:
-        """What the device itself says; of a file, what was configured. 0: nobody knows."""
-        if not self._is_real:
-            return self._wanted_ms
-        timeout = self._ask(WDIOC_GETTIMEOUT, _INT.size)
-        return int(_INT.unpack(timeout)[0]) * 1000 if timeout else 0
-
     def boot_reasons(self) -> list[str]:
         """Why the machine was reset last, as far as the device knows; empty after an ordinary boot."""
         status = self._ask(WDIOC_GETBOOTSTATUS, _INT.size)
@@ -95,22 +135,46 @@ class Watchdog:
         os.write(self._descriptor, KEEPALIVE)
 
     def close(self) -> None:
-        """In good order: the node is not reset."""
+        """Stop the watchdog, if its driver allows that."""
         os.write(self._descriptor, MAGIC_CLOSE)
         os.close(self._descriptor)
+        self.is_disarmed = True
+
+
+def _seconds(length_ms: int) -> int:
+    return -(-length_ms // 1000)
+
+
+def _fake_driver(settings: Settings) -> Driver:
+    """Return the driver that a plain file stands for: one that accepts all settings."""
+    return Driver(
+        nowayout=False,
+        options=WDIOF_SETTIMEOUT | WDIOF_MAGICCLOSE,
+        timeout_ms=settings.watchdog_timeout_ms,
+        pretimeout_ms=settings.watchdog_pretimeout_ms,
+        is_open=True,
+    )
 
 
 def _holders(device: str) -> str:
     """Who has the device open, as far as /proc lets us see: " (held by wd_keepalive, pid 212)"."""
-    found = []
+    found, wanted = [], sysfs.folder_of(os.stat(device))
     for entry in os.listdir("/proc"):
         if not entry.isdigit():
             continue
         try:
             links = os.listdir(f"/proc/{entry}/fd")[:MAX_DESCRIPTORS]
-            if any(os.readlink(f"/proc/{entry}/fd/{link}") == device for link in links):
+            if any(_device_folder(f"/proc/{entry}/fd/{link}") == wanted for link in links):
                 with open(f"/proc/{entry}/comm", encoding="utf-8", errors="replace") as comm:
                     found.append(f"{comm.read().strip()}, pid {entry}")
         except OSError:
             continue  # it ended meanwhile, or is not ours to look into
     return f" (held by {'; '.join(found)})" if found else ""
+
+
+def _device_folder(descriptor_link: str) -> Path | None:
+    """Identify an open device whatever its name. Other files are not examined: their file system may hang."""
+    if not os.readlink(descriptor_link).startswith("/dev/"):
+        return None
+    status = os.stat(descriptor_link)
+    return sysfs.folder_of(status) if stat.S_ISCHR(status.st_mode) else None

@@ -17,6 +17,9 @@ from ha.directives import ConfigError, absolute_path, boolean, directives, milli
 UNUSED_DIRECTIVES = frozenset({"debug_level", "debugfile", "logfile", "notify_plugin"})
 """Known to Heartbeat, without effect here: logd writes the logs, rmd takes the notifications."""
 
+PLAYGROUND_MARKER = "/.playground"
+"""A file at the top of a node's own root directory: the node belongs to a playground or a test."""
+
 
 class Settings(Struct, frozen=True):
     realtime: bool = True
@@ -27,18 +30,6 @@ class Settings(Struct, frozen=True):
     watchdog_pretimeout_ms: int = 0
     """The kernel is warned so long before the reset; 0: it is not."""
     warnings: tuple[str, ...] = ()
-
-    def __post_init__(self) -> None:
-        if self.watchdog_timeout_ms and self.watchdog_timeout_ms < 2 * self.watchdog_interval_ms:
-            raise ConfigError(
-                f"watchdog_timeout_ms {self.watchdog_timeout_ms} is less than twice watchdog_interval_ms "
-                f"{self.watchdog_interval_ms}: one late beat would reset the node"
-            )
-        if 0 < self.watchdog_timeout_ms <= self.watchdog_pretimeout_ms:
-            raise ConfigError(
-                f"watchdog_pretimeout_ms {self.watchdog_pretimeout_ms} is not less than watchdog_timeout_ms "
-                f"{self.watchdog_timeout_ms}: it counts back from the reset"
-            )
 
 
 def read_apphbd_cf(text: str, source: str) -> Settings:
@@ -62,7 +53,23 @@ def read_apphbd_cf(text: str, source: str) -> Settings:
                 settings = replace(settings, warnings=(*settings.warnings, warning))
             case name:
                 raise ConfigError(f"{directive.where}: {name!r} is no directive of apphbd.cf")
+    _check_times(settings)
     return settings
+
+
+def _check_times(settings: Settings) -> None:
+    """Compare the times with each other. Call it after the last line, so that the order of lines does not matter."""
+    timeout_ms = settings.watchdog_timeout_ms
+    if 0 < timeout_ms < 2 * settings.watchdog_interval_ms:
+        raise ConfigError(
+            f"watchdog_timeout_ms {timeout_ms} is less than twice watchdog_interval_ms "
+            f"{settings.watchdog_interval_ms}: one late beat would reset the node"
+        )
+    if 0 < timeout_ms <= settings.watchdog_pretimeout_ms:
+        raise ConfigError(
+            f"watchdog_pretimeout_ms {settings.watchdog_pretimeout_ms} is not less than watchdog_timeout_ms "
+            f"{timeout_ms}: it counts back from the reset"
+        )
 
 
 def watchdog_of_ha_cf(text: str, source: str) -> str:

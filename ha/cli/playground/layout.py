@@ -12,6 +12,7 @@ from typing import Literal
 import msgspec
 from msgspec.structs import asdict
 
+from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.cib.language.node_names import node_key
 from ha.cli.keys import new_keys
 from ha.heartbeat.model.authkeys import render
@@ -137,6 +138,7 @@ def _write_node(layout: Layout, node: str, keys: str) -> None:
     root.config_dir.mkdir(parents=True)
     for folder in (root.run_dir, root.state_dir, root.log_dir):
         folder.mkdir(parents=True)
+    root.path(PLAYGROUND_MARKER).touch()
     (root.config_dir / "nodeinfo").write_text(node + "\n")
     lines = [
         "# A node of a playground: its packets go through the playground's switch.",

@@ -5,9 +5,9 @@ It may while it is a member of a quorate view that ccm stands by, or while the L
 Each renewal is good for LEASE_MS; who is silent (a dead crmd, a ccm in doubt, an LRM that hangs) renews nothing. A node
 that has lost its quorum stops its resources; once that is done the lease is renewed, if the watchdog has not run down.
 
-Where peers would not wait long enough for this node's watchdog there is no lease: nobody may count on it then. They
-learn from stonithd that it is in force, once rmd has said so; and before it is given back on a node that runs on, they
-have to know that too.
+There is no lease if peers would not wait long enough for this node's watchdog, or if killing apphbd would stop it:
+nobody may count on it then. Peers learn from stonithd that it is in force, once rmd has said so; and before it is given
+back on a node that runs on, they have to know that too.
 """
 
 from __future__ import annotations
@@ -42,6 +42,7 @@ class WatchdogLease:
         self.context: Context = crmd.context
         self.option_ms: int | None = None
         self.watchdog_timeout_ms: int | None = None
+        self.watchdog_stops_on_close = False
         self.wanted = False
         self.view_is_fresh = False
         """ccm has spoken since it is linked: a restarted one may not know its view yet."""
@@ -60,6 +61,7 @@ class WatchdogLease:
 
     def watchdog_armed(self, message: WatchdogArmed) -> None:
         self.watchdog_timeout_ms = message.timeout_ms
+        self.watchdog_stops_on_close = message.stops_on_close
         self.in_force = self.in_force or message.leased
         if self.crmd.fsm.ended:
             if self.crmd.shutdown.nothing_runs:
@@ -120,14 +122,17 @@ class WatchdogLease:
         least_ms = least_wait_ms(
             settings.deadtime_ms, timeout_ms, settings.tie_breaker_wait_ms, settings.least_deadtime_ms
         )
-        complaint = (
-            ""
-            if wait_ms >= least_ms
-            else (
+        complaint = ""
+        if self.watchdog_stops_on_close:
+            complaint = (
+                "this node's watchdog lacks magic close, so it stops if apphbd is killed: no self-fencing; "
+                "use another watchdog or a fence device"
+            )
+        elif wait_ms < least_ms:
+            complaint = (
                 f"stonith-watchdog-timeout is {wait_ms} ms, and this node may live for {least_ms} ms after its peers "
                 f"have lost it (watchdog timeout {timeout_ms} ms): no self-fencing; set it to {least_ms} ms or more"
             )
-        )
         if complaint and complaint != self.complaint:
             self.context.note("error", complaint)
         self.complaint = complaint

@@ -179,7 +179,8 @@ class Guard:
                     self.supervisor.warn(text)
                 if message.name:
                     self.supervisor.recoveries.heard(message)
-            case Watchdog(timeout_ms=timeout_ms):
+            case Watchdog(timeout_ms=timeout_ms, stops_on_close=stops_on_close):
+                self.lease.watchdog_stops_on_close = stops_on_close
                 self.lease.watchdog_timeout_ms = timeout_ms
                 self.supervisor.watchdog_is_armed(timeout_ms)
             case LeaseLapsed(late_ms=late_ms):

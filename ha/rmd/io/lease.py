@@ -21,6 +21,7 @@ class LeaseKeeper:
         self.supervisor = supervisor
         self._guard = guard
         self.watchdog_timeout_ms = 0
+        self.watchdog_stops_on_close = False
         self.until: Instant | None = None
         self._complained = False
         try:

@@ -84,8 +84,11 @@ class Requests:
         self.supervisor.options.logger.info(text)
 
     def watchdog_is_armed(self, timeout_ms: int) -> None:
-        leased = self.supervisor.lease.until is not None
-        self._door.send(CRMD, WatchdogArmed(timeout_ms=timeout_ms, leased=leased))
+        lease = self.supervisor.lease
+        armed = WatchdogArmed(
+            timeout_ms=timeout_ms, leased=lease.until is not None, stops_on_close=lease.watchdog_stops_on_close
+        )
+        self._door.send(CRMD, armed)
 
     def linked(self, peer: Local | Client) -> None:
         if peer == CRMD and self.supervisor.lease.watchdog_timeout_ms:

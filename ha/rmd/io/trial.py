@@ -18,7 +18,7 @@ from functools import partial
 from pathlib import Path
 
 from ha import system_calls
-from ha.apphbd.daemon import check_device
+from ha.apphbd.daemon import check_device, check_watchdog
 from ha.apphbd.daemon import read_settings as read_apphbd_settings
 from ha.apphbd.io import in_force
 from ha.directives import ConfigError
@@ -46,8 +46,8 @@ def problems(root: Root, known: Iterable[str] = (), *, is_starting: bool = False
     """Return every reason why rmd or a worker could not start, each once and except those already `known`.
 
     This loads the code of all workers, so call it in a process that ends soon. A worker's module may have a function
-    `check(root)`, which reads its files as the worker does and raises ValueError. If the node `is_starting`, a
-    missing watchdog is left for apphbd to report.
+    `check(root)`, which reads its files as the worker does and raises ValueError. If the node `is_starting`, an
+    unusable watchdog is left for apphbd to report.
     """
     seen, found = set(map(_subject, known)), []
     for name, text in _failures(root, is_starting):
@@ -67,7 +67,7 @@ def _failures(root: Root, is_starting: bool) -> Iterator[tuple[str, str]]:
     """Yield (worker, or "" for rmd and apphbd; the error of its check)."""
     checks: list[tuple[str, Callable[[Root], object]]] = [("", read_settings), ("", _check_apphbd)]
     if not is_starting:
-        checks.append(("", _check_watchdog_exists))
+        checks.append(("", check_watchdog))
     try:
         checks += [(name, partial(_check_worker, function)) for name, function in _workers(root)]
     except (ConfigError, DirectoryError) as error:
@@ -83,13 +83,6 @@ def _check_apphbd(root: Root) -> None:
     settings = read_apphbd_settings(root)
     if (running := in_force.load(root)) is not None and holder(root.run_dir / "rmd.pid") is not None:
         check_device(running.settings, settings)
-
-
-def _check_watchdog_exists(root: Root) -> None:
-    """The device is not opened: that would arm it."""
-    device = read_apphbd_settings(root).watchdog_device
-    if device and (not os.path.exists(device) or os.path.isdir(device)):
-        raise ConfigError(f"watchdog {device}: no such device: load its driver, or remove it from the configuration")
 
 
 def _check_worker(function: WorkerFunction, root: Root) -> None:

@@ -40,6 +40,14 @@ def test_mistakes_are_named(text: str, mistake: str) -> None:
         read_apphbd_cf(text, "apphbd.cf")
 
 
+@pytest.mark.parametrize("order", [1, -1])
+def test_times_are_compared_whatever_the_order_of_their_lines(order: int) -> None:
+    valid = "\n".join(["watchdog_timeout_ms 1500", "watchdog_interval_ms 200"][::order])
+    assert read_apphbd_cf(valid, "apphbd.cf") == Settings(watchdog_timeout_ms=1500, watchdog_interval_ms=200)
+    with pytest.raises(ConfigError, match="less than twice watchdog_interval_ms 5000"):
+        read_apphbd_cf("\n".join(["watchdog_timeout_ms 2000", "watchdog_interval_ms 5000"][::order]), "apphbd.cf")
+
+
 def test_the_watchdog_of_ha_cf() -> None:
     assert watchdog_of_ha_cf("node n1\nwatchdog /dev/watchdog1\n", "ha.cf") == "/dev/watchdog1"
     assert watchdog_of_ha_cf("node n1\n", "ha.cf") == ""

@@ -65,6 +65,19 @@ def test_there_is_none_where_peers_do_not_wait_long_enough(wait_ms: int) -> None
     assert ("set it to 16000 ms or more" in notes(effects)) is (wait_ms > 0)
 
 
+@pytest.mark.parametrize("leased", [False, True])
+def test_peers_do_not_count_on_a_watchdog_that_a_killed_apphbd_would_stop(leased: bool) -> None:
+    """A lease from before an upgrade is renewed until the peers know, so that the upgrade resets nothing."""
+    machine = crmd()
+    view(machine, "n1", "n2")
+    take(machine, "rmd", WatchdogArmed(timeout_ms=TIMEOUT_MS, leased=leased, stops_on_close=True))
+    effects = take(machine, "stonithd", SelfFencingOption(wait_ms=-1))
+    assert told_peers(effects) == [0] and "lacks magic close" in notes(effects)
+    assert bool(leases(effects)) is leased
+    effects += [effect for _ in range(6) for effect in later(machine)]
+    assert sent(effects, ReleaseLease) and leases(later(machine)) == []
+
+
 def test_peers_count_on_it_once_rmd_would_not_forget_it() -> None:
     machine, effects = armed("n1", "n2")
     assert told_peers(effects) == [0]
