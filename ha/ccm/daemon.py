@@ -43,6 +43,6 @@ def main(root: Root) -> int:
     except ValueError as error:
         print(f"ccm: ha.cf: {error}", file=sys.stderr)
         return EXIT_CONFIG
-    adapters = [] if ha_cf.tie_breaker is None else for_tie_breaker(ha_cf.tie_breaker)
+    adapters = [] if ha_cf.tie_breaker is None else for_tie_breaker(root, ha_cf.tie_breaker)
     return run_worker("ccm", machine, root=root, adapters=adapters, beat=PROFILE_BEATS[ha_cf.profile],
                       settings=settings)  # fmt: skip

@@ -5,8 +5,8 @@ The coordinator of a half asks; the members take its word. Only a half whose mem
 (`base`, the latest that any of them held) may ask, and only when one of them has had the CIB of that view: who has just
 come back and is left alone again has not what was acknowledged without him.
 
-register  (a shared file, an object behind HTTP) holds the latest Grant and can be replaced by compare-and-swap. A half
-          reads it, and claims the instance that its next view will have if the grant there is no later than its base.
+register  (a shared folder, an object, an etcd key) holds the latest Grant and can be replaced by compare-and-swap. A
+          half reads it, and claims the instance of its next view if the grant there is no later than its base.
           Who claims second finds a grant later than its base: it is refused, for ever, until it has been in a view
           with the winners, because what was acknowledged meanwhile is with them alone. So a grant does not expire, and
           no clock decides anything.
@@ -37,13 +37,15 @@ from ha.ccm.core.context import Context
 from ha.ccm.model import register
 from ha.ccm.model.register import Contents, Failed, Grant, Outdated, ReadRegister, WriteRegister, Written
 from ha.ccm.msg import Change, Propose, Report, View, ViewId, lives
-from ha.machine import Execute
+from ha.machine import Execute, Level
 
 DEADLINE = "tie-breaker-deadline"
 """Timer: the half goes on without quorum when there is no answer by then."""
 RETRY = "tie-breaker-retry"
 """Timer: ask again who did not answer."""
 RETRY_MS = 500
+MAX_RETRY_MS = 4_000
+"""The pause doubles with each failure, up to this."""
 
 Kind: TypeAlias = Literal["register", "ping"]
 Status: TypeAlias = Literal["asking", "won", "lost", "silent"]
@@ -65,6 +67,13 @@ class Question(Struct):
     claim: Grant | None = None
     is_unbroken: bool = False
     is_ripe: bool = False
+    retry_ms: int = RETRY_MS
+    failure: str = ""
+    """The cause of the last failure, which has been logged."""
+    version: str | None = None
+    """The register's version that the last claim tried to replace."""
+    is_rejected: bool = False
+    """The last claim was Outdated, and the register has not been read since."""
 
 
 class TieBreaker:
@@ -167,7 +176,7 @@ class TieBreaker:
         elif timer == DEADLINE:
             question.status = "silent"
             text = f"no answer of the tie-breaker in {self.timeout_ms} ms: no quorum until it comes"
-            self.context.note("error", text)
+            self.context.note("error", f"{text} ({question.failure})" if question.failure else text)
         else:
             self._read()
 
@@ -196,26 +205,34 @@ class TieBreaker:
         match outcome:
             case Failed(reason):
                 question.claim = None
-                if question.status == "asking":
-                    self.context.note("warning", f"tie-breaker: {reason}")
-                self.context.arm(RETRY, RETRY_MS)
+                self._back_off(question, "warning", reason)
+            case Contents(version, _) if question.is_rejected and version == question.version:
+                question.is_rejected = False
+                self._back_off(question, "warning", "the server rejects the claim although nobody else has written")
             case Contents(version, data):
+                question.is_rejected = False
                 self._claim(question, base, version, data)
             case Written():
                 self._written(question)
             case Outdated():
-                question.claim = None
+                question.claim, question.is_rejected = None, True
                 self._read()
             case _:
                 raise AssertionError(f"no outcome of a register: {outcome!r}")
+
+    def _back_off(self, question: Question, level: Level, cause: str) -> None:
+        """Ask again after a growing pause. A cause is logged when it differs from the last one."""
+        if cause != question.failure:
+            self.context.note(level, f"tie-breaker: {cause}")
+        self.context.arm(RETRY, question.retry_ms)
+        question.failure, question.retry_ms = cause, min(2 * question.retry_ms, MAX_RETRY_MS)
 
     def _claim(self, question: Question, base: View, version: str, data: bytes) -> None:
         """The register is read: claim, unless a later grant stands there."""
         try:
             granted = register.decode(data) if version else None
         except register.GrantError as error:
-            self.context.note("error", f"tie-breaker: its record is none of ours: {error}")
-            self.context.arm(RETRY, RETRY_MS)
+            self._back_off(question, "error", f"its record is none of ours: {error}")
             return
         if granted is not None and not self._is_ours(granted):
             self._lose(f"its record is of a cluster of other nodes: {', '.join(granted.nodes)}")
@@ -236,6 +253,7 @@ class TieBreaker:
             life=self.context.state.life,
             members=question.lives,
         )
+        question.version = version
         self._execute(WriteRegister(version, register.encode(question.claim)))
 
     def _is_ours(self, granted: Grant) -> bool:

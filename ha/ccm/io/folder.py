@@ -14,9 +14,11 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import tempfile
 from pathlib import Path
 
+from ha.ccm.io.register import Ready, Register, at_once
 from ha.ccm.model.register import GRANT_LIMIT_BYTES, Contents, Failed, Outdated, ReadOutcome, WriteOutcome, Written
 
 MARK = "tie-breaker"
@@ -27,7 +29,7 @@ _GRANT = re.compile(r"grant\.(\d{1,15})", re.ASCII)
 READ_ATTEMPTS = 10
 
 
-class FolderRegister:
+class FolderRegister(Register):
     def __init__(self, folder: str) -> None:
         self._folder = Path(folder)
         self.name = f"lease in {folder}"
@@ -46,16 +48,19 @@ class FolderRegister:
                 continue  # swept away by writers who went on meanwhile
         raise OSError("the grants change faster than they can be read")
 
-    def write(self, version: str, data: bytes) -> WriteOutcome:
+    def write(self, version: str, data: bytes, ready: Ready = at_once) -> WriteOutcome:
         number = int(version or 0) + 1
         handle, name = tempfile.mkstemp(prefix="claim.", dir=self._folder)
         written = Path(name)
         try:
             self._put(handle, data)
+            ready()
             try:
                 os.link(written, self._path(number))
             except FileExistsError:
                 return Outdated()
+            except OSError as error:
+                return Failed(f"{self.name}: cannot create a hard link: {error.strerror}")
         finally:
             written.unlink(missing_ok=True)
         self._sync_folder()
@@ -66,12 +71,11 @@ class FolderRegister:
             self._path(old).unlink(missing_ok=True)
         return Written()
 
-    def trouble(self) -> str:
-        outcome = self.read()
-        if isinstance(outcome, Failed):
-            return outcome.reason
-        with tempfile.TemporaryFile(dir=self._folder):
-            return ""
+    def trial_writers(self, suffix: str, count: int) -> list[Register]:
+        return [_TrialFolder(str(self._folder / suffix))] * count
+
+    def remove(self) -> None:
+        shutil.rmtree(self._folder)
 
     def _path(self, number: int) -> Path:
         return self._folder / f"grant.{number}"
@@ -93,3 +97,12 @@ class FolderRegister:
             os.fsync(handle)
         finally:
             os.close(handle)
+
+
+class _TrialFolder(FolderRegister):
+    """A subfolder for a race, which is created and marked when it is read."""
+
+    def read(self) -> ReadOutcome:
+        self._folder.mkdir(exist_ok=True)
+        (self._folder / MARK).touch()
+        return super().read()

@@ -2,84 +2,78 @@
 """A register behind HTTP: one object, replaced by a conditional PUT.
 
 GET gives the object with its ETag, or 404 when there is none. PUT with `If-Match: ETAG` (`If-None-Match: *` when there
-was none) replaces it only if it is still that one, else the server answers 412, or 409 when two came at once. Object
-stores do so (Amazon S3 since 2024, MinIO, Ceph, Azure), and so do WebDAV servers.
+was none) replaces it only if it is unchanged, else the server answers 412, or 409 when two came at once. The RFC does
+not make the test and the write one atomic step, and Apache's WebDAV does not either: see `ha.ccm.io.race`.
 
 Source: RFC 9110, sections 8.8.3, 13.1.1 and 13.1.2. A weak ETag (W/...) does not name one content: it is refused.
 """
 
 from __future__ import annotations
 
-import http.client
-import ssl
-from urllib.parse import urlsplit
+import re
+from collections.abc import Callable
+from typing import TypeAlias
 
-from ha.ccm.model.register import (
-    GRANT_LIMIT_BYTES,
-    Contents,
-    Failed,
-    Outdated,
-    ReadOutcome,
-    WriteOutcome,
-    Written,
-)
+from ha.ccm.io.register import TRIAL_TIMEOUT_MS, Ready, Register, at_once
+from ha.ccm.io.transport import SYSTEM_TLS, Response, Tls, send
+from ha.ccm.model.register import Contents, Failed, Outdated, ReadOutcome, WriteOutcome, Written
 
 MAX_ETAG_LENGTH = 1000
 
+Signer: TypeAlias = Callable[[str, str, dict[str, str], bytes], dict[str, str]]
+"""Takes method, URL, headers and body, and returns the headers to send."""
 
-class HttpRegister:
-    def __init__(self, url: str, timeout_ms: int) -> None:
-        parts = urlsplit(url)
-        assert parts.hostname is not None
-        self.name = url
-        self._is_secure = parts.scheme == "https"
-        self._host, self._port = parts.hostname, parts.port
-        self._target = parts.path + (f"?{parts.query}" if parts.query else "")
-        self._timeout_s = timeout_ms / 1000
+_ERROR_CODE = re.compile(rb"<Code>([A-Za-z]{1,64})</Code>")
+
+
+class HttpRegister(Register):
+    def __init__(self, url: str, timeout_ms: int, tls: Tls = SYSTEM_TLS, sign: Signer | None = None) -> None:
+        self.name = url.partition("?")[0]
+        self._url = url
+        self._timeout_ms = timeout_ms
+        self._tls = tls
+        self._sign = sign
 
     def read(self) -> ReadOutcome:
-        status, etag, body = self._ask("GET", b"", {"Cache-Control": "no-cache"})
-        if status in (404, 410):
+        response = self._send("GET", {"Cache-Control": "no-cache"})
+        if response.status in (404, 410) and _error_code(response) not in ("NoSuchBucket", "ContainerNotFound"):
             return Contents("", b"")
-        if status != 200:
-            return Failed(f"GET {self.name} is answered {status}")
+        if response.status != 200:
+            return self._failed("GET", response)
+        etag = response.etag
         if not etag.startswith('"') or not etag.isascii() or not etag.isprintable() or len(etag) > MAX_ETAG_LENGTH:
             return Failed(f"GET {self.name} is answered without a strong ETag: no compare-and-swap is possible")
-        return Contents(etag, body)
+        return Contents(etag, response.body)
 
-    def write(self, version: str, data: bytes) -> WriteOutcome:
-        condition = {"If-Match": version} if version else {"If-None-Match": "*"}
-        status, _, _ = self._ask("PUT", data, {**condition, "Content-Type": "application/json"})
-        if status in (200, 201, 204):
+    def write(self, version: str, data: bytes, ready: Ready = at_once) -> WriteOutcome:
+        headers = {"If-Match": version} if version else {"If-None-Match": "*"}
+        headers["Content-Type"] = "application/json"
+        if self._sign is None:
+            headers["x-ms-blob-type"] = "BlockBlob"  # Azure requires it; other servers ignore it
+        response = self._send("PUT", headers, data, ready)
+        if response.status in (200, 201, 204):
             return Written()
-        if status in (409, 412):
+        if response.status in (409, 412):
             return Outdated()
-        return Failed(f"PUT {self.name} is answered {status}")
+        return self._failed("PUT", response)
 
-    def trouble(self) -> str:
-        """A server that heeds no conditions would grant both halves: it is offered what it has, for an ETag that was
-        never given."""
-        found = self.read()
-        if isinstance(found, Failed):
-            return found.reason
-        status, _, _ = self._ask("PUT", found.data, {"If-Match": '"no such version"'})
-        if status in (404, 409, 412):
-            return ""
-        return f"PUT {self.name} with an If-Match that cannot be met is answered {status}: both halves could be granted"
+    def trial_writers(self, suffix: str, count: int) -> list[Register]:
+        url = self.name + suffix + self._url.removeprefix(self.name)
+        return [HttpRegister(url, max(self._timeout_ms, TRIAL_TIMEOUT_MS), self._tls, self._sign)] * count
 
-    def _ask(self, method: str, body: bytes, headers: dict[str, str]) -> tuple[int, str, bytes]:
-        """(status, ETag or "", body up to the limit). Raises OSError."""
-        connection: http.client.HTTPConnection
-        if self._is_secure:
-            context = ssl.create_default_context()
-            connection = http.client.HTTPSConnection(self._host, self._port, timeout=self._timeout_s, context=context)
-        else:
-            connection = http.client.HTTPConnection(self._host, self._port, timeout=self._timeout_s)
-        try:
-            connection.request(method, self._target, body=body if method == "PUT" else None, headers=headers)
-            answer = connection.getresponse()
-            return answer.status, answer.getheader("ETag") or "", answer.read(GRANT_LIMIT_BYTES + 1)
-        except (http.client.HTTPException, ValueError) as error:  # a host's name may be one that cannot be asked for
-            raise OSError(f"no HTTP answer: {type(error).__name__} {error}".rstrip()) from error
-        finally:
-            connection.close()
+    def remove(self) -> None:
+        self._send("DELETE", {})
+
+    def _send(self, method: str, headers: dict[str, str], body: bytes = b"", ready: Ready = at_once) -> Response:
+        if self._sign is not None:
+            headers = self._sign(method, self._url, headers, body)
+        return send(method, self._url, headers, body, tls=self._tls, timeout_ms=self._timeout_ms, ready=ready)
+
+    def _failed(self, method: str, response: Response) -> Failed:
+        return Failed(f"{method} {self.name} is answered {response.status} {_error_code(response)}".rstrip())
+
+
+def _error_code(response: Response) -> str:
+    """Return an object store's error code. The rest of the body is never shown: it may repeat the signature."""
+    found = _ERROR_CODE.search(response.body)
+    return found[1].decode() if found else ""

@@ -1,65 +1,51 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Carries ReadRegister and WriteRegister out, each in a thread of its own.
-
-The thread is a daemon and no pool's: a file server that hangs in the kernel holds neither the loop, nor the durable
-record (which the shell's own threads write), nor the end of the worker. ccm asks one thing at a time.
-"""
+"""The interface of a tie-breaker's register, which a folder, an HTTP object, S3 and etcd implement."""
 
 from __future__ import annotations
 
-import threading
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Callable
+from typing import Protocol, TypeAlias, TypeVar
 
-from ha.ccm.model.register import Failed, ReadOutcome, ReadRegister, WriteOutcome, WriteRegister
-from ha.machine import Finished
+from ha.ccm.model.register import Failed, ReadOutcome, WriteOutcome
 
-if TYPE_CHECKING:
-    from ha.shell import Loop
+TRIAL_TIMEOUT_MS = 10_000
+"""The least timeout of requests to a trial key. Some servers make the losers of a race wait for seconds."""
+
+Ready: TypeAlias = Callable[[], None]
+"""Called when a write is prepared, just before its decisive step. Racing writers wait for each other in it."""
+
+T = TypeVar("T")
+
+
+def at_once() -> None:
+    """The `Ready` of a writer that waits for nobody."""
 
 
 class Register(Protocol):
     """Blocking calls. They raise OSError for whatever the device or the network does."""
 
     name: str
+    """Identifies the register in messages and in the stored proof. It contains no secret."""
 
     def read(self) -> ReadOutcome: ...
-    def write(self, version: str, data: bytes) -> WriteOutcome: ...
+    def write(self, version: str, data: bytes, ready: Ready = at_once) -> WriteOutcome: ...
+
+    def trial_writers(self, suffix: str, count: int) -> list[Register]:
+        """Return at least `count` clients of one other register on the same server, named by `suffix`."""
+
+    def remove(self) -> None:
+        """Delete a trial register, if the server permits it."""
 
     def trouble(self) -> str:
-        """What would keep it from deciding, looked for before any need; "" for nothing."""
+        """Return what would keep the register from deciding safely; empty for nothing."""
+        from ha.ccm.io.race import Race
+
+        return Race(self).run().trouble
 
 
-def _break(error: BaseException) -> None:
-    """A broken invariant ends the worker, in the loop's own thread."""
-    raise error
-
-
-class RegisterAdapter:
-    requests: tuple[type, ...] = (ReadRegister, WriteRegister)
-
-    def __init__(self, register: Register) -> None:
-        self._register = register
-
-    def open(self, loop: Loop) -> None:
-        self._loop = loop
-
-    def close(self) -> None:
-        """What is under way is nobody's any more: the register itself says what came of it."""
-
-    def execute(self, operation: str, request: object) -> None:
-        assert isinstance(request, (ReadRegister, WriteRegister))
-        threading.Thread(target=self._run, args=(operation, request), name="tie-breaker", daemon=True).start()
-
-    def _run(self, operation: str, request: ReadRegister | WriteRegister) -> None:
-        outcome: ReadOutcome | WriteOutcome
-        try:
-            if isinstance(request, ReadRegister):
-                outcome = self._register.read()
-            else:
-                outcome = self._register.write(request.version, request.data)
-        except OSError as error:
-            outcome = Failed(f"{self._register.name}: {error.strerror or error}")
-        except BaseException as error:
-            self._loop.call_threadsafe(lambda error=error: _break(error))  # type: ignore[misc]
-            return
-        self._loop.post_threadsafe(Finished(operation, outcome))
+def attempt(register: Register, call: Callable[[], T]) -> T | Failed:
+    """Return the result of a call to `register`, or its OSError as Failed."""
+    try:
+        return call()
+    except OSError as error:
+        return Failed(f"{register.name}: {error.strerror or error}")

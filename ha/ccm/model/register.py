@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The register of a tie-breaker: one record outside the cluster, read whole, and replaced only by who has read it.
 
-A file in a shared folder and an object behind HTTP serve as one; `ha.ccm.core.tie_breaker` says what is written.
+A shared folder, an HTTP or S3 object and an etcd key serve as one; `ha.ccm.core.tie_breaker` says what is written.
 """
 
 from __future__ import annotations

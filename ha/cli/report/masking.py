@@ -17,6 +17,7 @@ from lxml.etree import _Element as Element
 from ha.cib.language.parse import parse_own
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.saved_xml import to_utf8
+from ha.heartbeat.model.tie_breaker import OPTIONS
 
 MASK = "******"
 SECRET_NAME = re.compile(
@@ -25,7 +26,7 @@ SECRET_NAME = re.compile(
     re.IGNORECASE,
 )
 ADDRESS = re.compile(r"[0-9.]+|[0-9a-fA-F:]*:[0-9a-fA-F:]*")
-URL = re.compile(r"https?://(?:(?P<user>[^/\s@]+)@)?[^\s?]*(?:\?(?P<query>\S+))?")
+URL = re.compile(r"https?://(?:(?P<user>[^/\s@]+)@)?(?:(?!https?://)[^\s?])*(?:\?(?P<query>\S+))?")
 DEVICE = re.compile(r"(?P<head>[#\s]*stonith_host\s+\S+\s+\S+)(?P<given>.*)", re.IGNORECASE)
 ASSIGNMENT = re.compile(r"""\b(?P<name>\w+) *= *(?=(?P<value>"[^"\n]*"|'[^'\n]*'|[^\s,]+))""")
 LEAST_SECRET_LENGTH = 4
@@ -114,9 +115,21 @@ def masked_ha_cf(ha_cf: str) -> tuple[str, set[str]]:
             if "#" not in device["head"]:  # a comment may be prose: its words are not looked for elsewhere
                 secrets |= {word for word in given if not ADDRESS.fullmatch(word) and word.lower() not in nodes}
             line = " ".join([device["head"], *(MASK for _ in given)])
-        secrets |= _in_urls(line)
+        secrets |= _in_urls(line) | _misplaced_credentials(line)
         lines.append(line)
     return mask_text("\n".join(lines) + "\n", secrets), secrets
+
+
+def _misplaced_credentials(line: str) -> set[str]:
+    """Return the values of a tie_breaker line's invalid options: `password=...` belongs in the credentials file."""
+    words = line.lstrip("# \t").split()
+    options = (word.partition("=") for word in words[2:] if words[0] == "tie_breaker" and "://" not in word)
+    valid = {name for names in OPTIONS.values() for name in names}
+    return {
+        value
+        for name, _, value in options
+        if value and (name.lower() not in valid or (name.lower() == "credentials" and not value.startswith("/")))
+    }
 
 
 def masked_keys(authkeys: str) -> tuple[str, set[str]]:

@@ -411,7 +411,7 @@ _BOOLEAN = _checked(parse_boolean)
 DIRECTIVES: dict[str, Directive] = {
     "node": Directive(_read_node, most=None),
     "node_weight": Directive(_read_node_weight, 2, 2, words="exact"),
-    "tie_breaker": Directive(_read_tie_breaker, 2, 3, once=True, words="exact"),
+    "tie_breaker": Directive(_read_tie_breaker, 2, None, once=True, words="exact"),
     "autojoin": Directive(_setting("autojoin", lambda word: _one_of(word, get_args(Autojoin)))),
     "profile": Directive(_setting("profile", lambda word: _one_of(word, get_args(Profile))), once=True, words="exact"),
     "keepalive": Directive(_time("keepalive_ms")),

@@ -7,7 +7,7 @@ Syntax and meaning are Heartbeat's. What is ours:
   explicit value always wins, wherever it stands.
 * initdead ends at once when every configured node has been heard.
 * Extra directives: `profile default|fast`, `node_weight NODE NUMBER` (its weight in the quorum, else 1),
-  `tie_breaker ping|lease|http TARGET [TIME]` (who decides between two halves of the cluster),
+  `tie_breaker KIND TARGET [TIME] [OPTION...]` (who decides between two halves of the cluster),
   `detector fixed|adaptive [TIME]` (whether every node is given deadtime, or less where its packets come regularly),
   `unfenced_takeover TIME` (without a CRM: start what a lost node held after that time, though nothing has fenced it),
   `bindaddr ADDRESS[:PORT]` (where the media below it listen and send from),

@@ -16,33 +16,58 @@ from ha.ccm.io.folder import MARK
 from ha.ccm.io.register import Register
 from ha.ccm.model.register import GRANT_LIMIT_BYTES, Contents, Failed, Outdated, Written
 
+CLAIM = "/bucket/grant"
+
 
 class Store(ThreadingHTTPServer):
-    """One object with conditional PUT. `etags` False: a server that gives none. `status`: it answers that always."""
+    """Objects with conditional PUT. `etags` False: a server that gives none. `status`: it answers that always.
+
+    `racy` names the conditions that it tests without a lock. `requests` are the method, path and headers of each.
+    """
 
     daemon_threads = True
+    request_queue_size = 64
 
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
-        self.lock = threading.Lock()
-        self.data: bytes | None = None
+        self.lock = threading.Condition()
+        self.objects: dict[str, bytes] = {}
         self.etags = True
         self.status = 0
+        self.put_status = 0
+        self.error_body = b""
         self.heeds_conditions = True
+        self.racy: tuple[str, ...] = ()
+        self.deletes = True
+        self.has_one_object = False
+        self.requests: list = []
 
     @property
     def url(self) -> str:
-        return f"http://127.0.0.1:{self.server_address[1]}/bucket/grant"
+        return f"http://127.0.0.1:{self.server_address[1]}{CLAIM}"
+
+    @property
+    def data(self) -> bytes | None:
+        return self.objects.get(CLAIM)
+
+    @data.setter
+    def data(self, data: bytes) -> None:
+        self.objects[CLAIM] = data
 
 
 class Handler(BaseHTTPRequestHandler):
     server: Store
 
+    @property
+    def _key(self) -> str:
+        return CLAIM if self.server.has_one_object else self.path.partition("?")[0]
+
     def _etag(self) -> str:
-        assert self.server.data is not None
-        return f'"{hashlib.sha256(self.server.data).hexdigest()}"'
+        return f'"{hashlib.sha256(self.server.objects[self._key]).hexdigest()}"'
 
     def _end(self, status: int, body: bytes = b"") -> None:
+        self.server.requests.append((self.command, self.path, self.headers))
+        body = body if status == 200 else self.server.error_body
         self.send_response(status)
         if status == 200 and self.server.etags:
             self.send_header("ETag", self._etag())
@@ -54,25 +79,33 @@ class Handler(BaseHTTPRequestHandler):
         with self.server.lock:
             if self.server.status:
                 self._end(self.server.status)
-            elif self.server.data is None:
+            elif self._key not in self.server.objects:
                 self._end(404)
             else:
-                self._end(200, self.server.data)
+                self._end(200, self.server.objects[self._key])
 
     def do_PUT(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"]))
         with self.server.lock:
-            exists = self.server.data is not None
-            matches = exists and self.headers.get("If-Match") == self._etag()
-            if self.server.status:
-                self._end(self.server.status)
-            elif (
-                not self.server.heeds_conditions or matches or (not exists and self.headers.get("If-None-Match") == "*")
-            ):
-                self.server.data = body
+            if self._key in self.server.objects:
+                holds = self.headers.get("If-Match") == self._etag()
+            else:
+                holds = self.headers.get("If-None-Match") == "*"
+            if any(condition in self.headers for condition in self.server.racy):
+                self.server.lock.wait(0.05)  # releases the lock between the test and the write
+            if self.server.status or self.server.put_status:
+                self._end(self.server.status or self.server.put_status)
+            elif holds or not self.server.heeds_conditions:
+                self.server.objects[self._key] = body
                 self._end(200)
             else:
                 self._end(412)
+
+    def do_DELETE(self) -> None:
+        with self.server.lock:
+            if self.server.deletes:
+                self.server.objects.pop(self._key, None)
+            self._end(204 if self.server.deletes else 403)
 
     def log_message(self, format: str, *args: object) -> None:
         """pytest has no use for it."""
@@ -149,15 +182,6 @@ def test_an_empty_mount_point_is_no_register(tmp_path: Path) -> None:
     outcome = FolderRegister(str(tmp_path)).read()
     assert isinstance(outcome, Failed)
     assert "mounted?" in outcome.reason
-
-
-def test_a_register_is_tried_before_any_need(register: Register, store: Store, tmp_path: Path) -> None:
-    before = register.read()
-    assert register.trouble() == ""
-    assert register.read() == before, "the trial changes nothing"
-    (tmp_path / MARK).unlink()
-    store.heeds_conditions = False
-    assert register.trouble()
 
 
 def test_a_host_that_cannot_be_asked_for_is_an_operating_error() -> None:

@@ -8,9 +8,20 @@ import pytest
 from ha.ccm.core.tie_breaker import TieBreaker
 from ha.ccm.model import STATE_NAME, State, load
 from ha.ccm.model import encode as encode_state
-from ha.ccm.model.register import GRANT_LIMIT_BYTES, Failed, Grant, GrantError, Written, decode, encode
+from ha.ccm.model.register import (
+    GRANT_LIMIT_BYTES,
+    Failed,
+    Grant,
+    GrantError,
+    Outdated,
+    WriteRegister,
+    Written,
+    decode,
+    encode,
+)
 from ha.ccm.msg import ChangeNodes, Member, View, ViewId
 from ha.machine import Local, Received
+from ha.sim.adapters import register as twin
 from ha.sim.cluster import Cluster
 from ha.sim.network import PING_ADDRESS
 from ha.sim.promises import OneQuorum
@@ -61,6 +72,28 @@ def test_a_register_that_is_dead_grants_nobody_until_it_is_back() -> None:
     world.register.repair()
     world.run_for(10_000)
     assert [name for name in world.nodes if quorate(world, name)] in (["n1", "n2"], ["n3", "n4"])
+
+
+def test_a_server_that_rejects_every_claim_is_asked_ever_more_rarely(monkeypatch: pytest.MonkeyPatch) -> None:
+    """WebDAV answers 409 for a missing folder, which looks like a lost race."""
+    world, cluster = split("register")
+    carried_out, writes = twin._carried_out, []
+
+    def rejecting(process, request):
+        if not isinstance(request, WriteRegister):
+            return carried_out(process, request)
+        writes.append(request)
+        return Outdated()
+
+    with monkeypatch.context() as patch:
+        patch.setattr(twin, "_carried_out", rejecting)
+        cluster.power_off("n2")
+        world.run_for(21_000)
+    assert 5 <= len(writes) <= 9
+    assert any("no answer" in line.text and "rejects the claim" in line.text for line in world.trace)
+    assert not quorate(world, "n1")
+    world.run_for(5_000)
+    assert quorate(world, "n1")
 
 
 def test_half_that_reaches_the_register_goes_on() -> None:

@@ -14,9 +14,9 @@ from ha.rmd.io import directories
 from tests.unit.cli.test_for_people import node
 
 
-def troubles(short_path: Path, folder: Path) -> list[str]:
+def troubles(short_path: Path, folder: Path, timeout: str = "2") -> list[str]:
     root = node(short_path)
-    root.ha_cf.write_text(f"{root.ha_cf.read_text()}tie_breaker lease {folder} 200ms\n")
+    root.ha_cf.write_text(f"{root.ha_cf.read_text()}tie_breaker lease {folder} {timeout}\n")
     return [finding.what for finding in examine(root) if "tie-breaker" in finding.what]
 
 
@@ -44,4 +44,4 @@ def test_root_may_write_where_ccm_may_not(short_path: Path, folder: Path, monkey
 
 def test_a_share_that_hangs_holds_up_no_report(short_path: Path, folder: Path) -> None:
     os.mkfifo(folder / "grant.1")
-    assert ["no answer" in what for what in troubles(short_path, folder)] == [True]
+    assert ["no answer" in what for what in troubles(short_path, folder, "200ms")] == [True]

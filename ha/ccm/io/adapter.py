@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Carries out ReadRegister and WriteRegister, each in a thread of its own, on a register that is proven.
+
+The threads are daemons and no pool's: a file server that hangs in the kernel holds neither the loop, nor the durable
+record (which the shell's own threads write), nor the end of the worker. ccm asks one thing at a time.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+from ha.ccm.io.prover import Prover
+from ha.ccm.io.register import Register, attempt
+from ha.ccm.model.register import Failed, ReadRegister, WriteRegister
+from ha.heartbeat.model.tie_breaker import TieBreakerConfig
+from ha.machine import Finished, Level
+from ha.shell import Loop
+
+
+def _raise(error: BaseException) -> None:
+    raise error
+
+
+class RegisterAdapter:
+    requests: tuple[type, ...] = (ReadRegister, WriteRegister)
+
+    def __init__(self, register: Register, config: TieBreakerConfig, proof_path: Path) -> None:
+        self._register = register
+        self._prover = Prover(register, config, proof_path, self._log)
+
+    def open(self, loop: Loop) -> None:
+        self._loop = loop
+        self._start_thread(self._prover.run)
+
+    def close(self) -> None:
+        """Abandon what is in flight: the register itself shows what came of a write."""
+        self._prover.stop()
+
+    def execute(self, operation: str, request: object) -> None:
+        assert isinstance(request, (ReadRegister, WriteRegister))
+        self._start_thread(lambda: self._loop.post_threadsafe(Finished(operation, self._carry_out(request))))
+
+    def _carry_out(self, request: ReadRegister | WriteRegister) -> object:
+        if refusal := self._prover.refusal():
+            return Failed(refusal)
+        if isinstance(request, ReadRegister):
+            return attempt(self._register, self._register.read)
+        return attempt(self._register, partial(self._register.write, request.version, request.data))
+
+    def _log(self, level: Level, text: str) -> None:
+        self._loop.call_threadsafe(partial(self._loop.note, level, text))
+
+    def _start_thread(self, work: Callable[[], None]) -> None:
+        """An exception in `work` is a broken invariant: it is raised on the loop, and ends the worker."""
+
+        def run() -> None:
+            try:
+                work()
+            except BaseException as error:
+                self._loop.call_threadsafe(partial(_raise, error))
+
+        threading.Thread(target=run, name="tie-breaker", daemon=True).start()
