@@ -209,6 +209,8 @@ class JoinConfirm(Message, frozen=True, kw_only=True):
     running: list[RunOperation]
     reported: int = 0
     leaving: bool = False
+    reports_sbd: bool = False
+    """The member reports whether sbd runs there. Release 0.1.0 does not."""
 
 
 class Leave(msgspec.Struct, frozen=True, tag_field="t", tag="crm.Leave"):

@@ -7,8 +7,9 @@ from ha.root import Root
 from ha.runner.server import ForkServer
 from ha.runner.spool import Spool
 from ha.shell import run_worker
+from ha.shell.adapters import Adapter
 from ha.stonith.core import build
-from ha.stonith.io import FenceAdapter
+from ha.stonith.io import FenceAdapter, SbdAdapter
 
 
 def main(root: Root) -> int:
@@ -16,5 +17,5 @@ def main(root: Root) -> int:
     spool = Spool(root.run_dir / "stonith")
     # First of all: the fork server must be forked from a process of one thread.
     server = ForkServer.start(spool, f"ha-runners {node} stonithd")
-    adapters = [FenceAdapter(root, spool, server)]
+    adapters: list[Adapter] = [FenceAdapter(root, spool, server), SbdAdapter(root)]
     return run_worker("stonithd", build(node=node), root=root, adapters=adapters, settings={"node": node})

@@ -216,10 +216,36 @@ class SelfFencer(msgspec.Struct, frozen=True):
     wait_ms: int
 
 
+SbdState = Literal["running", "missing", "unknown"]
+
+
+class SbdReport(msgspec.Struct, frozen=True):
+    """Whether sbd runs on a node, in its incarnation `life`. Reports of one node are ordered by `view` and `serial`."""
+
+    node: str
+    life: str
+    view: ViewId
+    serial: int = 0
+    watched: tuple[str, ...] = ()
+    """Fence devices whose disks sbd watches on the node."""
+    unwatched: tuple[str, ...] = ()
+    """The other fence devices that use sbd."""
+    blocks_starts: bool = False
+    """Fencing is enabled, and one of `unwatched` is meant to fence the node."""
+
+
+class SbdStatus(Message, frozen=True, kw_only=True):
+    """To the local crmd, when it links and on each change: the reports of all nodes. Not sent while there are none."""
+
+    reports: list[SbdReport]
+
+
 class SelfFencers(Message, frozen=True, kw_only=True):
     """Between stonithds: the sender's own word, and what it knows of nodes that are absent."""
 
     known: list[SelfFencer]
+    sbd: list[SbdReport] = []
+    """Not a message of its own, because release 0.1.0 ignores unknown fields but logs unknown messages."""
 
 
 class ResetYourself(Message, frozen=True, kw_only=True):
@@ -304,6 +330,8 @@ class Finding(msgspec.Struct, frozen=True):
     remedy: str
     node: str = ""
     device: str = ""
+    sbd: SbdState | None = None
+    """For a finding about the sbd daemon of `node`: its state."""
 
 
 class NodeFencing(msgspec.Struct, frozen=True):

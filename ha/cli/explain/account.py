@@ -26,6 +26,7 @@ _RULES = {
     "hard error": "a failure says that this node cannot run it: mend it, then crm_resource --cleanup",
     "resource-stickiness": "it runs there (resource-stickiness)",
     "migration-threshold": "it failed there as often as migration-threshold allows",
+    "no sbd daemon": "no sbd daemon runs there, so the node could not be fenced",
     "target-role": "it is not to run anywhere (target-role)",
     "promotion score": "the promotion score that its agent gives the node",
     "remote_connection_default": "a remote connection may run anywhere",

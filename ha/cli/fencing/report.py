@@ -45,6 +45,8 @@ def as_text(answer: FencingStatus, now_s: float) -> Iterator[str]:
             proved, takes = _proved(level, drills, node.node, now_s), _takes(node, level, drills)
             if level == [WATCHDOG]:
                 proved, takes = "its watchdog is in force", f"{answer.watchdogs.get(node.node, 0) / 1000:.0f} s"
+            if _lacks_sbd(answer, node.node, level):
+                proved = "FAILED: no sbd daemon"
             yield COLUMNS.format(name, number, " + ".join(level), proved, takes).rstrip()
         if not node.levels:
             yield COLUMNS.format(node.node, "-", "none", "never", "").rstrip()
@@ -58,6 +60,10 @@ def as_text(answer: FencingStatus, now_s: float) -> Iterator[str]:
     for finding in answer.findings:
         yield f"  - {finding.what}"
         yield f"      {finding.remedy}"
+
+
+def _lacks_sbd(answer: FencingStatus, node: str, level: Sequence[str]) -> bool:
+    return any(each.sbd == "missing" and each.node == node and each.device in level for each in answer.findings)
 
 
 def proved_s(level: Sequence[str], drills: Sequence[DeviceDrill], target: str) -> int:
@@ -121,7 +127,7 @@ def result_as_xml(answer: FencingStatus, request: Sequence[str], code: int, word
             element.set("self-fencing-ms", str(answer.watchdogs[node.node]))
         for number, level in enumerate(node.levels, 1):
             drills = [drill for drill in answer.drills if drill.device in level]
-            at_s = proved_s(level, drills, node.node)
+            at_s = 0 if _lacks_sbd(answer, node.node, level) else proved_s(level, drills, node.node)
             entry = etree.SubElement(element, "level", {"index": str(number), "proved-at": str(at_s)})
             for device in level:
                 etree.SubElement(entry, "device", {"id": device})

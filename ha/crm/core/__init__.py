@@ -22,6 +22,7 @@ clean_ups       histories to be forgotten
 alerts          whom to tell of what happened
 orders          a member's side: the LRM's work for the DC
 shutdown        leaving in good order
+sbd_guard       no starts on a node without the sbd daemon that its fence device needs
 watchdog_lease  for how long the node may go on without being reset (P1)
 requests        what programs ask
 waits           what the DC is waiting for, in words (P8)

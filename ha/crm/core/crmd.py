@@ -36,6 +36,7 @@ from ha.crm.core.orders import Orders
 from ha.crm.core.pledges import Pledges
 from ha.crm.core.requests import Requests
 from ha.crm.core.restarts import Restarts
+from ha.crm.core.sbd_guard import SbdGuard
 from ha.crm.core.scheduling import Scheduling
 from ha.crm.core.shutdown import QUESTION, Shutdown
 from ha.crm.core.status import StatusKeeper
@@ -64,7 +65,7 @@ from ha.machine import (
 )
 from ha.pe.msg import Scheduled
 from ha.rmd.msg import LeaseKept, LeaveCluster, WatchdogArmed
-from ha.stonith.msg import Fenced, ResetYourself, SelfFencingOption
+from ha.stonith.msg import Fenced, ResetYourself, SbdStatus, SelfFencingOption
 from ha.te.msg import RequestAction, TransitionDone
 
 COMPATIBLE_WITH = "2.1.5"
@@ -110,6 +111,7 @@ class Crmd:
         self.enrolment = Enrolment(self)
         self.alerts = Alerts(self)
         self.lease = WatchdogLease(self)
+        self.sbd = SbdGuard(self.context)
         self.in_charge = False
         self.stopping = False
         self.te_uuid = ""
@@ -231,6 +233,7 @@ class Crmd:
             self.shutdown.told = False
             self.shutdown.tell()
             self.join.tell_feature_set()
+            self.sbd.publish()
         elif module == "ccm":
             self.fencing.ccm_linked()
         elif module == "rmd":
@@ -425,6 +428,10 @@ class Crmd:
         self.alerts.fencing_ended(message)
         self.fencing.ended(message)
 
+    def on_sbd_status(self, message: SbdStatus) -> None:
+        if self.sbd.on_status(message):
+            self.scheduling.news("a node has reported whether sbd runs there")
+
     def attribute_updated(self, message: Updated) -> None:
         if not self.shutdown.updated(message):
             self.failures.updated(message)
@@ -464,6 +471,7 @@ _LOCAL: dict[tuple[str, type], Callable[[Crmd, Any], None]] = {
     ("lrmd", Metadata): lambda crmd, m: crmd.orders.metadata(m),
     ("lrmd", AgentChanged): lambda crmd, m: crmd.orders.agent_changed(m),
     ("stonithd", Fenced): Crmd.fenced,
+    ("stonithd", SbdStatus): Crmd.on_sbd_status,
     ("attrd", Updated): Crmd.attribute_updated,
     ("pengine", Scheduled): lambda crmd, m: crmd.scheduling.scheduled(m),
     ("tengine", RequestAction): lambda crmd, m: crmd.transition.requested(m),

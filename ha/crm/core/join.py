@@ -36,6 +36,7 @@ class Candidate(Struct):
     reported: int = 0
     ack: JoinAck | None = None
     """The last that it was sent."""
+    reports_sbd: bool = False
 
 
 class Join:
@@ -113,7 +114,7 @@ class Join:
         if not self.crmd.ground.loaded:
             self.early[node] = message
             return
-        known.phase, known.reported = "confirmed", message.reported
+        known.phase, known.reported, known.reports_sbd = "confirmed", message.reported, message.reports_sbd
         self.crmd.member_joined(node, message)
 
     def ground_is_ready(self) -> None:
@@ -183,9 +184,11 @@ class Join:
                 running=message.running,
                 reported=self.crmd.orders.history_told(),
                 leaving=self.crmd.shutdown.wanted,
+                reports_sbd=True,
             ),
         )
         self.tell_feature_set()
+        self.crmd.sbd.publish()
 
     def tell_feature_set(self) -> None:
         """For crm_mon and rules. attrd writes a value that it has already no second time; what it forgets it is told

@@ -7,6 +7,7 @@
   an lrmd, is not fenced either, and may have begun anything for the DC before: but not what another member has.
 * Without fencing it is recorded first, but in memory only while most disks fail. After a cold start a node whose grace
   is running may have anything, likewise.
+* A node may lack the sbd daemon that its fence device needs (`sbd_guard`).
 """
 
 from __future__ import annotations
@@ -59,6 +60,9 @@ class Vetoes:
             return "without quorum: it may be active on a node that is lost"
         if self._silent and (request.task, name) not in self._ours:
             return f"{self._silent[0]} has not told yet what it runs"
+        configuration, member = self.crmd.ground.configuration, self.crmd.join.candidates.get(request.node)
+        if request.task == "start" and configuration.stonith_enabled and member is not None and member.reports_sbd:
+            return self.crmd.sbd.objection(request.node, configuration.sbd_devices)
         return ""
 
     def _is_silent(self, node: str) -> bool:

@@ -22,6 +22,8 @@ from ha.crm.model.priorities import priorities
 from ha.crm.model.unmanaged import blocking_operations, left_running, stops_that_may_fail, ties
 from ha.pe.model.heeded import attributes_named
 from ha.pe.model.pledges import POLICIES, Pledge, policy_within
+from ha.stonith.model.configuration import parse_configuration
+from ha.stonith.model.sbd import sbd_devices
 
 OTHER_SECTIONS = ("crm_config", "nodes", "alerts", "acls")
 """They have no say in what order resources stop, and which ones do."""
@@ -50,6 +52,8 @@ class Configuration(Struct, frozen=True):
     probe_ms: int = 0
     watchdog_wait_ms: int = 0
     """stonith-watchdog-timeout; negative: twice the watchdog's timeout; 0: nodes do not fence themselves."""
+    sbd_devices: frozenset[str] = frozenset()
+    """The fence devices that need an sbd daemon on their targets."""
     options: Mapping[str, str] = {}
     node_ids: Mapping[str, str] = {}
     in_maintenance: frozenset[str] = frozenset()
@@ -145,6 +149,7 @@ class _Structure(NamedTuple):
     blocking: frozenset[tuple[str, str]]
     stops_that_may_fail: frozenset[str]
     priorities: Mapping[str, int]
+    sbd_devices: frozenset[str]
 
 
 def _structure_of(configuration: etree._Element) -> _Structure:
@@ -156,7 +161,8 @@ def _structure_of(configuration: etree._Element) -> _Structure:
 
 @lru_cache(maxsize=1)
 def _structure(sections: bytes, cut_off: int) -> _Structure:
-    configuration = parse_own(b"<configuration>%s</configuration>" % sections)
+    text = b"<configuration>%s</configuration>" % sections
+    configuration = parse_own(text)
     spell_out(configuration)
     tied = ties(configuration)
     return _Structure(
@@ -168,6 +174,7 @@ def _structure(sections: bytes, cut_off: int) -> _Structure:
         blocking_operations(configuration),
         stops_that_may_fail(configuration),
         priorities(configuration),
+        frozenset(device.id for device in sbd_devices(parse_configuration(text))) if b"sbd" in text else frozenset(),
     )
 
 
@@ -192,6 +199,7 @@ def read_configuration(configuration: etree._Element) -> Configuration:
         watchdog_wait_ms=flag.watchdog_wait_ms(),
         stop_chain_ms=structure.stop_chain_ms,
         probe_ms=structure.probe_ms,
+        sbd_devices=structure.sbd_devices,
         options=options,
         node_ids={
             node.get("uname", ""): node.get("id", "")

@@ -55,6 +55,9 @@ def apply_node_criteria(cluster: Cluster) -> None:
         for resource in cluster.resources:
             _apply_freeze(resource)
     for node in cluster.nodes:
+        if node.lacks_sbd:
+            for resource in cluster.resources:
+                _forbid_start(resource, node)
         failed_there = has_fail_counts(node)
         for resource in cluster.resources:
             if failed_there:
@@ -85,6 +88,16 @@ def _apply_freeze(resource: Resource) -> None:
         for node in resource.cluster.nodes:
             if node not in resource.active:
                 add_node_score(resource, node, MINUS_INFINITY, "no-quorum-policy=freeze")
+
+
+def _forbid_start(resource: Resource, node: Node) -> None:
+    """Ban what is not active yet from a node without sbd. Active resources stay: stopping them gains nothing."""
+    if node not in resource.active:
+        if not resource.fence_device:
+            add_node_score(resource, node, MINUS_INFINITY, "no sbd daemon")
+    elif resource.is_group:
+        for child in resource.children:
+            _forbid_start(child, node)
 
 
 def _apply_failure_threshold(resource: Resource, node: Node) -> None:

@@ -14,6 +14,8 @@ if TYPE_CHECKING:
 
 FEATURE_SET_ATTRIBUTE = "#feature-set"
 """The transient attribute that tells which feature set a node speaks (Pacemaker's name). Only rules ask for it."""
+SBD_ATTRIBUTE, SBD_MISSING = "#sbd", "missing"
+"""The transient attribute of a node that lacks the sbd daemon which its fence device needs, and its value."""
 
 
 class Discovery(IntEnum):
@@ -65,6 +67,10 @@ class Node:
     def is_beyond_the_cut(self) -> bool:
         """Out of reach of a partition that has to stop everything: no failure there may hold that back (P1)."""
         return self.out_of_reach and not self.awaited
+
+    @property
+    def lacks_sbd(self) -> bool:
+        return self.attributes.get(SBD_ATTRIBUTE) == SBD_MISSING
 
     @property
     def is_guest(self) -> bool:

@@ -29,6 +29,7 @@ from ha.stonith.model.execution import (
     ReadFenceMetadata,
     RunFenceAgent,
 )
+from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers
 
 if TYPE_CHECKING:
     from ha.sim.node import Node
@@ -36,6 +37,8 @@ if TYPE_CHECKING:
     from ha.sim.world import Service
 
 MEMORY = "fence spool"
+SBD_DISKS = "sbd disks"
+"""The key in a node's memory of the disks that its sbd watches."""
 AGENT = "fence_switch"
 PARAMETERS = ("action", "plug", "port", "nodename", "ip", "username", "password")
 ACTIONS = ("on", "off", "reboot", "status", "list", "monitor", "metadata")
@@ -87,6 +90,10 @@ def serve(process: Process, operation: str, request: object) -> None:
             process.finish(operation, Adopted(records=dict(sorted(found.records.items())), jobs=jobs))
         case ReadFenceMetadata():
             process.finish(operation, FenceMetadata(parameters=PARAMETERS, actions=ACTIONS))
+        case FindSbdWatchers():
+            disks = process.node.memory.get(SBD_DISKS, frozenset())
+            assert isinstance(disks, frozenset)
+            process.finish(operation, SbdWatchers(disks))
         case _:
             raise AssertionError(f"no request of stonithd: {request!r}")
 
@@ -133,6 +140,7 @@ def _await(process: Process, operation: str, request: AwaitFenceAgent) -> None:
 
 REQUESTS: tuple[type, ...] = (
     RunFenceAgent, AwaitFenceAgent, KillFenceAgent, DropFenceJob, KeepFenceRecord, AdoptFenceAgents, ReadFenceMetadata,
+    FindSbdWatchers,
 )  # fmt: skip
 
 SERVICES: dict[type, Service] = dict.fromkeys(REQUESTS, serve)

@@ -15,6 +15,8 @@
     executor          what this node's devices do, one action a device at a time, fences first
     watchdogs         which nodes fence themselves, by their own word
     self_fencing      fences by the target's own watchdog: waited for
+    sbd_monitor       whether an sbd daemon runs on this node
+    sbd_reports       which nodes run one; without it a fence by fence_sbd does not count
     history           what was fenced, by whom, for whom
     drills            every device tried before it is needed, harmlessly, on a schedule
     readiness         which device would shoot whom, and what would hinder it

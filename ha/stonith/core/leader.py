@@ -237,9 +237,15 @@ class Leader:
         usable = executors(self._registry, device, request.target, action, self._node, self.members)
         wanted = request.put_off.pop(request.level, usable)
         request.candidates = [node for node in usable if node in wanted]
+        if objection := self._registry.sbd_objection(device, request.target, action):
+            request.failures.append(f"{device}: {objection}")
+            request.candidates = []
+            skipped = Note("error", f"{request.action} of {request.target}: skipping {device}: {objection}")
+            return [skipped, *self._try_next(request, now)]
         if not request.candidates:
             request.failures.append(f"{device}: no node but the target may use it")
-        return self._try_next(request, now)
+        warning = self._registry.sbd.warn_if_unknown(self._registry.device(device), request.target, action)
+        return [*warning, *self._try_next(request, now)]
 
     def _try_next(self, request: Request, now: Instant) -> list[Effect]:
         assert request.plan is not None
@@ -338,6 +344,9 @@ class Leader:
         request.exec_ms += message.exec_ms
         if not message.ok:
             return self._attempt_failed(request, message.reason, now)
+        if objection := self._registry.sbd_objection(request.attempt.device, request.target, request.attempt.action):
+            request.candidates = []  # the report came while the agent ran
+            return self._attempt_failed(request, objection, now)
         request.used.append((request.attempt.device, executor))
         request.attempt = None
         request.step += 1

@@ -6,6 +6,8 @@ from __future__ import annotations
 import random
 from collections import deque
 
+from msgspec.structs import replace
+
 from ha.ccm.msg import MembershipEvent, ViewId, lives
 from ha.cib.msg import Answer, Changed, Subscribe
 from ha.heartbeat.msg import ModuleStatus
@@ -42,6 +44,8 @@ from ha.stonith.core.leader import Leader
 from ha.stonith.core.orders import Orders
 from ha.stonith.core.questions import Questions
 from ha.stonith.core.registry import CIB, Registry
+from ha.stonith.core.sbd_monitor import SbdMonitor
+from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.self_fencing import SelfFencing
 from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.model.device import Device
@@ -59,6 +63,7 @@ from ha.stonith.model.records import (
     HISTORY,
     OUTCOMES,
     REGISTERED,
+    SBD,
     VIEW,
     WATCHDOGS,
     RecordError,
@@ -66,6 +71,7 @@ from ha.stonith.model.records import (
     decode,
     encode,
 )
+from ha.stonith.model.sbd import SbdWatchers
 from ha.stonith.msg import (
     DeviceOperation,
     DeviceRan,
@@ -96,7 +102,9 @@ class FenceManager:
         self._node = node
         self._watchdogs = Watchdogs(node)
         self._self_fencing = SelfFencing(self._watchdogs)
-        self._registry = Registry(self._watchdogs)
+        self._sbd = SbdReports(node)
+        self._registry = Registry(self._watchdogs, self._sbd)
+        self._sbd_monitor = SbdMonitor(node, self._registry)
         self._log = FenceLog()
         self._leader = Leader(node=node, registry=self._registry, log=self._log, run_here=self._run_here)
         self._drills = DrillMaster(node=node, registry=self._registry, hands=self._hands)
@@ -134,7 +142,7 @@ class FenceManager:
             case Connected(peer):
                 if peer == CRMD:
                     self._told_crmd = None
-                    return self._tell_self_fencing()
+                    return self._tell_self_fencing() + self._sbd.tell_crmd()
                 return [Send(CIB, Subscribe(but_status=True))] if peer == CIB else []
             case Fired(timer):
                 return self._fired(timer, now)
@@ -152,6 +160,7 @@ class FenceManager:
         effects = self._log.restore(event.persisted.get(HISTORY))
         effects += self._drills.restore(event.persisted.get(DRILLS))
         effects += self._watchdogs.restore(event.persisted.get(WATCHDOGS))
+        effects += self._sbd.restore(event.persisted.get(SBD))
         if VIEW in event.persisted:
             try:
                 self._leader.newest_view = decode(event.persisted[VIEW], ViewId)
@@ -240,7 +249,8 @@ class FenceManager:
             case Remote(node, "stonithd"), DeviceRan():
                 return self._leader.ran(message, node, now)
             case Remote(node, "stonithd"), SelfFencers():
-                return [*self._watchdogs.heard(node, message), *self._tell_self_fencing()]
+                learned = self._watchdogs.heard(node, message) + self._sbd.on_reports(node, message.sbd)
+                return learned + self._tell_self_fencing()
             case Remote(node, "stonithd"), ResetYourself():
                 return [Send(CRMD, message)]
             case Remote(node, "stonithd"), FenceReport():
@@ -260,6 +270,11 @@ class FenceManager:
         """Another leader's. Our own comes back too: the crmd here has heard it, and it is in the history."""
         if node == self._node:
             return []
+        fenced = message.fenced
+        for device in fenced.device.split(",") if fenced.ok else ():
+            if objection := self._registry.sbd_objection(device, fenced.target, fenced.action):  # led by release 0.1.0
+                note = Note("error", f"ignoring the {fenced.action} of {fenced.target} that {node} led: {objection}")
+                return [note, *self._log.add(replace(message.event, state="failed", reason=objection))]
         told = [Send(CRMD, message.fenced)] if message.fenced.ok else []
         return [*told, *self._log.add(message.event)]
 
@@ -271,6 +286,7 @@ class FenceManager:
         peer = Remote(node, "stonithd")
         if self._watchdogs.armed():
             effects.append(Send(peer, self._watchdogs.report()))
+        effects += self._sbd.tell_peer(node)
         effects += [Send(peer, report) for report in self._drills.own()]
         others = sorted(member for member in self._leader.members if member != node)
         if others[:1] == [self._node] and self._log.of(""):
@@ -290,6 +306,7 @@ class FenceManager:
         if message.view is None:
             return self._self_fencing.heard_ccm(message, now)  # whoever fences now has a ccm that knows the members
         effects = [*self._learn_view(message.view.id), *self._watchdogs.new_view(message.view)]
+        effects += self._sbd.on_view(message.view) + self._sbd_monitor.check()
         self._leader.members = self._drills.members = message.view.names()
         self._leader.saw_lives(lives(message.view.members))
         effects += self._self_fencing.heard_ccm(message, now)
@@ -300,7 +317,7 @@ class FenceManager:
     def _configured(self, now: Instant) -> list[Effect]:
         """After any reading: ask devices that say themselves what they reach, then begin what waited for this."""
         effects: list[Effect] = []
-        effects += self._tell_self_fencing()
+        effects += self._tell_self_fencing() + self._sbd_monitor.check()
         for device in self._registry.wants_list(self._node):
             if self._hands().find(f"list {device.id}") is None:
                 effects += self._hands().submit(self._list_task(device), now)
@@ -361,6 +378,8 @@ class FenceManager:
                 return self._drills.fired(name, now)
             case "watchdog":
                 return self._self_fencing.fired(name, now)
+            case "sbd":
+                return self._sbd_monitor.check()
             case "armed":
                 return self._watch_disarming(now)
             case "query":
@@ -376,6 +395,8 @@ class FenceManager:
                     self._abandoned.discard(name)
                     return [Execute(f"drop {name}", DropFenceJob(job=name))]
                 return self._hands().ended(name, outcome, now)
+            case "sbd", (SbdWatchers() | OSError()):
+                return self._sbd_monitor.on_result(outcome, now)
             case "metadata", FenceMetadata():
                 return [*self._registry.metadata_read(name, outcome), *self._configured(now)]
             case (("keep" | "drop" | "kill"), FenceDone()):

@@ -20,7 +20,7 @@ from ha.stonith.core.leader import EVERY_STONITHD, Leader
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.self_fencing import SelfFencing, Wait
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
-from ha.stonith.model.execution import DropFenceJob, FenceAgentResult, KeepFenceRecord
+from ha.stonith.model.execution import FAILURE, DropFenceJob, FenceAgentResult, KeepFenceRecord
 from ha.stonith.model.records import OUTCOMES, Outcomes, Ticket, decode, encode
 from ha.stonith.msg import DeviceRan, Fenced, FenceEvent, FenceReport, RunDevice
 
@@ -70,7 +70,7 @@ class Orders:
 
     def _adopted_ended(self, task: Task, result: FenceAgentResult, now: Instant) -> list[Effect]:
         """One that had never begun is begun now, if it was asked for again meanwhile."""
-        effects = self._ended(task.key, task.requester, result, now, task.job)
+        effects = self._ended(task.key, task.requester, self._checked(task, result), now, task.job)
         order = self._adopted.pop(task.key, None)
         return effects + self.run(order, task.requester, now) if order and result.fate == "revoked" else effects
 
@@ -108,6 +108,7 @@ class Orders:
         )  # fmt: skip
 
         def on_end(result: FenceAgentResult, at: Instant) -> list[Effect]:
+            result = self._checked(task, result)
             joined = self._joined.pop(what)  # first: our own leader may at once ask for the same in its next level
             effects = self._speak_for_leader(order, task.requester, life, result, at)
             effects += self._ended(task.key, task.requester, result, at, task.job)
@@ -162,9 +163,14 @@ class Orders:
             return f"device {order.device} is not known here"
         if not device.may_run_on(self._node):
             return f"device {order.device} may not be used here"
-        return ""
+        return self._registry.sbd_objection(order.device, order.target, order.action)
 
     # Its end ---------------------------------------------------------------------------------------------------------
+
+    def _checked(self, fence: Task, result: FenceAgentResult) -> FenceAgentResult:
+        """Turn the agent's success into a failure if the target has reported meanwhile that it runs no sbd."""
+        objection = self._registry.sbd_objection(fence.device.id, fence.target, fence.action) if result.ok else ""
+        return replace(result, ok=False, rc=FAILURE, reason=objection) if objection else result
 
     def _speak_for_leader(
         self, order: RunDevice, leader: str, life: str, result: FenceAgentResult, now: Instant

@@ -17,6 +17,7 @@ from msgspec import Struct
 
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
+from ha.stonith.model.sbd import sbd_devices
 from ha.stonith.msg import FenceAction
 
 Step = tuple[str, FenceAction, bool]
@@ -51,6 +52,12 @@ def make_plan(registry: Registry, target: str, action: FenceAction, members: tup
         if len(able) == len(names):
             levels.append(_steps(registry, able, action))
     return Plan(tuple(levels), tuple(missing))
+
+
+def sbd_devices_for(registry: Registry, target: str) -> list[Device]:
+    """Return the devices that may be tried for the target and need an sbd daemon there."""
+    planned = {name for level in make_plan(registry, target, "reboot").levels for name, _, _ in level}
+    return [device for device in sbd_devices(registry.configuration) if device.id in planned]
 
 
 def _steps(registry: Registry, devices: list[Device], action: FenceAction) -> tuple[Step, ...]:

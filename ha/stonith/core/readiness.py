@@ -7,9 +7,10 @@ from collections.abc import Iterator
 
 from ha.stonith.core.drills import DrillMaster
 from ha.stonith.core.history import FenceLog
-from ha.stonith.core.plan import make_plan
+from ha.stonith.core.plan import make_plan, sbd_devices_for
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.drill import definition
+from ha.stonith.model.sbd import remedy
 from ha.stonith.msg import DeviceDrill, Finding, NodeFencing
 
 OVERDUE_INTERVALS = 2
@@ -42,7 +43,9 @@ def findings(registry: Registry, drills: DrillMaster, nodes: list[str], unix_s: 
         return
     for node in nodes:
         yield from _node_findings(registry, node, drills.members)
-        if options.watchdog_wait_ms and node in drills.members and not registry.watchdogs.wait_ms(node):
+        yield from _sbd_findings(registry, node)
+        is_unarmed = node in drills.members and not registry.watchdogs.wait_ms(node)
+        if options.watchdog_wait_ms and is_unarmed and not sbd_devices_for(registry, node):  # else sbd owns it
             yield Finding(f"{node} does not fence itself, though stonith-watchdog-timeout is set",
                           f"watchdog_device and watchdog_timeout_ms in apphbd.cf on {node}; its log says what is amiss",
                           node=node, device=registry.configuration.watchdog.id)  # fmt: skip
@@ -64,6 +67,19 @@ def _node_findings(registry: Registry, node: str, members: tuple[str, ...]) -> I
             if device is not None and others and not any(device.may_run_on(member) for member in others):
                 yield Finding(f"no other member may use {name} to fence {node}",
                               f"review the location constraints of {name}", node=node, device=name)  # fmt: skip
+
+
+def _sbd_findings(registry: Registry, node: str) -> Iterator[Finding]:
+    for device in sbd_devices_for(registry, node):
+        state = registry.sbd.state(device, node)
+        if state == "missing":
+            starts = ", and no resources start there" if registry.configuration.options.enabled else ""
+            what = f"no sbd daemon on {node} watches the disk of {device.id}: that device cannot fence {node}{starts}"
+            yield Finding(what, remedy(device, node), node=node, device=device.id, sbd=state)
+        elif state == "unknown":
+            what = f"{node} has not reported whether sbd runs there: a fence by {device.id} counts even if it does not"
+            advice = f"make sure that sbd runs on {node}; a node reports once it has joined with a release after 0.1.0"
+            yield Finding(what, advice, node=node, device=device.id, sbd=state)
 
 
 def _device_findings(registry: Registry, drills: DrillMaster, device_id: str, unix_s: int) -> Iterator[Finding]:

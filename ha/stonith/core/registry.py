@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from ha.cib.msg import Answer, Changed, Query
 from ha.machine import Arm, Effect, Execute, Instant, Local, Note, Send
+from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.model.change import may_concern
 from ha.stonith.model.configuration import Configuration, ConfigurationError, parse_configuration
@@ -22,7 +23,8 @@ UNREADABLE = AgentTraits(known=False)
 
 
 class Registry:
-    def __init__(self, watchdogs: Watchdogs) -> None:
+    def __init__(self, watchdogs: Watchdogs, sbd: SbdReports) -> None:
+        self.sbd = sbd
         self.watchdogs = watchdogs
         self.configuration = Configuration()
         self.known = False
@@ -126,6 +128,10 @@ class Registry:
     def device(self, device_id: str) -> Device | None:
         watchdog = self.configuration.watchdog
         return watchdog if device_id == watchdog.id else self.configuration.devices.get(device_id)
+
+    def sbd_objection(self, device_id: str, target: str, action: str) -> str:
+        """Return why a success of the device must not count for want of sbd on the target, or "" if it counts."""
+        return self.sbd.objection(self.device(device_id), target, action)
 
     def self_fencing_ms(self, device_id: str, target: str) -> int:
         """How long after its loss the target's own watchdog has reset it; 0 when the device is none, or not for it."""

@@ -4,5 +4,6 @@
 from __future__ import annotations
 
 from ha.stonith.io.agents import FenceAdapter
+from ha.stonith.io.sbd import SbdAdapter
 
-__all__ = ["FenceAdapter"]
+__all__ = ["FenceAdapter", "SbdAdapter"]

@@ -7,7 +7,7 @@ from typing import Literal, TypeVar
 
 import msgspec
 
-from ha.stonith.msg import DeviceDrill, DeviceRan, FenceEvent, SelfFencer
+from ha.stonith.msg import DeviceDrill, DeviceRan, FenceEvent, SbdReport, SelfFencer
 
 VIEW = "view"
 """The name of the durable datum: the newest view known (P2)."""
@@ -17,6 +17,8 @@ DRILLS = "drills"
 """The name of the durable datum: what the drills of all nodes gave last."""
 WATCHDOGS = "watchdogs"
 """The name of the durable datum: which nodes fence themselves."""
+SBD = "sbd"
+"""The name of the durable datum: which nodes run an sbd daemon."""
 OUTCOMES = "outcomes"
 """The record of recent fence actions carried out here, for requests that are repeated."""
 REGISTERED = "registered"
@@ -55,6 +57,10 @@ class History(msgspec.Struct, frozen=True):
 
 class KnownWatchdogs(msgspec.Struct, frozen=True):
     known: list[SelfFencer]
+
+
+class KnownSbdReports(msgspec.Struct, frozen=True):
+    reports: list[SbdReport]
 
 
 class Drills(msgspec.Struct, frozen=True):

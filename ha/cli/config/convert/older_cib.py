@@ -23,6 +23,7 @@ from ha.cli.config.convert.attribute_sets import META_ATTRIBUTES, Layer, add_lay
 from ha.cli.config.convert.cib_text import check_valid, parent_of, read, remove, section, supersede, take, text_of
 from ha.cli.config.convert.model import Conversion, Remarks
 from ha.cli.config.convert.node_attributes import remark_on
+from ha.cli.config.convert.sbd import remark_on_sbd
 
 TO_DEFAULTS = {
     "default-action-timeout": ("op_defaults", "timeout"),
@@ -73,6 +74,7 @@ def convert(cib: tuple[str, bytes]) -> Conversion:
         dtd_cib.write_out_fencing_default(root, ids, remarks)
     two_nodes.keep_takeover(root, had_quorum_alone, ids, remarks)
     node_case.fold(root, ids, remarks)
+    remark_on_sbd(root, remarks)
     if schema_number(root.get("validate-with", "")) < schema_number(SCHEMA_DEFAULT):
         upgrade_acls(Transaction(Document(root)))
         if root.get("validate-with") != "none":

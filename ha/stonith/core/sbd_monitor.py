@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Checks every second whether sbd runs on this node, while a fence device depends on it."""
+
+from __future__ import annotations
+
+from ha.machine import Arm, Effect, Execute, Instant, Note
+from ha.stonith.core.plan import sbd_devices_for
+from ha.stonith.core.registry import Registry
+from ha.stonith.model.device import Device
+from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers, disks_of, remedy, sbd_devices
+
+INTERVAL_MS = 1_000
+NAME = "sbd"
+"""Of the timer and of the operation."""
+
+
+class SbdMonitor:
+    def __init__(self, node: str, registry: Registry) -> None:
+        self._node = node
+        self._registry = registry
+        self._checking: list[Device] = []
+        """The devices of the check in flight."""
+        self._problem = ""
+        """The last one that was logged."""
+
+    def check(self) -> list[Effect]:
+        """Start a check. Called by the timer, and when the configuration or the view has changed."""
+        if self._checking or not self._registry.known:
+            return []
+        self._checking = sbd_devices(self._registry.configuration)
+        if not self._checking:
+            self._problem = ""
+            return self._registry.sbd.report_own((), (), False)
+        disks = [disks_of(device) for device in self._checking]
+        return [Execute(NAME, FindSbdWatchers(sum(disks, ()), with_configured=not all(disks)))]
+
+    def on_result(self, result: SbdWatchers | OSError, now: Instant) -> list[Effect]:
+        devices, self._checking = self._checking, []
+        if devices != sbd_devices(self._registry.configuration):
+            return self.check()
+        found = result if isinstance(result, SbdWatchers) else SbdWatchers()
+        watched = tuple(device.id for device in devices if found.cover(device))
+        unwatched = tuple(device.id for device in devices if device.id not in watched)
+        needed = [device for device in sbd_devices_for(self._registry, self._node) if device.id in unwatched]
+        blocks_starts = bool(needed) and self._registry.configuration.options.enabled
+        problem = ""
+        if blocks_starts:
+            cause = f" (the check failed: {result})" if isinstance(result, OSError) else ""
+            problem = (
+                f"no sbd daemon on this node watches the disk of {needed[0].id}{cause}: that device cannot fence this "
+                f"node, and no resources start here; {remedy(needed[0], self._node)}"
+            )
+        reported = self._registry.sbd.report_own(watched, unwatched, blocks_starts)
+        return [*self._log(problem), *reported, Arm(NAME, now + INTERVAL_MS)]
+
+    def _log(self, problem: str) -> list[Effect]:
+        former, self._problem = self._problem, problem
+        if problem == former:
+            return []
+        return [Note("error", problem) if problem else Note("notice", "sbd no longer blocks starts on this node")]
