@@ -12,6 +12,7 @@ import re
 
 from msgspec import Struct
 
+from ha.directives import TRUE_WORDS
 from ha.root import Root
 from ha.saved_text import MAX_CONFIG_BYTES, ConfigError, decoded_with_raw_bytes
 
@@ -21,7 +22,6 @@ DEFAULT_WATCHDOG = "/dev/watchdog"
 """The kernel's second name for /dev/watchdog0."""
 _OPTIONS = "czC:DPRTWZhvw:d:n:p:1:2:3:4:5:t:I:F:S:s:r:"
 _ASSIGNMENT = re.compile(r"""^[ \t]*(SBD_\w+)[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|(.*))""", re.MULTILINE)
-_TRUE = ("true", "on", "yes", "y", "1")
 
 
 class SbdSettings(Struct, frozen=True):
@@ -62,7 +62,7 @@ def parse_sbd_settings(text: str, source: str) -> SbdSettings | None:
 
     def is_on(variable: str, flag: str = "") -> bool:
         count = sum(name == flag for name, _ in options)  # a flag that is given twice means "off"
-        return count % 2 == 1 if count else (values.get(variable) or "yes").lower() in _TRUE
+        return count % 2 == 1 if count else (values.get(variable) or "yes").lower() in TRUE_WORDS
 
     disks = tuple(value for name, value in options if name == "-d") or split_disks(values.get("SBD_DEVICE", ""))
     if not disks:

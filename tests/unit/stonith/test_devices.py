@@ -12,6 +12,7 @@ from ha.cib.msg import Answer, Changed, Version
 from ha.machine import Send
 from ha.runner.model import End
 from ha.stonith.core.registry import Registry
+from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.io.agents import OptionError, fence_result, stdin_lines
 from ha.stonith.model.agent_metadata import MetadataError, parse_metadata
@@ -223,7 +224,7 @@ def test_ends(end: End, ok: bool, fate: str, reason: str) -> None:
 
 def test_a_change_of_the_status_is_no_reason_to_read_the_configuration() -> None:
     """Every write raises the version on the root, which is told as the section "cib"."""
-    registry = Registry(Watchdogs("n1"))
+    registry = Registry(Watchdogs("n1"), SbdReports("n1"))
     told = Changed(generation=2, version=Version(0, 1, 1), digest="", diff="<diff/>", sections=("status", "cib"))
     assert registry.changed(told, 0) == []
     told = Changed(generation=3, version=Version(0, 2, 0), digest="", diff="<diff/>", sections=("resources", "cib"))
@@ -266,7 +267,7 @@ BEFORE = f"""<cib admin_epoch="0" epoch="1" num_updates="0"><configuration>
     ],
 )
 def test_the_configuration_is_read_again_when_a_change_may_concern_fencing(old: str, new: str, is_read: bool) -> None:
-    registry = Registry(Watchdogs("n1"))
+    registry = Registry(Watchdogs("n1"), SbdReports("n1"))
     registry.read(BEFORE)
     assert old in BEFORE
     patch = diff_of(Document.from_bytes(BEFORE), Document.from_bytes(BEFORE.replace(old, new)))
@@ -282,7 +283,7 @@ def test_the_configuration_is_read_again_when_a_change_may_concern_fencing(old: 
 
 
 def test_what_is_referred_to_may_stand_anywhere() -> None:
-    registry = Registry(Watchdogs("n1"))
+    registry = Registry(Watchdogs("n1"), SbdReports("n1"))
     registry.read(BEFORE.replace("<operations/>", "").replace(OPTION, '<nvpair id-ref="v"/>'))
     patch = diff_of(Document.from_bytes(BEFORE), Document.from_bytes(BEFORE.replace("Started", "Stopped")))
     assert patch is not None

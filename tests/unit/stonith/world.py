@@ -47,6 +47,7 @@ from ha.stonith.model.execution import (
     ReadFenceMetadata,
     RunFenceAgent,
 )
+from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers
 from ha.stonith.msg import DeviceOperation, DeviceOperationDone, Fenced, FenceNode
 
 CRMD, LRMD = Local("crmd"), Local("lrmd")
@@ -98,6 +99,7 @@ class Node:
         self.replies: list[Message] = []
         self.lrmd: list[DeviceOperationDone] = []
         self.notes: list[Note] = []
+        self.sbd_disks: frozenset[str] = frozenset()
         self.lives = 0
         self.up = True
         self.effects_left: int | None = None
@@ -222,6 +224,8 @@ class Node:
             case AdoptFenceAgents():
                 jobs = tuple(AdoptedJob(job=job, ticket=ticket) for job, (ticket, _) in sorted(self.jobs.items()))
                 self.events.append(Finished(operation, Adopted(records=dict(self.records), jobs=jobs)))
+            case FindSbdWatchers():
+                self.events.append(Finished(operation, SbdWatchers(self.sbd_disks)))
             case ReadFenceMetadata():
                 if self.world.answers_metadata:
                     self.events.append(Finished(operation, self.world.metadata))

@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""sbd's settings as the program, the systemd generator and the checks read them; and its processes."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from ha.cli.config.convert import older_cib
+from ha.cli.config.sbd import sbd_findings
+from ha.root import Root
+from ha.saved_text import ConfigError
+from ha.sbd.settings import read_sbd_settings, refuse_shared_watchdog
+from ha.sbd.watchers import watched_among
+
+GENERATOR = Path(__file__).parents[3] / "init/heartbeat-sbd-generator"
+GOOD = "SBD_DEVICE=/dev/a\nSBD_PACEMAKER=no\nSBD_SYNC_RESOURCE_STARTUP=no\n"
+CIB = b"""<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config/>
+<nodes><node id="1" uname="n1"/><node id="2" uname="n2"/></nodes>
+<resources><primitive id="disk" class="stonith" type="fence_sbd"/></resources><constraints/>
+</configuration><status/></cib>"""
+
+
+def node_with(folder, settings, apphbd_cf=""):
+    for name, text in {"etc/default/sbd": settings, "etc/ha.d/apphbd.cf": apphbd_cf, "usr/sbin/sbd": ""}.items():
+        (folder / name).parent.mkdir(parents=True)
+        (folder / name).write_bytes(text.encode())
+    (folder / "usr/sbin/sbd").chmod(0o755)
+    return Root(str(folder))
+
+
+@pytest.mark.parametrize(
+    ("text", "disks"),
+    [
+        ('#SBD_DEVICE="/dev/a"\nSBD_OPTS=\n', None),
+        ('SBD_DEVICE=""\r\n', None),
+        ("SBD_DEVICE=/dev/a\nSBD_DEVICE=\n", None),
+        ('SBD_DEVICE="/dev/a; /dev/b;"\r\n', ("/dev/a", "/dev/b")),
+        ("  SBD_DEVICE = '/dev/a'", ("/dev/a",)),
+        ("SBD_DEVICE=\\\n/dev/a\n", ("/dev/a",)),
+        ('SBD_OPTS="-n my-db -d /dev/c"\n', ("/dev/c",)),
+        ('SBD_OPTS="-n my-db"\n', None),
+    ],
+)
+def test_the_unit_requires_sbd_exactly_where_it_has_a_disk(tmp_path, text, disks):
+    settings = read_sbd_settings(node_with(tmp_path, text))
+    assert (settings and settings.disks) == disks
+    subprocess.run([GENERATOR, tmp_path], env={"HA_ROOT": str(tmp_path), "PATH": "/usr/bin:/bin"}, check=True)
+    drop_in = tmp_path / "heartbeat.service.d/sbd.conf"
+    assert (drop_in.exists() and "Requires=sbd.service\nAfter=sbd.service" in drop_in.read_text()) == bool(disks)
+
+
+@pytest.mark.parametrize(
+    ("settings", "watchdog", "error"),
+    [
+        (GOOD, "", ""),
+        (GOOD, "/dev/watchdog1", ""),
+        ("SBD_WATCHDOG_DEV=/dev/watchdog\n", "/dev/watchdog", ""),
+        (GOOD, "/dev/watchdog", "claimed twice"),
+        (GOOD, "/dev/watchdog0", "claimed twice"),
+        (GOOD + "SBD_OPTS=-w /dev/watchdog1", "/dev/watchdog1", "claimed twice"),
+        (GOOD + "SBD_WATCHDOG_DEV=/dev/null", "", "without a watchdog"),
+        (GOOD + "SBD_OPTS=-W -W", "", "without a watchdog"),
+        (GOOD + "SBD_OPTS=-P", "", "SBD_PACEMAKER=no"),
+        (GOOD + "SBD_SYNC_RESOURCE_STARTUP=yes", "", "SBD_SYNC_RESOURCE_STARTUP=no"),
+        (GOOD + "SBD_OPTS=-x", "", "invalid SBD_OPTS"),
+    ],
+)
+def test_the_check_of_the_settings(tmp_path, settings, watchdog, error):
+    root = node_with(tmp_path, settings, f"watchdog_device {watchdog}\n" if watchdog else "")
+    found = [(weight, error in what + remedy) for weight, what, remedy in sbd_findings(root, None)]
+    assert found == ([("error", True)] if error else [])
+
+
+def test_a_shared_watchdog_is_refused(tmp_path):
+    with pytest.raises(ConfigError, match="remove watchdog_device"):
+        refuse_shared_watchdog(node_with(tmp_path, GOOD), "/dev/watchdog")
+
+
+def test_the_conversion_names_the_nodes_and_the_settings():
+    (remark,) = [remark for remark in older_cib.convert(("cib.xml", CIB)).remarks if "sbd" in remark.what]
+    assert "n1, n2" in remark.what and "SBD_PACEMAKER=no" in remark.advice
+
+
+@pytest.mark.parametrize(
+    ("title", "state", "parent", "found"),
+    [
+        ("sbd: watcher: {disk} - slot: 0 - uuid: 7c1e", "S", 10, True),
+        ("sbd: watcher: {disk} - slot: 0", "T", 10, False),
+        ("sbd: watcher: {disk} - slot: 0", "S", 1, False),
+        ("sbd: watcher: {disk}2 - slot: 0", "S", 10, False),
+        ("sbd: watcher: Pacemaker", "S", 10, False),
+        ("sbd\0-d\0{disk}\0list", "S", 10, False),
+    ],
+)
+def test_only_an_active_watcher_of_the_disk_counts(tmp_path, title, state, parent, found):
+    disk, link = tmp_path / "disk", tmp_path / "by-id"
+    link.symlink_to(disk)
+    for pid, text, stat in ((10, "sbd: inquisitor", "S 1"), (11, title.format(disk=disk), f"{state} {parent}")):
+        (tmp_path / str(pid)).mkdir()
+        for name, content in {"comm": "sbd\n", "cmdline": f"{text}\0", "stat": f"{pid} (sbd) {stat} 0"}.items():
+            (tmp_path / str(pid) / name).write_text(content)
+    (tmp_path / "12").mkdir()  # a process that has just ended
+    assert watched_among([str(link)], tmp_path) == ({str(link)} if found else set())

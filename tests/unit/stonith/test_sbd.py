@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A fence by fence_sbd counts only for a node that has not reported its sbd daemon missing."""
+
+from __future__ import annotations
+
+import pytest
+
+from ha.machine import Received, Remote
+from ha.stonith.model.device import Device
+from ha.stonith.model.sbd import SbdWatchers, uses_sbd
+from ha.stonith.msg import (
+    Fenced,
+    FenceEvent,
+    FenceReport,
+    FencingStatus,
+    GetFencingStatus,
+    RunDevice,
+    SbdStatus,
+    SelfFencers,
+)
+from tests.unit.stonith.world import POWER, World, primitive
+
+DISK = primitive("disk", "fence_sbd", devices="/dev/a", pcmk_host_list="n1 n2 n3")
+
+
+def run_sbd(world, *nodes):
+    for name, node in world.nodes.items():
+        node.sbd_disks = frozenset(["/dev/a"] if name in nodes else [])
+    world.advance(1_000)
+
+
+def cluster(*with_sbd, resources=DISK, **more):
+    world = World(resources, **more)
+    run_sbd(world, *with_sbd)
+    return world
+
+
+def fence_n3(world, leader="n1"):
+    world.nodes[leader].fences("n3")
+    world.advance(10_000)
+    return world.nodes[leader].fenced()[-1]
+
+
+def sbd_findings(world):
+    world.nodes["n1"].program(GetFencingStatus(request_id="s"))
+    status = world.nodes["n1"].replies[-1]
+    assert isinstance(status, FencingStatus)
+    return {finding.node: finding.sbd for finding in status.findings if finding.sbd}
+
+
+def blocked(world):
+    status = [message for message in world.nodes["n1"].told if isinstance(message, SbdStatus)][-1]
+    return [report.node for report in status.reports if report.blocks_starts]
+
+
+def test_a_node_with_sbd_is_fenced():
+    world = cluster("n1", "n2", "n3")
+    assert sbd_findings(world) == {}
+    world.lose("n3")
+    assert fence_n3(world).ok
+
+
+@pytest.mark.parametrize("leader", ["n1", "n2"])
+def test_a_node_without_sbd_is_not_fenced_even_after_every_stonithd_has_restarted(leader):
+    world = cluster("n1", "n2")
+    world.lose("n3")
+    world.restart("n1")
+    world.restart("n2")
+    fenced = fence_n3(world, leader)
+    assert not fenced.ok and "no sbd daemon" in fenced.reason
+    assert world.called() == []
+
+
+def test_the_report_follows_the_daemon():
+    world = cluster("n1", "n2")
+    assert (sbd_findings(world), blocked(world)) == ({"n3": "missing"}, ["n3"])
+    run_sbd(world, "n1", "n3")
+    assert (sbd_findings(world), blocked(world)) == ({"n2": "missing"}, ["n2"])
+
+
+def test_the_next_level_is_tried():
+    levels = "".join(
+        f'<fencing-level id="l{index}" target="n3" index="{index}" devices="{device}"/>'
+        for index, device in enumerate(("disk", "power"), 1)
+    )
+    world = cluster("n1", "n2", resources=DISK + POWER, topology=levels)
+    world.lose("n3")
+    fenced = fence_n3(world)
+    assert (fenced.ok, fenced.device) == (True, "power")
+
+
+def test_a_node_that_was_away_gets_the_latest_report_of_an_absent_node():
+    world = cluster("n1", "n2", "n3")
+    world.lose("n1")
+    run_sbd(world, "n1", "n2")
+    world.lose("n3")
+    world.nodes["n1"].up = True
+    world.new_view("n1", "n2")
+    assert not fence_n3(world, "n1").ok
+    assert not fence_n3(world, "n2").ok
+
+
+def test_a_report_that_arrives_while_the_agent_runs_voids_the_fence():
+    world = cluster("n1", "n2", "n3")
+    world.advance(999)
+    world.nodes["n3"].sbd_disks = frozenset()
+    assert not fence_n3(world).ok
+    assert len(world.called()) == 1
+
+
+def test_a_node_that_comes_back_with_an_older_release_is_fenced_with_a_warning():
+    world = cluster("n1", "n2")
+    world.lost_mail = lambda sender, to, message: sender == "n3" and isinstance(message, SelfFencers)
+    world.lives["n3"] = "second"
+    world.new_view("n1", "n2", "n3")
+    world.lose("n3")
+    assert sbd_findings(world) == {"n3": "unknown"}
+    assert fence_n3(world).ok
+    assert any(note.level == "warning" and "sbd" in note.text for note in world.nodes["n1"].notes)
+
+
+def test_a_leader_of_an_older_release_is_neither_obeyed_nor_believed():
+    world = cluster("n1", "n2")
+    world.lose("n3")
+    order = RunDevice(key="k", device="disk", action="reboot", target="n3", timeout_ms=5_000)
+    fenced = Fenced(request_id="k", target="n3", action="reboot", ok=True, device="disk")
+    event = FenceEvent("n3", "reboot", "crmd", "n2", "disk", "n2", "success", 1)
+    for message in (order, FenceReport(fenced=fenced, event=event)):
+        world.nodes["n1"].give(Received(Remote("n2", "stonithd"), message))
+    world.advance(10_000)
+    assert (world.called(), world.nodes["n1"].fenced()) == ([], [])
+
+
+def test_a_device_that_is_added_after_the_loss_does_not_count_either():
+    world = cluster("n1", "n2")
+    world.lose("n3")
+    world.configure(DISK.replace('"disk', '"other'))
+    assert not fence_n3(world).ok
+
+
+def test_starts_are_blocked_only_where_the_device_would_fence():
+    assert blocked(cluster(resources=DISK.replace("n1 n2 n3", "n2"))) == ["n2"]
+    assert blocked(cluster(stonith_enabled="false")) == []
+    world = cluster()
+    world.configure(POWER)
+    assert blocked(world) == []
+
+
+def test_a_cluster_without_such_a_device_stores_and_tells_nothing():
+    node = cluster(resources=POWER).nodes["n1"]
+    assert "sbd" not in node.durable and "sbd" not in node.timers and node.told == []
+
+
+@pytest.mark.parametrize(
+    ("agent", "parameters", "watched", "covered"),
+    [
+        ("fence_sbd", {"devices": "a, b,c"}, "ab", True),
+        ("fence_sbd", {"devices": "a,b,c"}, "a", False),
+        ("fence_sbd", {"devices": "a,b"}, "a", False),
+        ("fence_sbd", {"devices": "a"}, "z", False),
+        ("external/sbd", {"sbd_device": "a;b;"}, "ab", True),
+        ("external/sbd", {}, "z", True),
+        ("fence_legacy", {"plugin": "external/sbd"}, "", False),
+    ],
+)
+def test_most_of_the_disks_must_be_watched(agent, parameters, watched, covered):
+    device = Device("disk", agent, parameters)
+    assert uses_sbd(device)
+    assert SbdWatchers(frozenset(watched), configured=("z",)).cover(device) == covered
