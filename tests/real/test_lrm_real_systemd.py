@@ -4,7 +4,9 @@
 from __future__ import annotations
 
 import os
+import shutil
 import signal
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -166,6 +168,15 @@ def test_the_drop_in_of_release_0_1_0_is_removed_and_reloaded_before_lrmd_exits(
     node.stop()
     assert not (drop_ins / "web.service.d").exists()
     assert systemd.get("web.service", "Restart") == "always"
+
+
+@pytest.mark.parametrize("scope", ["libpod-0123.scope", "libpod-conmon-0123.scope"])
+def test_podmans_containers_outlive_the_node_at_shutdown(systemd, scope):
+    shutil.copytree(Path(__file__).parents[2] / "init/libpod-.scope.d", systemd.units / "libpod-.scope.d")
+    systemd.call("Reload")
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as container:
+        systemd.call("StartTransientUnit", "ssa(sv)a(sa(sv))", scope, "fail", [("PIDs", ("au", [container.pid]))], [])
+        assert "heartbeat.service" in systemd.get(scope, "Before", "Unit")
 
 
 @pytest.mark.slow
