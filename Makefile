@@ -17,7 +17,7 @@ MINUTES ?= 5
 PREFIX ?= /usr/local
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo lint check test sim lab shells bench conformance compiled fuzz chaos install uninstall clean
+.PHONY: help setup demo lint check test minimum sim lab shells bench conformance compiled fuzz chaos install uninstall clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z]*\):[^#]*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 20
@@ -43,6 +43,9 @@ check: lint ## the fast loop: lint, unit tests, scenarios (about two minutes)
 test: setup ## all tests, with a swarm of 300 seeds
 	$(PARALLEL) tests/sim tests/architecture tests/unit tests/property tests/fuzz tests/scenarios tests/conformance
 	$(BIN)/python -m pytest -m 'not lab and not slow' tests/real
+
+minimum: ## the tests of `make check` with the oldest version of each package that pyproject.toml allows
+	@PYTHON='$(PYTHON)' .ci/minimum
 
 sim: setup ## a swarm of simulated clusters: make sim SEEDS=5000
 	$(BIN)/python -m ha.sim swarm --seeds 1..$(SEEDS) --jobs 2

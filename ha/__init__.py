@@ -37,7 +37,7 @@ Imports point down only:
 
     cli > sim > crm > pe | te | lrm | stonith | attrd > cib > ccm > heartbeat | logd
         > shell > rmd > apphbd > ipc > every module's msg > whole_file > directives | machine | root
-        > escaping | saved_text
+        > escaping | saved_text | system_calls
 """
 
 __version__ = "0.1.0"
