@@ -121,6 +121,7 @@ def test_a_slow_device_outlasts_the_agents_own_timeout(short_path, more, ok):
     [
         ({"port": "161", "nodename": "board"}, "reset n3 port=161 nodename=board"),
         ({"port": "161", "pcmk_host_map": "n3:box7"}, "reset box7 port=161 nodename=n3"),
+        ({"pcmk_host_argument": "nodename", "pcmk_host_map": "n3:box7"}, "reset box7 port= nodename=n3"),
         ({}, "reset n3 port= nodename=n3"),
     ],
 )

@@ -204,7 +204,7 @@ class Device(Struct, frozen=True):
         configured = self.parameters.get("pcmk_host_argument", "")
         if self._refuses_outlet:
             return ""
-        if self.is_plugin(traits) and configured in ("", *PORT):
+        if self.is_plugin(traits) and configured in ("", "nodename", *PORT):
             return PLUGIN_TARGET
         if configured:
             return configured
