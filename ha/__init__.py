@@ -36,8 +36,8 @@ The same five words in every module's folder (a file, or a folder when it grows)
 Imports point down only:
 
     cli > sim > crm > pe | te | lrm | stonith | attrd > cib > ccm > heartbeat | logd
-        > shell > rmd > apphbd > ipc > every module's msg > whole_file > directives | machine | root
-        > escaping | saved_text | system_calls
+        > shell > rmd > apphbd > ipc > every module's msg > whole_file > sbd
+        > directives | machine | root > escaping | saved_text | system_calls
 """
 
 __version__ = "0.1.0"

@@ -17,6 +17,7 @@ from ha.cli.output.status_text import is_in_maintenance
 from ha.cli.source.cib import SourceError, chosen_file, read_cib
 from ha.cli.source.cluster import is_there, primitives, reason_of, view_of
 from ha.cli.source.disks import disk_findings
+from ha.cli.source.sbd import sbd_node_findings
 from ha.cli.source.strangers import stranger_findings
 from ha.cli.source.tie_breaker import tie_breaker_findings
 from ha.cli.source.waits import dc_state, wait_lines
@@ -49,6 +50,7 @@ def show(root: Root, *, as_json: bool = False) -> int:
     except CibError as error:
         return _fail(f"the CIB cannot be read: {error}", Exit.CONFIGURATION, root)
     found = list(disk_findings(root))
+    found += sbd_node_findings(cluster)
     found += tie_breaker_findings(root)
     if not cluster.quorate or not all(node.online for node in cluster.nodes):  # else they are another cluster's
         found += stranger_findings(root)

@@ -14,6 +14,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ha.cli.config.convert.command import convert
+from ha.cli.config.sbd import sbd_findings
 from ha.cli.config.timing_conditions import Timing, breaches
 from ha.cli.config.watchdog_findings import watchdog_concerns
 from ha.cli.exit_codes import Exit
@@ -131,6 +132,7 @@ def _findings(root: Root) -> Iterator[Finding]:
         yield from (Finding("error", what, remedy) for what, remedy in disk_findings(root))
         timing = _with_the_cib(data, timing)
     yield from (Finding("warning", concern.what, concern.remedy) for concern in watchdog_concerns(root))
+    yield from (Finding(*found) for found in sbd_findings(root, data))
     yield from _other_managers(root)
     if ha_cf is not None:
         yield from (Finding(breach.weight, breach.what, breach.remedy) for breach in breaches(timing))
