@@ -119,14 +119,16 @@ def seaweedfs(folder):
     ]  # fmt: skip
     bucket = f"http://127.0.0.1:{ports['s3.port']}/cluster"
     credentials = protected(folder / "credentials", "".join(f"{name} = {key}\n" for name, key in S3_KEYS.items()))
-    first = register(f"s3 {bucket}/ready 20 credentials={credentials}")
+    first = register(f"s3 {bucket}/ready 30 credentials={credentials}")
 
     def create_bucket_and_write():
         headers = signed_headers("PUT", bucket, {}, b"", keys=S3_KEYS, region="us-east-1", now_s=time.time())
         send("PUT", bucket, headers, b"", tls=SYSTEM_TLS, timeout_ms=20_000)
-        first.remove()
-        outcome = first.write("", b"the first write allocates the volumes")
-        return None if outcome == Written() else outcome
+        for _ in range(3):  # the first writes wait for volumes to be allocated
+            first.remove()
+            if (outcome := first.write("", b"ready")) != Written():
+                return outcome
+        return None
 
     with running(command, folder):
         wait_until_serving(lambda: attempt(first, create_bucket_and_write))
@@ -134,7 +136,7 @@ def seaweedfs(folder):
 
 
 @contextlib.contextmanager
-def apache_webdav(folder):
+def apache_webdav(folder, etag="MTime Size"):
     """Yield the URL of a WebDAV folder. `folder` must be reachable for the user nobody if the test runs as root."""
     program = installed("apache2", "Debian: apache2-bin")
     (port,) = tcp_ports(1)
@@ -146,7 +148,7 @@ def apache_webdav(folder):
         *(f"LoadModule {name}_module {APACHE_MODULES}/mod_{name}.so" for name in modules),
         f"ServerRoot {folder}", "ServerName 127.0.0.1", f"Listen 127.0.0.1:{port}", "PidFile pid", "ErrorLog errors",
         "User #65534", "Group #65534", f"DocumentRoot {folder}/dav", f"DavLockDB {folder}/locks/db",
-        f"<Directory {folder}/dav>", "Dav On", "</Directory>",
+        f"<Directory {folder}/dav>", "Dav On", f"FileETag {etag}", "</Directory>",
     ]  # fmt: skip
     (folder / "httpd.conf").write_text("\n".join(lines) + "\n")
     with running([program, "-f", str(folder / "httpd.conf"), "-DFOREGROUND"], folder):

@@ -49,7 +49,7 @@ class _Login(_Reply):
 R = TypeVar("R", bound=_Reply)
 
 
-class EtcdRegister(Register):
+class EtcdRegister:
     """`timeout_ms` is shared among the endpoints, so that a silent one leaves time for the others."""
 
     def __init__(self, endpoints: list[str], key: str, timeout_ms: int, tls: Tls, credentials: str = "") -> None:

@@ -29,7 +29,7 @@ _GRANT = re.compile(r"grant\.(\d{1,15})", re.ASCII)
 READ_ATTEMPTS = 10
 
 
-class FolderRegister(Register):
+class FolderRegister:
     def __init__(self, folder: str) -> None:
         self._folder = Path(folder)
         self.name = f"lease in {folder}"

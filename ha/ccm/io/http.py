@@ -26,7 +26,7 @@ Signer: TypeAlias = Callable[[str, str, dict[str, str], bytes], dict[str, str]]
 _ERROR_CODE = re.compile(rb"<Code>([A-Za-z]{1,64})</Code>")
 
 
-class HttpRegister(Register):
+class HttpRegister:
     def __init__(self, url: str, timeout_ms: int, tls: Tls = SYSTEM_TLS, sign: Signer | None = None) -> None:
         self.name = url.partition("?")[0]
         self._url = url

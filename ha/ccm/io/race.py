@@ -21,9 +21,9 @@ from ha.ccm.model.proof import Proof, Verdict
 from ha.ccm.model.register import Contents, Failed, GrantError, Outdated, WriteOutcome, Written, decode
 
 WRITERS = 4
-MIN_ROUNDS, MAX_ROUNDS = 6, 50
+MIN_ROUNDS, MAX_ROUNDS = 8, 50
 """For creating, and again for replacing."""
-EXTRA_ROUNDS_S = 1.0
+EXTRA_ROUNDS_S = 2.0
 """Rounds beyond MIN_ROUNDS are run for this long. A fast server has a short window for a race, and needs more."""
 MAX_VOID_ROUNDS = 3
 """Consecutive rounds without a winner that end the test. S3 may reject all writers of a race."""
@@ -60,7 +60,7 @@ class Race:
         self._suffix = f".trial-{secrets.token_hex(8)}"
 
     def run(self) -> Proof:
-        """Run the test. It blocks, usually for a second or two."""
+        """Run the test. It blocks, usually for a few seconds."""
         name = self._register.name
         if trouble := claim_trouble(self._register):
             return Proof(name, "unproven", trouble)
@@ -118,10 +118,13 @@ class Race:
                 return self._without_suffix(outcome.reason)
         if not winners:
             return f"{name}: every write is rejected as a conflict: does the parent folder exist?"
-        stored = self._read(writers[0]).data
-        if isinstance(outcomes.get(stored), Outdated):
+        stored = attempt(writers[0], writers[0].read)
+        if isinstance(stored, Failed):
+            # Apache's ETags are weak for a second. Creating needs none, and may yet show two winners.
+            return self._without_suffix(stored.reason) if version else ""
+        if isinstance(outcomes.get(stored.data), Outdated):
             raise _Stop("unsafe", f"{name}: the server stored a write that it had rejected")
-        return "" if stored == winners[0] else f"{name}: a successful write cannot be read back"
+        return "" if stored.data == winners[0] else f"{name}: a successful write cannot be read back"
 
     def _read(self, writer: Register) -> Contents:
         found = attempt(writer, writer.read)

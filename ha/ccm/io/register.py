@@ -36,12 +36,6 @@ class Register(Protocol):
     def remove(self) -> None:
         """Delete a trial register, if the server permits it."""
 
-    def trouble(self) -> str:
-        """Return what would keep the register from deciding safely; empty for nothing."""
-        from ha.ccm.io.race import Race
-
-        return Race(self).run().trouble
-
 
 def attempt(register: Register, call: Callable[[], T]) -> T | Failed:
     """Return the result of a call to `register`, or its OSError as Failed."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha config check` finds out before a split whether the shared folder can decide one."""
+"""`ha config check` finds out before a split whether the tie-breaker can decide one, and `ha status` reports it."""
 
 from __future__ import annotations
 
@@ -9,8 +9,12 @@ from pathlib import Path
 
 import pytest
 
+from ha.ccm import proof_file
+from ha.ccm.model.proof import Proof
 from ha.cli.config.check import examine
+from ha.cli.source.tie_breaker import tie_breaker_findings
 from ha.rmd.io import directories
+from tests.unit.ccm.test_register import store  # noqa: F401
 from tests.unit.cli.test_for_people import node
 
 
@@ -45,3 +49,39 @@ def test_root_may_write_where_ccm_may_not(short_path: Path, folder: Path, monkey
 def test_a_share_that_hangs_holds_up_no_report(short_path: Path, folder: Path) -> None:
     os.mkfifo(folder / "grant.1")
     assert ["no answer" in what for what in troubles(short_path, folder, "200ms")] == [True]
+
+
+@pytest.mark.parametrize(
+    ("setting", "value", "cause"),
+    [
+        ("racy", ("If-Match", "If-None-Match"), "is unsafe"),
+        ("put_status", 409, "parent folder"),
+        ("put_status", 400, "answered 400"),
+        ("status", 404, "answered 404"),
+    ],
+)
+def test_a_server_that_cannot_decide_safely_is_an_error(short_path, request, setting, value, cause):
+    server = request.getfixturevalue("store")
+    setattr(server, setting, value)
+    root = node(short_path)
+    root.ha_cf.write_text(f"{root.ha_cf.read_text()}tie_breaker http {server.url}?sig=s3cret\n")
+    (finding,) = [finding for finding in examine(root) if "tie-breaker" in finding.what]
+    assert finding.weight == "error"
+    assert cause in finding.what
+    assert finding.remedy
+    assert "s3cret" not in repr(finding)
+
+
+def test_a_stored_disproof_is_reported_while_it_concerns_the_configured_register(short_path, folder, monkeypatch):
+    monkeypatch.delenv("CIB_file", raising=False)
+    root = node(short_path)
+    without = root.ha_cf.read_text()
+    root.ha_cf.write_text(f"{without}tie_breaker lease {folder}\n")
+    assert list(tie_breaker_findings(root)) == []
+    proof_file.save(proof_file.path_of(root), Proof(f"lease in {folder}", "unsafe", "two writers won"))
+    ((problem, remedy),) = tie_breaker_findings(root)
+    assert problem == "the tie-breaker is unsafe and grants no quorum: two writers won"
+    assert (problem, remedy) in [(finding.what, finding.remedy) for finding in examine(root)]
+    for other in ("", "tie_breaker lease /elsewhere\n"):
+        root.ha_cf.write_text(without + other)
+        assert list(tie_breaker_findings(root)) == []
