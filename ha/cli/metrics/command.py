@@ -12,7 +12,7 @@ import click
 from ha import __version__, whole_file
 from ha.cli.exit_codes import Exit
 from ha.cli.metrics import cluster_families, failover_families, node_families
-from ha.cli.metrics.openmetrics import Family, render
+from ha.cli.metrics.openmetrics import FORMATS, Family, render
 from ha.ipc.links import WITHOUT_CRM
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root, RootError
@@ -26,7 +26,9 @@ FILE_MODE = 0o644
 @click.option("--output-to", "target", type=click.Path(path_type=Path, dir_okay=False), metavar="FILE",
               help="Replace FILE as a whole instead of writing to standard output: for node_exporter's textfile "
               "collector, which reads files named *.prom.")  # fmt: skip
-def metrics(prefix: str | None, target: Path | None) -> None:
+@click.option("--format", "text_format", type=click.Choice(FORMATS),
+              help="The text format (default: prometheus for a FILE named *.prom, else openmetrics).")  # fmt: skip
+def metrics(prefix: str | None, target: Path | None, text_format: str | None) -> None:
     """Write OpenMetrics text about this node and the cluster.
 
     It answers whatever is dead: the CIB is read from shared memory, each worker is asked on its own, and what could not
@@ -39,7 +41,9 @@ def metrics(prefix: str | None, target: Path | None) -> None:
         root = Root.choose(prefix)
     except RootError as error:
         _fail(str(error), Exit.USAGE)
-    text = render(collect(root, int(time.time())))
+    if text_format is None:
+        text_format = "prometheus" if target is not None and target.suffix == ".prom" else "openmetrics"
+    text = render(collect(root, int(time.time())), text_format)
     if target is None:
         click.echo(text, nl=False)
         return

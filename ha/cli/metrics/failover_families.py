@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from ha.cli.metrics.openmetrics import Family
+from ha.cli.metrics.openmetrics import Family, duration_families
 from ha.cli.timeline.incidents import Phases, incidents_in, phases_of
 from ha.cli.timeline.log_lines import read_log
 
@@ -32,12 +32,9 @@ def families_of(phases: Phases) -> Iterator[Family]:
     )
     seen.add(phases.at_ms["loss-seen"] / 1000)
     yield seen
-    family = Family(
-        "ha_failover_phase_milliseconds",
+    yield from duration_families(
+        "ha_failover_phase",
         "When each phase of the last recovery was over, since its loss was seen. A node that is not the DC knows the "
         "first ones only.",
-        unit="milliseconds",
+        [(since_ms, {"phase": kind.replace("-", "_")}) for kind, since_ms in phases.since_loss_ms().items()],
     )
-    for kind, since_ms in phases.since_loss_ms().items():
-        family.add(since_ms, phase=kind.replace("-", "_"))
-    yield family

@@ -11,12 +11,14 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar
 
 from ha.apphbd.msg import ClientLine, Clients, GetClients
-from ha.ccm.msg import GetMembership, MembershipEvent
+from ha.ccm.core import quorum
+from ha.ccm.msg import GetMembership, MembershipEvent, View
 from ha.cib.msg import GetStorage, Storage
 from ha.cli import groups
-from ha.cli.metrics.openmetrics import Family
+from ha.cli.metrics.openmetrics import Family, duration_families
 from ha.crm.msg import GetState, State
 from ha.haresources.msg import GetHolding, Holding
+from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.client import Connection, NotConnected
 from ha.ipc.links import PROGRAMS_MAY_DIAL, WORKERS
 from ha.machine import Message
@@ -51,6 +53,8 @@ def _ask(root: Root, worker: str, timeout_ms: int) -> tuple[bool, Message | None
                     return True, link.ask(GetWorkers(), timeout_ms)
                 case "cib":
                     return True, link.ask(GetStorage(request_id=link.new_request_id()), timeout_ms)
+                case "heartbeat":
+                    return True, link.ask(GetNodes(), timeout_ms)
                 case "ccm":
                     return True, link.ask(GetMembership(), timeout_ms)
                 case "crmd":
@@ -74,6 +78,8 @@ def families_of(
     yield up
     if (membership := _of(answers, "ccm", MembershipEvent)) is not None:
         yield from _membership(membership)
+    if (nodes := _of(answers, "heartbeat", Nodes)) is not None:
+        yield _ring_errors(nodes)
     if (state := _of(answers, "crmd", State)) is not None:
         yield from _crmd(state)
     if (holding := _of(answers, "haresources", Holding)) is not None:
@@ -120,6 +126,28 @@ def _membership(event: MembershipEvent) -> Iterator[Family]:
     count.add(len(member.samples))
     yield count
     yield member
+    if event.view is not None and event.view.votes:
+        yield _quorum_votes(event.view)
+
+
+def _quorum_votes(view: View) -> Family:
+    """Return the votes as corosync-quorumtool counts them, which gives two equal nodes a quorum of 1."""
+    expected = sum(view.votes.values())
+    family = Family(
+        "ha_cluster_corosync_quorum_votes", "The votes of all nodes, of the members, and needed for quorum."
+    )
+    family.add(expected, type="expected_votes")
+    family.add(expected, type="highest_expected")
+    family.add(sum(view.votes.get(name, 0) for name in view.names()), type="total_votes")
+    family.add(1 if isinstance(quorum.choose(view.votes), quorum.TwoNode) else expected // 2 + 1, type="quorum")
+    return family
+
+
+def _ring_errors(nodes: Nodes) -> Family:
+    family = Family("ha_cluster_corosync_ring_errors", "How many media do not reach another node that is alive.")
+    peers = [line for line in nodes.nodes if line.kind == "normal" and line.state in ("up", "active")]
+    family.add(len({link for line in peers for link, is_up in line.links.items() if not is_up}))
+    return family
 
 
 def _crmd(state: State) -> Iterator[Family]:
@@ -140,10 +168,10 @@ def _clients(lines: list[ClientLine]) -> Iterator[Family]:
     for line in sorted(lines, key=lambda line: (STATES.index(line.state), line.silent_ms)):
         worst[line.module, line.kind] = line
     states = Family("ha_worker_state", "How well apphbd finds a client; one line for each state, 1 for what holds.")
-    silent = Family("ha_worker_silent_milliseconds", "Time since the last beat of a client.", unit="milliseconds")
+    silent = []
     for (module, kind), line in sorted(worst.items()):
         for state in STATES:
             states.add(state == line.state, module=module, kind=kind, state=state)
-        silent.add(line.silent_ms, module=module, kind=kind)
+        silent.append((line.silent_ms, {"module": module, "kind": kind}))
     yield states
-    yield silent
+    yield from duration_families("ha_worker_silent", "Time since the last beat of a client.", silent)

@@ -3,14 +3,15 @@
 
 Source: OpenMetrics 1.0 (prometheus/OpenMetrics, specification). Only what the older Prometheus text format has too is
 used (gauges and counters, no info, no state set): node_exporter's textfile collector reads that one, and refuses a file
-with a type that it does not know.
+with a type that it does not know. The two formats still differ in the metadata of a counter, which only the older one
+names with `_total`.
 """
 
 from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal
 
 from msgspec import Struct
@@ -20,6 +21,7 @@ MAX_SAMPLES = 20_000
 MAX_LABEL_CHARACTERS = 256
 """A longer value is cut."""
 END = "# EOF\n"
+FORMATS = ("openmetrics", "prometheus")
 
 _NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
 _ESCAPES = str.maketrans({"\\": "\\\\", "\n": "\\n", '"': '\\"'})
@@ -51,22 +53,33 @@ class Family(Struct):
         self.samples[key] = value
 
 
-def render(families: Iterable[Family]) -> str:
+def duration_families(name: str, help: str, samples: Sequence[tuple[int, dict[str, str]]]) -> Iterator[Family]:
+    """Yield NAME_seconds, as Prometheus' conventions ask, and NAME_milliseconds. A sample is (milliseconds, labels)."""
+    for unit, unit_ms in (("milliseconds", 1), ("seconds", 1000)):
+        family = Family(f"{name}_{unit}", help, unit=unit)
+        for value_ms, labels in samples:
+            family.add(value_ms / unit_ms, **labels)
+        yield family
+
+
+def render(families: Iterable[Family], text_format: str = "openmetrics") -> str:
     """The whole exposition, with its end mark. Families without samples are left out."""
+    assert text_format in FORMATS, text_format
     shown = [family for family in families if family.samples]
     names = [family.name for family in shown]
     assert len(set(names)) == len(names), "each family comes once"
     left_out = Family("ha_metrics_left_out", "Samples that were left out, for their number or for equal labels.")
     left_out.add(sum(family.left_out for family in shown))
-    return "".join(line for family in (*shown, left_out) for line in _lines(family)) + END
+    return "".join(line for family in (*shown, left_out) for line in _lines(family, text_format)) + END
 
 
-def _lines(family: Family) -> Iterator[str]:
-    yield f"# TYPE {family.name} {family.kind}\n"
-    if family.unit:
-        yield f"# UNIT {family.name} {family.unit}\n"
-    yield f"# HELP {family.name} {escaped(family.help)}\n"
+def _lines(family: Family, text_format: str) -> Iterator[str]:
     name = f"{family.name}_total" if family.kind == "counter" else family.name
+    described = name if text_format == "prometheus" else family.name
+    yield f"# TYPE {described} {family.kind}\n"
+    if family.unit:
+        yield f"# UNIT {described} {family.unit}\n"
+    yield f"# HELP {described} {escaped(family.help)}\n"
     for key, value in family.samples.items():
         labels = ",".join(f'{label}="{escaped(text)}"' for label, text in key)
         yield f"{name}{{{labels}}} {number(value)}\n" if labels else f"{name} {number(value)}\n"

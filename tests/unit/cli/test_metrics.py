@@ -20,6 +20,7 @@ from ha.cli.metrics import cluster_families, failover_families, node_families, o
 from ha.cli.metrics.openmetrics import MAX_LABEL_CHARACTERS, Family, render
 from ha.cli.source.cluster import view_of
 from ha.crm.msg import State
+from ha.heartbeat.msg import NodeLine, Nodes
 from ha.machine import Message
 from ha.rmd.msg import WorkerLine, Workers
 from tests.unit.cli.openmetrics_checker import Read, check, value_of
@@ -193,6 +194,24 @@ def test_members_and_quorum() -> None:
     assert {dict(key)["node"] for key in families["ha_membership_member"].samples} == {"n1", "n2"}
 
 
+@pytest.mark.parametrize(
+    ("votes", "expected", "total", "quorum"),
+    [({"n1": 1, "n2": 1}, 2, 1, 1), ({"n1": 1, "n2": 1, "n3": 1}, 3, 1, 2), ({"n1": 3, "n2": 1}, 4, 3, 3)],
+)
+def test_quorum_votes(votes, expected, total, quorum):
+    view = View(id=ViewId(7, "x"), members=(Member("n1", 1),), quorate=True, votes=votes)
+    family = of_node({"ccm": MembershipEvent(event="NEW_MEMBERSHIP", view=view)})["ha_cluster_corosync_quorum_votes"]
+    assert {dict(key)["type"]: value for key, value in family.samples.items()} == {
+        "expected_votes": expected, "highest_expected": expected, "total_votes": total, "quorum": quorum,
+    }  # fmt: skip
+
+
+@pytest.mark.parametrize(("state", "errors"), [("active", 1), ("dead", 0)])
+def test_a_medium_that_misses_live_nodes_is_one_ring_error(state, errors):
+    lines = [NodeLine(node=name, kind="normal", state=state, links={"a": True, "b": False}) for name in ("n2", "n3")]
+    assert value_of(of_node({"heartbeat": Nodes(nodes=lines)}), "ha_cluster_corosync_ring_errors") == errors
+
+
 def test_a_node_that_is_out_has_no_quorum_and_no_members() -> None:
     families = of_node({"ccm": MembershipEvent(event="EVICTED", view=None)})
     assert value_of(families, "ha_membership_quorate") == 0
@@ -209,6 +228,7 @@ def test_workers_and_restarts() -> None:
     assert value_of(families, "ha_worker_state", module="crmd", state="hung") == 0
     assert value_of(families, "ha_worker_state", module="app", state="hung") == 1, "the worst of several counts"
     assert value_of(families, "ha_worker_silent_milliseconds", module="app") == 9
+    assert value_of(families, "ha_worker_silent_seconds", module="app") == 0.009
     assert value_of(families, "ha_worker_restarts", module="crmd") == 4
 
 
@@ -240,6 +260,7 @@ def test_the_phases_of_the_last_recovery() -> None:
         "loss_seen": 0, "view_agreed": 57, "decided": 247, "fencing": 289, "fenced": 603, "start_ordered": 608,
         "started": 778, "done": 794,
     }  # fmt: skip
+    assert value_of(families, "ha_failover_phase_seconds", phase="done") == 0.794
     assert failover_families.last_recovery([LOGS / "n1.log"]) is None
 
 
@@ -265,6 +286,22 @@ def test_a_file_is_replaced_as_a_whole_and_can_be_read(short_path: Path) -> None
     check(target.read_text())
     assert target.stat().st_mode & 0o777 == 0o644
     assert os.listdir(short_path) == ["ha.prom"]
+
+
+@pytest.mark.parametrize(
+    ("file", "options", "described"),
+    [("ha.prom", [], "_total"), ("ha.txt", [], ""), ("ha.prom", ["--format=openmetrics"], ""),
+     ("ha.txt", ["--format=prometheus"], "_total")],
+)  # fmt: skip
+def test_a_counter_is_described_as_the_reader_of_the_file_expects(short_path, monkeypatch, file, options, described):
+    line = WorkerLine(worker="crmd", pid=1, state="RUNNING", restarts=4, ready_ms=5)
+    monkeypatch.setattr(node_families, "ask_all", lambda root: {"rmd": Workers(workers=[line])})
+    CliRunner().invoke(main, ["metrics", "--root", str(short_path), "--output-to", str(short_path / file), *options])
+    assert [line for line in (short_path / file).read_text().splitlines() if "restarts" in line] == [
+        f"# TYPE ha_worker_restarts{described} counter",
+        f"# HELP ha_worker_restarts{described} How often rmd has restarted a worker.",
+        'ha_worker_restarts_total{module="crmd"} 4',
+    ]
 
 
 def test_a_file_that_cannot_be_is_named(short_path: Path) -> None:
