@@ -3,10 +3,13 @@
 
 from __future__ import annotations
 
+import os
 import shutil
+import signal
 import stat
 import subprocess
 import sys
+import threading
 from pathlib import Path
 
 import pytest
@@ -66,11 +69,36 @@ def test_a_broken_configuration_is_said_to_init() -> None:
 def test_an_unknown_action_and_a_missing_program() -> None:
     with Node({}) as node:
         assert init(node, "dance").returncode == 2
-    done = subprocess.run(
-        [str(REPOSITORY / "init" / "heartbeat"), "start"],
-        env={"RMD": "/nonexistent/rmd", "PATH": "/bin:/usr/bin"}, capture_output=True, check=False,
-    )  # fmt: skip
-    assert done.returncode == 5
+    for action, status in (("start", 5), ("status", 4)):
+        done = subprocess.run(
+            [str(REPOSITORY / "init" / "heartbeat"), action],
+            env={"RMD": "/nonexistent/rmd", "PATH": "/bin:/usr/bin"}, capture_output=True, check=False,
+        )  # fmt: skip
+        assert done.returncode == status
+
+
+@pytest.mark.parametrize("fault", [signal.SIGSTOP, signal.SIGKILL])
+def test_a_stop_reaches_the_successor_of_a_failed_rmd(fault: signal.Signals) -> None:
+    with Node({"one": BEATING}) as node:
+        node.start()
+        apphbd = node.pid("apphbd")
+        os.kill(apphbd, signal.SIGSTOP)  # holds the takeover back until the stop has begun
+        os.kill(node.rmd_pid, fault)
+        takeover = threading.Timer(3, os.kill, (apphbd, signal.SIGCONT))
+        takeover.start()
+        stopped = init(node, "stop")
+        takeover.join()
+        assert stopped.returncode == 0
+        assert "a new rmd" in node.log()
+        assert not (node.root.run_dir / "rmd.pid").exists()
+
+
+def test_a_check_before_the_first_start_needs_no_tmp() -> None:
+    with Node({"one": BEATING}) as node:
+        no_tmp = "import sys, tempfile; tempfile._candidate_tempdir_list = list; from ha.rmd.daemon import main_cli; "
+        command = [sys.executable, "-c", no_tmp + "sys.exit(main_cli(['--check']))"]
+        done = subprocess.run(command, env=node.environment, capture_output=True, text=True, check=False)
+        assert (done.returncode, done.stderr) == (0, "")
 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="systemd-analyze is not installed")
