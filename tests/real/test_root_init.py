@@ -9,11 +9,11 @@ import signal
 import stat
 import subprocess
 import sys
-import threading
 from pathlib import Path
 
 import pytest
 
+from ha.rmd.daemon import _stop
 from tests.real.rmd_node import REPOSITORY, Node
 
 pytestmark = pytest.mark.real
@@ -80,15 +80,11 @@ def test_an_unknown_action_and_a_missing_program() -> None:
 @pytest.mark.parametrize("fault", [signal.SIGSTOP, signal.SIGKILL])
 def test_a_stop_reaches_the_successor_of_a_failed_rmd(fault: signal.Signals) -> None:
     with Node({"one": BEATING}) as node:
-        node.start()
-        apphbd = node.pid("apphbd")
-        os.kill(apphbd, signal.SIGSTOP)  # holds the takeover back until the stop has begun
-        os.kill(node.rmd_pid, fault)
-        takeover = threading.Timer(3, os.kill, (apphbd, signal.SIGCONT))
-        takeover.start()
-        stopped = init(node, "stop")
-        takeover.join()
-        assert stopped.returncode == 0
+        pid = node.start().rmd_pid
+        os.kill(pid, fault)
+        os.waitid(os.P_PID, pid, os.WEXITED | os.WSTOPPED | os.WNOWAIT)
+        # In this process: the takeover would be over before a new interpreter has started.
+        assert _stop(node.root) == 0
         assert "a new rmd" in node.log()
         assert not (node.root.run_dir / "rmd.pid").exists()
 
