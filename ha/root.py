@@ -98,6 +98,10 @@ class Root:
         return self.state_dir / module
 
     @property
+    def tie_breaker_proof(self) -> Path:
+        return self.state_dir / "tie-breaker-proof.json"
+
+    @property
     def cib_dir(self) -> Path:
         return self.path("/var/lib/heartbeat/crm")
 

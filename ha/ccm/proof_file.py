@@ -10,7 +10,6 @@ import msgspec
 from ha import whole_file
 from ha.ccm.model.proof import Proof
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
-from ha.root import Root
 
 _REMEDIES = {
     "lease": "mount a share that has hard links, let hacluster write there, then once: touch {target}/tie-breaker",
@@ -20,10 +19,6 @@ _REMEDIES = {
     "etcd": "check the endpoints, the certificates and the credentials, which hacluster must be able to read; "
     "they must allow the key as a prefix (docs/ha.cf.md)",
 }
-
-
-def path_of(root: Root) -> Path:
-    return root.state_dir / "tie-breaker-proof.json"
 
 
 def load(path: Path) -> Proof | None:

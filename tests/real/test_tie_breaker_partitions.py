@@ -64,7 +64,7 @@ def cluster(folder, directive):
 
 
 def verdicts(nodes):
-    proofs = [proof_file.load(proof_file.path_of(node.root)) for node in nodes]
+    proofs = [proof_file.load(node.root.tie_breaker_proof) for node in nodes]
     return [proof and proof.verdict for proof in proofs]
 
 
@@ -129,4 +129,4 @@ def test_apache_webdav_grants_no_quorum(short_path):
         assert not (short_path / "apache/dav/claim").exists()
         for node in nodes:
             assert "unsafe and grants no quorum" in node.heartbeat.said()
-            assert "Remedy: use a server with atomic conditional writes" in node.heartbeat.said()
+            assert "remedy: use a server with atomic conditional writes" in node.heartbeat.said()

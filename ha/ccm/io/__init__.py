@@ -10,7 +10,6 @@ adapter                  serves ccm's requests, once the register is proven
 
 from __future__ import annotations
 
-from ha.ccm import proof_file
 from ha.ccm.io.adapter import RegisterAdapter
 from ha.ccm.io.etcd import EtcdRegister
 from ha.ccm.io.folder import FolderRegister
@@ -44,7 +43,7 @@ def register_of(config: TieBreakerConfig) -> Register | None:
 def for_tie_breaker(root: Root, config: TieBreakerConfig) -> list[Adapter]:
     """The adapter that serves ReadRegister and WriteRegister."""
     register = register_of(config)
-    return [] if register is None else [RegisterAdapter(register, config, proof_file.path_of(root))]
+    return [] if register is None else [RegisterAdapter(register, config, root.tie_breaker_proof)]
 
 
 __all__ = ["FolderRegister", "HttpRegister", "RegisterAdapter", "for_tie_breaker", "register_of"]

@@ -122,6 +122,6 @@ class Prover:
             return
         self._logged = proof
         if proof.trouble:
-            self._log("error", f"{problem(proof)}. Remedy: {proof_file.remedy(proof, self._config, self._path)}")
+            self._log("error", f"{problem(proof)} -- remedy: {proof_file.remedy(proof, self._config, self._path)}")
         else:
             self._log("info", f"the tie-breaker is proven: {proof.register} lets one of several racing writers win")

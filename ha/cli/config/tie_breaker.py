@@ -31,7 +31,7 @@ def tie_breaker_errors(root: Root, config: TieBreakerConfig) -> Iterator[tuple[s
     if register is None:
         return
     proof = _race_in_child(register, directories.cluster_owner(root), config.timeout_ms)
-    path = proof_file.path_of(root)
+    path = root.tie_breaker_proof
     try:
         stored = proof_file.load(path)
     except OSError:

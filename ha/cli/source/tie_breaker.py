@@ -3,19 +3,22 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 
-from ha.ccm import proof_file
-from ha.ccm.model.proof import problem
 from ha.cli.source.cib import chosen_file
 from ha.root import Root
 
 
 def tie_breaker_findings(root: Root) -> Iterator[tuple[str, str]]:
     """Yield the tie-breaker's problem with its remedy; nothing if all is well, or a CIB file is shown."""
-    if chosen_file() is not None:
+    path = root.tie_breaker_proof
+    if chosen_file() is not None or not os.path.exists(path):
         return
-    path = proof_file.path_of(root)
+    # The imports are late because they would slow down `ha status` in every cluster.
+    from ha.ccm import proof_file
+    from ha.ccm.model.proof import problem
+
     try:
         proof = proof_file.load(path)
     except OSError as error:
@@ -23,7 +26,6 @@ def tie_breaker_findings(root: Root) -> Iterator[tuple[str, str]]:
         return
     if proof is None or not proof.trouble:
         return
-    # Imported late: a healthy cluster's status needs none of these.
     from ha.ccm.io import register_of
     from ha.heartbeat.io.config import load
     from ha.heartbeat.model.ha_cf import HaCfError

@@ -144,7 +144,7 @@ def test_a_server_that_is_down_at_first_is_proven_when_it_is_needed(server, tmp_
     server.status = 503
     with running_prover(server.url, tmp_path / "proof") as (running, log):
         assert "unproven and grants no quorum" in running.refusal()
-        assert ["503" in text and "Remedy" in text for text in log] == [True]
+        assert ["503" in text and "remedy" in text for text in log] == [True]
         server.status = 0
         assert running.refusal() == ""
 

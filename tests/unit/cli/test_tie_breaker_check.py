@@ -78,7 +78,7 @@ def test_a_stored_disproof_is_reported_while_it_concerns_the_configured_register
     without = root.ha_cf.read_text()
     root.ha_cf.write_text(f"{without}tie_breaker lease {folder}\n")
     assert list(tie_breaker_findings(root)) == []
-    proof_file.save(proof_file.path_of(root), Proof(f"lease in {folder}", "unsafe", "two writers won"))
+    proof_file.save(root.tie_breaker_proof, Proof(f"lease in {folder}", "unsafe", "two writers won"))
     ((problem, remedy),) = tie_breaker_findings(root)
     assert problem == "the tie-breaker is unsafe and grants no quorum: two writers won"
     assert (problem, remedy) in [(finding.what, finding.remedy) for finding in examine(root)]
