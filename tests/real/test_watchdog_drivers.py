@@ -80,6 +80,7 @@ NOWAYOUT = """\
 say "checked: $(cat /sys/class/watchdog/watchdog0/state)"
 rmd || give_up "rmd failed"
 rmd --stop || give_up "the stop failed"
+sed -i 's/_ms .*/_ms {short_s}000/' $node/etc/ha.d/apphbd.cf
 rmd || give_up "rmd failed"
 sleep {rest_s}; say "up after a stop and a start"
 rmd --stop && say stopped
@@ -97,7 +98,7 @@ sleep 90; say "up after the stop"
 
 def run_guest(folder, script, driver, timeout_s):
     text = (APPLIANCE + script).format(
-        repository=REPOSITORY, python=sys.executable, timeout_s=timeout_s, rest_s=TIMEOUT_S + 5
+        repository=REPOSITORY, python=sys.executable, timeout_s=timeout_s, short_s=TIMEOUT_S, rest_s=TIMEOUT_S + 5
     )
     return machine.run(folder, text, machine.Plan((driver,), module_options=(f"{driver}.nowayout=1",), timeout_s=600))
 
@@ -109,12 +110,14 @@ def assert_reset_after_the_stop(guest):
 
 @pytest.mark.slow
 def test_softdog_with_nowayout_resets_after_an_announced_stop_only(tmp_path):
-    guest = run_guest(tmp_path, NOWAYOUT, "softdog", TIMEOUT_S)
+    """The first timeout is long, because an emulated guest may need minutes to start the node again."""
+    guest = run_guest(tmp_path, NOWAYOUT, "softdog", 300)
     guest.at("checked: inactive")
     guest.at("up after a stop and a start")
     console = "\n".join(guest.console)
     assert "stopping this node resets the machine" in console
-    assert console.count("cannot be stopped (nowayout): this machine will be reset in 30 s") == 2
+    for timeout_s in (300, TIMEOUT_S):
+        assert f"cannot be stopped (nowayout): this machine will be reset in {timeout_s} s" in console
     assert_reset_after_the_stop(guest)
 
 

@@ -124,6 +124,17 @@ def test_a_device_of_another_subsystem_is_not_opened(driver):
         opened()
 
 
+def test_the_holder_of_a_busy_device_is_found_under_another_name(driver, tmp_path, monkeypatch):
+    def busy(path, flags):
+        raise OSError(errno.EBUSY, "Device or resource busy")
+
+    (tmp_path / "alias").symlink_to(os.devnull)
+    with open(os.devnull, "wb"), monkeypatch.context() as patch:
+        patch.setattr(os, "open", busy)
+        with pytest.raises(WatchdogError, match=rf"pid {os.getpid()}\b.*only one process can own"):
+            Watchdog(Settings(watchdog_device=str(tmp_path / "alias")))
+
+
 def test_a_root_directory_alone_does_not_allow_a_fake(root):
     root.path("/watchdog").touch()
     (root.config_dir / "apphbd.cf").write_text(f"watchdog_device {root.path('/watchdog')}\n")
