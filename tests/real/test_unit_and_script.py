@@ -8,7 +8,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -105,10 +104,18 @@ def assert_stopped_cleanly(node):
     assert not (node.root.run_dir / "rmd.pid").exists(), "rmd was killed, not stopped"
 
 
-@pytest.mark.parametrize("delay_s", [0, 0.5, 1.2])
-def test_a_stop_during_a_takeover_stops_the_node(manager, delay_s):
-    os.kill(start(manager), signal.SIGKILL)
-    time.sleep(delay_s)
+MOMENTS = {
+    "at once": lambda manager, former: True,
+    "apphbd has taken over": lambda manager, former: manager.node.rmd_pid not in (None, former),
+    "systemd has started a second rmd": lambda manager, former: manager.show("MainPID") not in ("0", str(former)),
+}
+
+
+@pytest.mark.parametrize("moment", MOMENTS)
+def test_a_stop_during_a_takeover_stops_the_node(manager, moment):
+    former = start(manager)
+    os.kill(former, signal.SIGKILL)
+    wait_for(lambda: MOMENTS[moment](manager, former), moment)
     assert manager.run("systemctl stop heartbeat").returncode == 0
     assert "a new rmd" in manager.node.log()
     assert_stopped_cleanly(manager.node)
