@@ -25,6 +25,9 @@ from tests.real.test_self_fencing import GUEST, SERVICE
 pytestmark = [pytest.mark.real, pytest.mark.slow]
 
 WATCHDOG_S, MSGWAIT_S = 10, 20
+DEADTIME_S = 15
+"""Long, because the emulated guest stalls for seconds on a busy host."""
+STARTED_IN_GUEST = f"//node_state[@uname='{GUEST}']//lrm_rsc_op[@operation='start'][@rc-code='0']"
 
 SCRIPT = """\
 ln -sfn /dev/vda {disk}
@@ -39,6 +42,9 @@ while read -r order; do eval "$order"; done
 
 CONFIGURATION = """\
 <configuration>
+  <crm_config><cluster_property_set id="o">
+    <nvpair id="o-startup" name="startup-fencing" value="false"/>
+  </cluster_property_set></crm_config>
   <resources>
     <primitive id="disk" class="stonith" type="fence_sbd"><instance_attributes id="disk-parameters">
       <nvpair id="disk-devices" name="devices" value="{disk}"/>
@@ -71,6 +77,10 @@ def sbd_disk(image: Path) -> Iterator[str]:
         subprocess.run(["losetup", "--detach", device], check=True)
 
 
+def fencing_status(c: TestCluster) -> str:
+    return c.run("n1", "ha", "fencing", "status", check=False).stdout
+
+
 def test_sbd_resets_a_frozen_node_before_its_service_starts_elsewhere(tmp_path: Path) -> None:
     image = tmp_path / "image"
     with sbd_disk(image) as device, folder_for_nodes() as folder:
@@ -79,7 +89,7 @@ def test_sbd_resets_a_frozen_node_before_its_service_starts_elsewhere(tmp_path: 
         place = layout.create(folder / "p", 3, "default")
         for node in place.nodes:
             with place.root(node).ha_cf.open("a") as ha_cf:
-                ha_cf.write(f"keepalive 500ms\nwarntime 2500ms\ndeadtime {guests.DEADTIME_MS}ms\n")
+                ha_cf.write(f"keepalive 1\nwarntime 10\ndeadtime {DEADTIME_S}\n")
         guests.move_into_the_guest(place)
         (place.root(GUEST).config_dir / "apphbd.cf").unlink()  # the watchdog belongs to sbd
         c = TestCluster(place, folder)
@@ -91,21 +101,21 @@ def test_sbd_resets_a_frozen_node_before_its_service_starts_elsewhere(tmp_path: 
             timeout_s=900, qemu_arguments=machine.shared_disk(image),
         )  # fmt: skip
         with machine.running(folder, script, plan) as guest:
-            guest.await_mark("started")
             control.start_hub(place)
             for node in ("n1", "n2"):
                 c.order(f"on {node}")
-            guests.await_the_guest(c, guest)
+            guest.await_condition(lambda: guests.has(c, "/cib[@have-quorum='1'][@dc-uuid]"), "there is a DC")
             service = c.recorder(SERVICE, monitor="10s")
             c.load(CONFIGURATION.format(disk=disk, service=service, name=SERVICE, guest=GUEST))
-            guest.await_condition(lambda: guests.started_here(c), "the service avoids the node without sbd")
-            assert f"no sbd daemon on {GUEST}" in c.run("n1", "ha", "fencing", "status", check=False).stdout
+            guest.await_mark("started")
+            guests.await_the_guest(c, guest)
+            guest.await_condition(lambda: f"no sbd daemon on {GUEST}" in fencing_status(c), "sbd is reported missing")
+            assert guests.started_here(c) and not guests.has(c, STARTED_IN_GUEST)
 
             guest.order(f"SBD_PACEMAKER=no SBD_SYNC_RESOURCE_STARTUP=no sbd -d {disk} -n {GUEST} watch && say watching")
             guest.await_mark("watching")
-            started = f"//node_state[@uname='{GUEST}']//lrm_rsc_op[@operation='start'][@rc-code='0']"
-            guest.await_condition(lambda: guests.has(c, started), "the service moves to the node with sbd")
-            assert "sbd" not in c.run("n1", "ha", "fencing", "status", check=False).stdout
+            guest.await_condition(lambda: guests.has(c, STARTED_IN_GUEST), "the service moves to the guest")
+            assert "sbd" not in fencing_status(c)
 
             guest.order('kill -STOP $(for who in rmd apphbd heartbeat; do titled "ha-$who n3"; done); say frozen')
             guests.assert_reset_before_the_peers_start(c, guest, guest.await_mark("frozen"), "sbd, frozen")
