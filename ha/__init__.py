@@ -13,7 +13,7 @@
            ├─ attrd ───── transient node attributes
            ├─ crmd ────── the brain: elects the DC, joins members, moves information (package ha.crm)
            ├─ pengine, tengine ─ state -> graph, graph -> orders; on the DC only (packages ha.pe, ha.te)
-           └─ toolsd ──── has loaded what tools need, and forks them (package ha.cli.server)
+           └─ toolsd ──── has loaded what tools need, and forks them
 
 Two nodes may do without a CRM (`crm off` and a haresources file): `haresources` runs then instead of ccm to tengine.
 
@@ -35,7 +35,8 @@ The same five words in every module's folder (a file, or a folder when it grows)
 
 Imports point down only:
 
-    cli > sim > crm > pe | te | lrm | stonith | attrd > cib > ccm > heartbeat | logd
+    toolsd > cli > playground > client > config > sim
+        > crm > pe | te | lrm | stonith | attrd > cib > ccm > heartbeat | logd
         > shell > rmd > apphbd > ipc > every module's msg > whole_file > sbd
         > directives | machine | root > escaping | saved_text | system_calls
 """

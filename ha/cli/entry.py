@@ -15,7 +15,7 @@ imports:
   (`ha.pe.core.late_modules`), nor kinds of resources that it does not have (`ha.pe.core.kinds`).
 
 tests/real/test_starts.py holds the common calls to it. On a node that runs, most of them do not even start Python: a
-worker that has everything loaded does the work (`ha.cli.server`).
+worker that has everything loaded does the work (`ha.toolsd`).
 """
 
 from __future__ import annotations
@@ -35,13 +35,13 @@ SIGINT, SIGPIPE = 2, 13
 """By POSIX; the module `signal` makes a table of all."""
 
 FUNCTIONS = {
-    "crm_report": ("ha.cli.report.command", "crm_report"),
-    "ha": ("ha.cli.people", "main"),
-    "haresources2cib": ("ha.cli.config.convert.command", "haresources2cib"),
-    "pacemaker_based": ("ha.cli.daemon_metadata", "based"),
-    "pacemaker_controld": ("ha.cli.daemon_metadata", "controld"),
-    "pacemaker_fenced": ("ha.cli.daemon_metadata", "fenced"),
-    "pacemaker_schedulerd": ("ha.cli.daemon_metadata", "schedulerd"),
+    "crm_report": ("ha.cli.ha.report", "crm_report"),
+    "ha": ("ha.cli.ha.start", "main"),
+    "haresources2cib": ("ha.cli.ha.convert", "haresources2cib"),
+    "pacemaker_based": ("ha.cli.compat.daemon_metadata", "based"),
+    "pacemaker_controld": ("ha.cli.compat.daemon_metadata", "controld"),
+    "pacemaker_fenced": ("ha.cli.compat.daemon_metadata", "fenced"),
+    "pacemaker_schedulerd": ("ha.cli.compat.daemon_metadata", "schedulerd"),
 }
 """Commands that are not `main` of the module of their name."""
 
@@ -127,7 +127,7 @@ def _refuse(name: str, culprit: str) -> int:
 
 def place_of(name: str) -> tuple[str, str]:
     """(module, function) of a command."""
-    return FUNCTIONS.get(name, (f"ha.cli.{name}", "main"))
+    return FUNCTIONS.get(name, (f"ha.cli.compat.{name}", "main"))
 
 
 def leave(code: int) -> NoReturn:

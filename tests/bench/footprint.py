@@ -15,7 +15,7 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from ha.cli.playground.power import family
+from ha.playground.power import family
 from tests.real import cluster
 
 BUDGET_MB = 80

@@ -18,9 +18,10 @@ import tempfile
 import time
 from pathlib import Path
 
-from ha.cli.playground import cluster, control, demo
-from ha.cli.playground.layout import Layout, PlaygroundError
+from ha.cli.ha import demo
 from ha.crm.msg import Phase
+from ha.playground import cluster, control
+from ha.playground.layout import Layout, PlaygroundError
 
 PHASES = ("view-agreed", "fencing", "fenced", "decided", "start-ordered", "started")
 RETURN = "node switched on to cluster idle"

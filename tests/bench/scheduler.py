@@ -33,7 +33,7 @@ from ha.cib.language.limits import MAX_DOCUMENT_BYTES
 
 VISIBLE = Path(__file__).resolve().parents[3] / "shared" / "conformance"
 """Where the generator and the cases are, if they are here at all."""
-OURS = (sys.executable, "-m", "ha.cli.crm_simulate")
+OURS = (sys.executable, "-m", "ha.cli.compat.crm_simulate")
 SIZES = ("3x10", "8x100", "16x500", "32x1000", "64x5000")
 SCENARIOS = {"running": "all running", "node-down": "one node lost", "stopped": "all stopped"}
 PARTS = ("sizes", "processes", "cases")

@@ -17,7 +17,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from ha.cli.playground import cluster, control
+from ha.playground import cluster, control
 
 BIN = Path(sys.executable).parent
 THEIRS = Path("/usr/sbin")

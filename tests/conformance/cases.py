@@ -18,7 +18,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, TypeVar
 
-from ha.cli.crm_simulate import main as crm_simulate
+from ha.cli.compat.crm_simulate import main as crm_simulate
 
 VISIBLE = Path(os.environ.get("HA_CASES") or Path(__file__).resolve().parents[3] / "shared" / "conformance")
 """Where the visible cases are, if they are here at all: beside this checkout, or where HA_CASES says."""

@@ -23,9 +23,9 @@ from types import FrameType
 
 from lxml import etree
 
-from ha.cli.crm_simulate import main as crm_simulate
-from ha.cli.crm_verify import main as crm_verify
-from ha.cli.exit_codes import Exit
+from ha.cli.compat.crm_simulate import main as crm_simulate
+from ha.cli.compat.crm_verify import main as crm_verify
+from ha.client.exit_codes import Exit
 from tests.conformance.cases import VISIBLE
 from tests.conformance.mutations import mutated
 from tests.conformance.play import load_generator

@@ -21,12 +21,12 @@ from itertools import chain
 from pathlib import Path
 from types import ModuleType
 
-from ha.cli.crm_simulate.edited_cib import EditedCib
-from ha.cli.plan.cluster_player import ClusterPlayer
+from ha.client.plan.cluster_player import ClusterPlayer
 from ha.pe.core.engine import decide_on
 from ha.pe.core.reading import read
 from ha.pe.io.collector import paused_collector
 from ha.pe.model.cluster import Cluster
+from ha.pe.simulate.edited_cib import EditedCib
 from tests.conformance.cases import VISIBLE, load_judge
 from tests.conformance.oracle import seed_range
 from tests.conformance.reference import DIFFERENT, compare, without_validation

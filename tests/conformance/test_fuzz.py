@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from ha.cli.crm_simulate import main as crm_simulate
-from ha.cli.exit_codes import Exit
+from ha.cli.compat.crm_simulate import main as crm_simulate
+from ha.client.exit_codes import Exit
 from tests.conformance.fuzz import EXAMPLE, attempt, time_limit
 from tests.conformance.mutations import BOMB, mutated
 

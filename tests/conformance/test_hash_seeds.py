@@ -23,7 +23,7 @@ SEEDS = ("0", "1", "4711")
 
 def outputs(xml: Path, seed: str, folder: Path) -> tuple[bytes, bytes, bytes, bytes]:
     """Standard output of a simulation, then the scores, the graph and the picture."""
-    command = [sys.executable, "-m", "ha.cli.crm_simulate", "-x", str(xml)]
+    command = [sys.executable, "-m", "ha.cli.compat.crm_simulate", "-x", str(xml)]
     environment = {**os.environ, "PYTHONHASHSEED": seed, "TZ": "UTC"}
     graph, dot = folder / f"{seed}.exp", folder / f"{seed}.dot"
     played = subprocess.run([*command, "-S"], capture_output=True, check=True, env=environment)

@@ -16,10 +16,10 @@ from typing import Any
 import pytest
 from lxml import etree
 
-from ha.cli.explain.search import Search
-from ha.cli.explain.trial import judge, reaches
 from ha.pe.core.engine import schedule
 from ha.pe.core.graph.causes import causes_of
+from ha.pe.explain.search import Search
+from ha.pe.explain.trial import judge, reaches
 from ha.pe.model.action import ADDED_TO_GRAPH, Action
 from ha.pe.model.node import Node
 from ha.pe.model.reasons import Reasons, fold

@@ -22,12 +22,11 @@ from ha.cib.model import acl_xpath
 from ha.cib.model.document import Document
 from ha.cib.model.query import select
 from ha.cib.schema import load as load_schema
-from ha.cli.cluster import invitation
-from ha.cli.config.convert import corosync
-from ha.cli.config.convert.model import ConversionError
 from ha.cli.report.archive import ArchiveError, read_archive
-from ha.cli.server import request
-from ha.cli.timeline import log_lines
+from ha.client.setup import invitation
+from ha.client.timeline import log_lines
+from ha.config.convert import corosync
+from ha.config.convert.model import ConversionError
 from ha.crm.core.traits import read_traits
 from ha.directives import ConfigError
 from ha.haresources.model.haresources import HaresourcesError
@@ -50,6 +49,7 @@ from ha.rmd.model.recoverymgrd import read_recoverymgrd_conf
 from ha.runner.model import End, Job
 from ha.runner.spool import Spool, SpoolError
 from ha.stonith.model.agent_metadata import MetadataError, parse_metadata
+from ha.toolsd import request
 
 CORPUS = Path(__file__).parent / "corpus"
 KEYS = parse_authkeys(f"auth 1\n1 crc\n2 hmac-sha256 k\n3 chacha20-poly1305 {'5e' * 32}\n", "authkeys")

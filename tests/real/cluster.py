@@ -14,9 +14,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from ha.cli.playground import cluster, control
-from ha.cli.playground.layout import Layout, PlaygroundError, Profile, load
 from ha.ipc.links import WORKERS
+from ha.playground import cluster, control
+from ha.playground.layout import Layout, PlaygroundError, Profile, load
 
 AGENT = Path(__file__).parent / "agents" / "recorder"
 

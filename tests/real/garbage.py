@@ -26,7 +26,6 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from ha.cib.msg import Query
-from ha.cli.server import request
 from ha.crm.msg import GetState
 from ha.heartbeat.model.authkeys import parse as parse_authkeys
 from ha.heartbeat.model.wire.fields import Fields
@@ -36,6 +35,7 @@ from ha.ipc import codec
 from ha.ipc.frames import frame
 from ha.ipc.hello import PROTOCOL, Hello
 from ha.ipc.limits import MAX_FRAME_BYTES
+from ha.toolsd import request
 from tests.real import cluster
 from tests.real.waiting import wait_for
 

@@ -14,8 +14,8 @@ import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
-from ha.cli.playground.layout import free_udp_ports
-from ha.cli.playground.power import family, forget_memory, signal_all
+from ha.playground.layout import free_udp_ports
+from ha.playground.power import family, forget_memory, signal_all
 from ha.root import Root
 from tests.real.cluster import AGENT
 
@@ -55,7 +55,7 @@ class Machines:
         (root.run_dir / "boot_id").write_text(f"{uuid.uuid4()}\n")
         with (root.log_dir / "console.log").open("ab") as console:
             self._inits[name] = subprocess.Popen(
-                [sys.executable, "-m", "ha.cli.playground.node", root.prefix], stdin=subprocess.DEVNULL,
+                [sys.executable, "-m", "ha.playground.node", root.prefix], stdin=subprocess.DEVNULL,
                 stdout=console, stderr=console, start_new_session=True,
             )  # fmt: skip
 

@@ -18,8 +18,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from ha.cli.exit_codes import Exit
-from ha.cli.plan.model import Plan, load
+from ha.client.exit_codes import Exit
+from ha.client.plan.model import Plan, load
 from tests.real import cluster
 
 RESOURCES = tuple(f"r{number}" for number in range(1, 7))

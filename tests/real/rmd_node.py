@@ -17,7 +17,7 @@ from typing import Any
 
 from supervisor.xmlrpc import SupervisorTransport
 
-from ha.cli.playground.power import signal_all, stop_family
+from ha.playground.power import signal_all, stop_family
 from ha.rmd.io.pidfile import holder
 from ha.root import Root
 from tests.real.waiting import wait_for

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from ha.cli.exit_codes import Exit
+from ha.client.exit_codes import Exit
 from tests.real import cluster
 from tests.real.cluster import TestCluster
 from tests.real.waiting import wait_for

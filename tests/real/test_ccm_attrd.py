@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from ha.ccm.msg import GetMembership, MembershipEvent, View
-from ha.cli import attrd_updater
-from ha.cli.exit_codes import Exit
+from ha.cli.compat import attrd_updater
+from ha.client.exit_codes import Exit
 from ha.ipc.client import Connection, NotConnected
 from tests.real.heartbeat_node import HeartbeatNode, free_ports
 from tests.real.waiting import wait_for

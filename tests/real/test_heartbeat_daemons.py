@@ -18,8 +18,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from ha.cli import cl_status
-from ha.cli.ha import main
+from ha.cli.compat import cl_status
+from ha.cli.ha.root_group import main
 from ha.heartbeat.io.api_client import ApiClient
 from ha.heartbeat.model.api import HEADER, MAGIC
 from tests.real.heartbeat_node import HeartbeatNode, Module, all_active, free_ports

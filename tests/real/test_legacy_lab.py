@@ -234,7 +234,7 @@ def test_debians_cl_status_and_ours_tell_the_same(pair: MixedPair) -> None:
     pair.start_old()
     pair.start_ours()
     pair.both_active()
-    python = [sys.executable, "-c", "import sys; from ha.cli.cl_status import main; sys.exit(main())"]
+    python = [sys.executable, "-c", "import sys; from ha.cli.compat.cl_status import main; sys.exit(main())"]
     for words in (
         ["hbstatus"], ["listnodes"], ["listnodes", "-n"], ["listnodes", "-p"], ["nodestatus", OLD], ["nodetype", OLD],
         ["nodeweight", OLD], ["listhblinks", OLD], ["hblinkstatus", OLD, "eth0"], ["hbparameter", "-p", "deadtime"],

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.cli.playground import control, layout
+from ha.playground import control, layout
 from tests.real import test_self_fencing as guests
 from tests.real.cluster import TestCluster, folder_for_nodes
 from tests.real.guest import machine

@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 
 from ha.apphbd.msg import LEASE_MS
-from ha.cli.playground import control, layout
-from ha.cli.playground.layout import Layout
+from ha.playground import control, layout
+from ha.playground.layout import Layout
 from tests.real.cluster import AgentEvent, TestCluster, folder_for_nodes
 from tests.real.guest import machine
 from tests.real.guest.machine import Guest

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.cli.playground import cluster, control
+from ha.playground import cluster, control
 
 pytestmark = pytest.mark.real
 

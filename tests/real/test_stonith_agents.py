@@ -30,7 +30,7 @@ def fence(target: str = "n3", action: str = "off", key: str = "f1", timeout_ms: 
 
 
 def admin(node: StonithNode, *arguments: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "ha.cli.stonith_admin", "--root", node.root.prefix, *arguments]
+    command = [sys.executable, "-m", "ha.cli.compat.stonith_admin", "--root", node.root.prefix, *arguments]
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
@@ -115,7 +115,16 @@ def test_the_command_line(node: StonithNode) -> None:
 
 
 def test_the_command_line_without_a_cluster(short_path: Path) -> None:
-    command = [sys.executable, "-m", "ha.cli.stonith_admin", "--root", str(short_path), "-L", "--output-as", "xml"]
+    command = [
+        sys.executable,
+        "-m",
+        "ha.cli.compat.stonith_admin",
+        "--root",
+        str(short_path),
+        "-L",
+        "--output-as",
+        "xml",
+    ]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 102
     assert 'code="102"' in done.stdout

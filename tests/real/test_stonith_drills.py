@@ -58,7 +58,15 @@ def alone(base: Path, agent: str = "fence_strip", **parameters: str) -> Iterator
 
 
 def fencing(prefix: str, *arguments: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-c", "from ha.cli.ha import main; main()", "fencing", *arguments, "--root", prefix]
+    command = [
+        sys.executable,
+        "-c",
+        "from ha.cli.ha.root_group import main; main()",
+        "fencing",
+        *arguments,
+        "--root",
+        prefix,
+    ]
     return subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
 
 
@@ -129,7 +137,7 @@ def test_debians_dummy_agent(short_path: Path) -> None:
 
 
 def admin(node: StonithNode, *arguments: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "ha.cli.stonith_admin", "--root", node.root.prefix, *arguments]
+    command = [sys.executable, "-m", "ha.cli.compat.stonith_admin", "--root", node.root.prefix, *arguments]
     return subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
 
 

@@ -16,9 +16,9 @@ from pathlib import Path
 
 import pytest
 
-from ha.cli.exit_codes import Exit
-from ha.cli.server import desk
+from ha.client.exit_codes import Exit
 from ha.root import Root
+from ha.toolsd import desk
 from tests.real.test_starts import BIN, CALLS, one_node
 from tests.real.waiting import wait_for
 

@@ -10,7 +10,7 @@ import sys
 import pytest
 
 from ha.apphbd.msg import LEASE_MS
-from ha.cli.config.watchdog_findings import watchdog_concerns
+from ha.config.watchdog_findings import watchdog_concerns
 from ha.rmd.msg import LeaseKept, RenewLease, WatchdogArmed
 from tests.real.guest import machine
 from tests.real.lrm_node import WorkerLink
@@ -76,7 +76,7 @@ rmd() {{ {python} -m ha.rmd --root $node "$@"; }}
 """
 
 NOWAYOUT = """\
-{python} -c "from ha.cli.config.watchdog_findings import *; print(watchdog_concerns(Root('$node')))"
+{python} -c "from ha.config.watchdog_findings import *; print(watchdog_concerns(Root('$node')))"
 say "checked: $(cat /sys/class/watchdog/watchdog0/state)"
 rmd || give_up "rmd failed"
 rmd --stop || give_up "the stop failed"

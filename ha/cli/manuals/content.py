@@ -15,15 +15,15 @@ from msgspec import Struct
 
 DAEMON_METADATA = ("pacemaker-based", "pacemaker-controld", "pacemaker-fenced", "pacemaker-schedulerd")
 CLICK = {
-    "crm_report": ("ha.cli.report.command", "crm_report"),
-    "ha": ("ha.cli.ha", "main"),
-    "haresources2cib": ("ha.cli.config.convert.command", "haresources2cib"),
+    "crm_report": ("ha.cli.ha.report", "crm_report"),
+    "ha": ("ha.cli.ha.root_group", "main"),
+    "haresources2cib": ("ha.cli.ha.convert", "haresources2cib"),
 }
 """Commands whose parser is click's."""
 PARSERS = {
-    "crm_mon": "ha.cli.crm_mon.command",
-    "crm_resource": "ha.cli.crm_resource.command",
-    "crm_simulate": "ha.cli.crm_simulate.options",
+    "crm_mon": "ha.cli.compat.crm_mon.command",
+    "crm_resource": "ha.cli.compat.crm_resource.command",
+    "crm_simulate": "ha.cli.compat.crm_simulate.options",
     "rmd": "ha.rmd.daemon",
 }
 """Where a command's `parser` is, if not in the module of its name."""
@@ -66,7 +66,7 @@ def manual(name: str, *, with_hidden: bool = False) -> Manual:
         text = "Prints the cluster options that it heeds, as shells ask for them; the work is done by rmd's workers."
         words = (Item(("metadata",), "", "the options"), Item(("version",), "", "the version"))
         return Manual(name, "cluster options for shells", text, f"{name} metadata | version", words=words)
-    parser = importlib.import_module(PARSERS.get(name, f"ha.cli.{name}")).parser()
+    parser = importlib.import_module(PARSERS.get(name, f"ha.cli.compat.{name}")).parser()
     assert isinstance(parser, argparse.ArgumentParser), type(parser)
     return _of_argparse(parser, name, with_hidden)
 

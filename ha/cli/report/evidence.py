@@ -16,18 +16,18 @@ from pathlib import Path
 from msgspec import Struct
 
 from ha import __version__
-from ha.cli.config.check import examine
-from ha.cli.crm_mon.sections import ALL, Sections
-from ha.cli.crm_mon.text_report import report
-from ha.cli.output.status_text import Style
+from ha.cli.ha.status import describe
+from ha.cli.render.monitor.sections import ALL, Sections
+from ha.cli.render.monitor.text_report import report
+from ha.cli.render.status_text import Style
 from ha.cli.report.masking import MASK, mask_cib, mask_text, masked_ha_cf, masked_keys, secrets_of, secrets_of_stanza
-from ha.cli.source.cib import SourceError, connect
-from ha.cli.source.cluster import view_of
-from ha.cli.status import describe
-from ha.cli.timeline.log_lines import own_logs
+from ha.client.check import examine
+from ha.client.source.cib import SourceError, connect
+from ha.client.timeline.log_lines import own_logs
 from ha.directives import ConfigError, decoded_with_raw_bytes
 from ha.pe.io.saved_inputs import folder_of, newest_first
 from ha.pe.model.document import CibError
+from ha.pe.view import view_of
 from ha.root import Root, RootError
 from ha.runner.secrets import SecretError, all_secrets
 from ha.whole_file import exists

@@ -14,7 +14,7 @@ from ha.apphbd.io import in_force, sysfs
 from ha.apphbd.io import watchdog as adapter
 from ha.apphbd.io.watchdog import Watchdog, WatchdogError, read_request
 from ha.apphbd.model import PLAYGROUND_MARKER, Settings
-from ha.cli.config.watchdog_findings import watchdog_concerns
+from ha.config.watchdog_findings import watchdog_concerns
 from ha.directives import ConfigError
 from ha.root import Root
 

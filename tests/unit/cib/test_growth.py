@@ -12,7 +12,7 @@ from ha.cib.model.edit import Transaction
 from ha.cib.model.judge import apply_write
 from ha.cib.msg import Write
 from ha.cib.schema import load
-from ha.cli.plan.foresight import foresee
+from ha.client.plan.foresight import foresee
 from tests.bench.growth import MAX_RATIO, chain, cib, primitives, writes
 
 SMALL, LARGE = 30, 300

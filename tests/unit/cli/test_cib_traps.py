@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import pytest
 
-from ha.cli.config.cib_traps import traps
-from ha.cli.source.cluster import view_of
+from ha.config.cib_traps import traps
+from ha.pe.view import view_of
 from tests.unit.pe.small_cib import NOW, absent, cib, plan, primitive, running
 
 STICKY = {"resource-stickiness": "1"}

@@ -12,12 +12,12 @@ import pytest
 from click.testing import CliRunner, Result
 
 from ha.cib.io.files import CibFiles
-from ha.cli.cluster import own, plan
-from ha.cli.cluster.commands import cluster
-from ha.cli.cluster.invitation import InvitationError, invite, read_invitation, same_fingerprint
-from ha.cli.cluster.placing import NewFile, PlacingError, place
-from ha.cli.cluster.plan import Address, PlanError
-from ha.cli.exit_codes import Exit
+from ha.cli.ha.cluster import cluster
+from ha.client.exit_codes import Exit
+from ha.client.setup import own, plan
+from ha.client.setup.invitation import InvitationError, invite, read_invitation, same_fingerprint
+from ha.client.setup.placing import NewFile, PlacingError, place
+from ha.client.setup.plan import Address, PlanError
 from ha.heartbeat.io.config import load_as_member, load_authkeys
 from ha.heartbeat.model.ha_cf_parser import parse
 from ha.root import Root

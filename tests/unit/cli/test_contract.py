@@ -14,7 +14,7 @@ import pytest
 from lxml import etree
 
 from ha.cib.language.options import OPTIONS
-from ha.cli import crm_rule, crm_ticket, crm_verify, daemon_metadata, pacemakerd
+from ha.cli.compat import crm_rule, crm_ticket, crm_verify, daemon_metadata, pacemakerd
 from tests.unit.cli.contract import CIB, SEQUENCES
 
 
@@ -40,7 +40,7 @@ def call(command: str, monkeypatch: pytest.MonkeyPatch) -> int:
             name, _, value = words[1].partition("=")
             patched.setenv(name, value)
             words = words[2:]
-        code = importlib.import_module(f"ha.cli.{words[0]}").main(words[1:])
+        code = importlib.import_module(f"ha.cli.compat.{words[0]}").main(words[1:])
     assert isinstance(code, int)
     return code
 

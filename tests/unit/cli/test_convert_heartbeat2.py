@@ -11,7 +11,7 @@ from lxml import etree
 from ha.cib.language.attribute_sets import read_sets
 from ha.cib.language.dates import parse_moment
 from ha.cib.language.rules import RuleInput, evaluate
-from ha.cli.config.convert import older_cib
+from ha.config.convert import older_cib
 
 DUMMY = 'class="ocf" provider="heartbeat" type="Dummy"'
 TWO = f'<primitive id="a" {DUMMY}/><primitive id="b" {DUMMY}/>'

@@ -9,9 +9,9 @@ import pytest
 from click.testing import CliRunner
 from lxml import etree
 
-from ha.cli.config.convert import corosync, haresources, node_attributes, older_cib, pacemaker
-from ha.cli.config.convert.command import convert
-from ha.cli.config.convert.model import ConversionError
+from ha.cli.ha.convert import convert
+from ha.config.convert import corosync, haresources, node_attributes, older_cib, pacemaker
+from ha.config.convert.model import ConversionError
 
 NODES = "nodelist {\n node {\n name: a\n ring0_addr: 192.0.2.1\n }\n node {\n name: b\n ring0_addr: 192.0.2.2\n }\n}\n"
 HA_CF = "ucast eth0 192.0.2.1\nucast eth0 192.0.2.2\nnode alpha beta\n"

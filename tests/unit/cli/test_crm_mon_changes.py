@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.cli.crm_mon.changes import changes_of_file
+from ha.cli.compat.crm_mon.changes import changes_of_file
 
 INTERVAL_S = 60.0
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from ha.cli.crm_mon import main
-from ha.cli.crm_mon.external_agent import ExternalAgent
+from ha.cli.compat.crm_mon import main
+from ha.cli.compat.crm_mon.external_agent import ExternalAgent
 from ha.pe.core.reading import read
 from ha.stonith.msg import FenceEvent
 from tests.real.waiting import wait_for

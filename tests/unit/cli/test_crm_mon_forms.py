@@ -4,9 +4,9 @@
 import pytest
 from lxml import etree
 
-from ha.cli import crm_mon
-from ha.cli.crm_mon.fences import Fences
-from ha.cli.crm_mon.sections import ALL, DEFAULT, chosen
+from ha.cli.compat import crm_mon
+from ha.cli.render.monitor.fences import Fences
+from ha.cli.render.monitor.sections import ALL, DEFAULT, chosen
 from ha.stonith.msg import FenceEvent
 from tests.unit.cli.two_nodes import cib, history, primitive
 

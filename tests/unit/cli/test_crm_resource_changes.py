@@ -7,7 +7,7 @@ import time
 import pytest
 from lxml import etree
 
-from ha.cli import crm_resource
+from ha.cli.compat import crm_resource
 from tests.unit.cli.two_nodes import cib, history, pairs, primitive
 
 RESOURCES = (

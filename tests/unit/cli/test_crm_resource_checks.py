@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from ha.cli import crm_resource
-from ha.cli.crm_resource.orders import Cleanup, Done
-from ha.cli.crm_resource.session import Session
+from ha.cli.compat import crm_resource
+from ha.cli.compat.crm_resource.orders import Cleanup, Done
+from ha.cli.compat.crm_resource.session import Session
 from tests.unit.cli.contract import CIB
 
 AGENT = """#!/bin/sh

@@ -12,14 +12,14 @@ from pkgutil import resolve_name
 import pytest
 from lxml import etree
 
-from ha.cli import crm_resource
-from ha.cli.crm_resource import restart
-from ha.cli.crm_resource.session import Session
-from ha.cli.crm_simulate.edited_cib import EditedCib
-from ha.cli.plan.cluster_player import ClusterPlayer
-from ha.cli.plan.foresight import foresee
+from ha.cli.compat import crm_resource
+from ha.cli.compat.crm_resource import restart
+from ha.cli.compat.crm_resource.session import Session
+from ha.client.plan.cluster_player import ClusterPlayer
+from ha.client.plan.foresight import foresee
 from ha.pe.core.engine import decide_on
 from ha.pe.core.reading import read
+from ha.pe.simulate.edited_cib import EditedCib
 from tests.unit.pe.small_cib import NOW, absent, cib, primitive, running
 
 CLONE = f'<clone id="web-clone">{primitive("web")}</clone>'
@@ -110,7 +110,7 @@ def test_a_terminal_that_closes_leaves_nothing_stopped(cluster: FileCluster, end
 def test_what_is_being_written_when_the_terminal_closes_is_taken_back(
     cluster: FileCluster, monkeypatch: pytest.MonkeyPatch, line: str, write: str
 ) -> None:
-    whole = f"ha.cli.crm_resource.restart.{write}"
+    whole = f"ha.cli.compat.crm_resource.restart.{write}"
     written = resolve_name(whole.replace("restart.", "restart:"))
 
     def interrupted(*arguments: object, **more: object) -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from ha.cli.crm_simulate import main
+from ha.cli.compat.crm_simulate import main
 from tests.unit.cli.simulated_cluster import CLUSTER, PROMOTED
 from tests.unit.pe.small_cib import cib, primitive, running
 

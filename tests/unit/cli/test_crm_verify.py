@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from ha.cli.crm_verify import main
+from ha.cli.compat.crm_verify import main
 from tests.unit.pe.small_cib import cib, operation, primitive, running
 
 PCS_LEAVES_OUT = re.compile(r".*-V( -V)* .*more detail.*")

@@ -14,12 +14,12 @@ from click.testing import CliRunner
 from lxml import etree
 
 from ha.cib.language import scores
-from ha.cli import cibadmin, crm_attribute, crm_resource, crm_standby
-from ha.cli.explain.changes import Change
-from ha.cli.explain.command import explanation
-from ha.cli.explain.search import LIMIT_S, Found, Search
-from ha.cli.explain.trial import judge, reaches
-from ha.cli.ha import main as ha
+from ha.cli.compat import cibadmin, crm_attribute, crm_resource, crm_standby
+from ha.cli.ha.explain import explanation
+from ha.cli.ha.root_group import main as ha
+from ha.pe.explain.changes import Change
+from ha.pe.explain.search import LIMIT_S, Found, Search
+from ha.pe.explain.trial import judge, reaches
 from tests.unit.pe.small_cib import NOW, absent, cib, operation, primitive, running
 
 TOOLS: dict[str, Callable[[list[str]], int]] = {

@@ -8,9 +8,10 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from ha.cli import stonith_admin
-from ha.cli.fencing import arming, history, report
-from ha.cli.fencing.history import moment
+from ha.cli.compat import stonith_admin
+from ha.cli.render import fencing as report
+from ha.client.fencing import arming, history
+from ha.client.fencing.history import moment
 from ha.stonith.msg import DeviceDrill, DrillCheck, FenceEvent, FencingStatus, Finding, NodeFencing
 
 

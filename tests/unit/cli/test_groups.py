@@ -3,8 +3,8 @@
 
 from __future__ import annotations
 
-from ha.cli import groups
-from ha.cli.metrics.openmetrics import render
+from ha.cli.render import groups
+from ha.cli.render.metrics.openmetrics import render
 from ha.haresources.msg import GetHolding, Holding
 from ha.machine import Client, Received, Reply
 from tests.unit.cli.openmetrics_checker import check

@@ -7,7 +7,7 @@ import pytest
 from lxml import etree
 
 from ha.cib.language.invalid_values import invalid_values
-from ha.cli import crm_verify
+from ha.cli.compat import crm_verify
 from tests.unit.pe.small_cib import cib, primitive
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from ha.cli.iso8601 import main
+from ha.cli.compat.iso8601 import main
 
 
 @pytest.mark.parametrize(

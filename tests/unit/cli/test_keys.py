@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 
-from ha.cli.exit_codes import Exit
-from ha.cli.ha import main
+from ha.cli.ha.root_group import main
+from ha.client.exit_codes import Exit
 from ha.heartbeat.io.config import load_authkeys
 from ha.root import Root
 

@@ -15,13 +15,13 @@ from hypothesis import strategies as st
 from ha.apphbd.msg import ClientLine, Clients
 from ha.ccm.msg import Member, MembershipEvent, View, ViewId
 from ha.cib.msg import Storage
-from ha.cli.ha import main
-from ha.cli.metrics import cluster_families, failover_families, node_families, openmetrics
-from ha.cli.metrics.openmetrics import MAX_LABEL_CHARACTERS, Family, render
-from ha.cli.source.cluster import view_of
+from ha.cli.ha.root_group import main
+from ha.cli.render.metrics import cluster_families, failover_families, node_families, openmetrics
+from ha.cli.render.metrics.openmetrics import MAX_LABEL_CHARACTERS, Family, render
 from ha.crm.msg import State
 from ha.heartbeat.msg import NodeLine, Nodes
 from ha.machine import Message
+from ha.pe.view import view_of
 from ha.rmd.msg import WorkerLine, Workers
 from tests.unit.cli.openmetrics_checker import Read, check, value_of
 from tests.unit.pe.small_cib import NOW, cib, operation, primitive, running

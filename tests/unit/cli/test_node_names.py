@@ -7,7 +7,7 @@ import contextlib
 
 import pytest
 
-from ha.cli import attrd_updater, crm_attribute
+from ha.cli.compat import attrd_updater, crm_attribute
 
 
 def test_attrd_gets_the_node_in_lower_case(monkeypatch: pytest.MonkeyPatch) -> None:

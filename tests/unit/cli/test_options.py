@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.cli.manuals.commands import docs
+from ha.cli.ha.docs import docs
 from ha.cli.manuals.completion import for_bash
 from ha.cli.manuals.content import DAEMON_METADATA, PARSERS, Manual, commands, manual
 from ha.cli.manuals.man_page import man_page
@@ -63,7 +63,7 @@ SCRIPTS = tomllib.loads((Path(__file__).parents[3] / "pyproject.toml").read_text
 
 
 def parser_of(tool: str) -> argparse.ArgumentParser:
-    found = importlib.import_module(PARSERS.get(tool, f"ha.cli.{tool}")).parser()
+    found = importlib.import_module(PARSERS.get(tool, f"ha.cli.compat.{tool}")).parser()
     assert isinstance(found, argparse.ArgumentParser)
     return found
 

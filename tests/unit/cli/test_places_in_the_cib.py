@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from ha.cib.model.document import Document
 from ha.cib.model.query import is_direct, select
-from ha.cli.source.cib import places
+from ha.client.source.cib import places
 
 CIB = b"""<cib><configuration><resources><primitive id="db"><instance_attributes id="own"/>
 <instance_attributes id-ref="shared"/></primitive></resources></configuration></cib>"""

@@ -10,10 +10,10 @@ import msgspec
 import pytest
 from click.testing import CliRunner
 
-from ha.cli.ha import main
-from ha.cli.plan import edits
-from ha.cli.plan.commands import describe, make_plan
-from ha.cli.plan.model import Plan, PlanError, Step, load
+from ha.cli.ha.plan import describe, make_plan
+from ha.cli.ha.root_group import main
+from ha.client.plan import edits
+from ha.client.plan.model import Plan, PlanError, Step, load
 from tests.unit.pe.small_cib import NOW, absent, cib, primitive, running
 
 META = '<meta_attributes id="A-m"><nvpair id="A-m-target-role" name="target-role" value="{}"/></meta_attributes>'

@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from ha.cib.model.document import Document
-from ha.cli.plan import edits, pcs, sandbox
-from ha.cli.plan.model import PlanError
+from ha.client.plan import edits, pcs, sandbox
+from ha.client.plan.model import PlanError
 from ha.root import Root
 
 CIB = Document.empty().snapshot().to_bytes()
@@ -110,5 +110,5 @@ def test_pcs_changes_the_copy(isolated, command):
 
 
 def test_a_process_that_the_command_leaves_behind_is_killed(isolated):
-    script = "import sys; from ha.cli.plan import edits; edits.by_command(b'<cib/>', ['sh', '-c', 'sleep 600 &'])"
+    script = "import sys; from ha.client.plan import edits; edits.by_command(b'<cib/>', ['sh', '-c', 'sleep 600 &'])"
     subprocess.run([sys.executable, "-c", script], capture_output=True, timeout=120, check=True)  # reads until EOF

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from ha.cli.playground import control, layout
-from ha.cli.playground.hub import Hub
-from ha.cli.playground.layout import PlaygroundError
-from ha.cli.playground.power import PowerSupply
-from ha.cli.playground.switch import Switch
 from ha.heartbeat.io.config import load, load_authkeys
+from ha.playground import control, layout
+from ha.playground.hub import Hub
+from ha.playground.layout import PlaygroundError
+from ha.playground.power import PowerSupply
+from ha.playground.switch import Switch
 
 
 def test_every_node_gets_a_configuration_that_heartbeat_accepts(short_path: Path) -> None:

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from ha.cli import crm_resource
-from ha.cli.crm_mon import main
-from ha.cli.crm_mon.sections import ALL, DEFAULT, SectionError, chosen
-from ha.cli.crm_mon.text_report import has_mixed_versions
+from ha.cli.compat import crm_resource
+from ha.cli.compat.crm_mon import main
+from ha.cli.render.monitor.sections import ALL, DEFAULT, SectionError, chosen
+from ha.cli.render.monitor.text_report import has_mixed_versions
 from ha.pe.core.reading import read
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 from tests.unit.cli.recorded_forms import CIB, recorded, timeless

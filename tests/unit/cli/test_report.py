@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from ha.cli.ha.report import crm_report, report
 from ha.cli.report.archive import ArchiveError, read_archive, write_archive
-from ha.cli.report.command import crm_report, report
 from ha.cli.report.evidence import Evidence, collect
 from ha.cli.report.masking import MASK, mask_cib, mask_text, masked_ha_cf, masked_keys, secrets_of
 from ha.pe.io.saved_inputs import folder_of

@@ -5,9 +5,9 @@ from __future__ import annotations
 
 import pytest
 
-from ha.cli import status
-from ha.cli.source.cluster import view_of
+from ha.cli.ha import status
 from ha.pe.model.cluster import Cluster
+from ha.pe.view import view_of
 from ha.stonith.msg import FenceEvent
 
 CIB = """\

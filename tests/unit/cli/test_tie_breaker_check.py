@@ -11,8 +11,8 @@ import pytest
 
 from ha.ccm import proof_file
 from ha.ccm.model.proof import Proof
-from ha.cli.config.check import examine
-from ha.cli.source.tie_breaker import tie_breaker_findings
+from ha.client.check import examine
+from ha.client.source.tie_breaker import tie_breaker_findings
 from ha.rmd.io import directories
 from tests.unit.ccm.test_register import store  # noqa: F401
 from tests.unit.cli.test_for_people import node

@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 
-from ha.cli.ha import main
-from ha.cli.timeline.causality import in_order
-from ha.cli.timeline.events import MAX_DOUBT_MS, recognise
-from ha.cli.timeline.incidents import Incident, incidents_in, phases_of
-from ha.cli.timeline.log_lines import MAX_LINE_BYTES, LogLine, parse, read_log
+from ha.cli.ha.root_group import main
+from ha.client.timeline.causality import in_order
+from ha.client.timeline.events import MAX_DOUBT_MS, recognise
+from ha.client.timeline.incidents import Incident, incidents_in, phases_of
+from ha.client.timeline.log_lines import MAX_LINE_BYTES, LogLine, parse, read_log
 from ha.logd.model import json_line, stamp, text_line
 from ha.logd.msg import Record
 

@@ -10,13 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from ha.cli.config.check import examine
-from ha.cli.config.timing_conditions import (
-    MIN_HANG_MS,
-    Timing,
-    breaches,
-    least_deadtime_ms,
-)
+from ha.client.check import examine
+from ha.config.timing_conditions import MIN_HANG_MS, Timing, breaches, least_deadtime_ms
 from ha.heartbeat import daemon as heartbeat
 from ha.heartbeat.model.ha_cf import PROFILES
 from ha.rmd.model import Settings

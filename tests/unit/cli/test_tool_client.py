@@ -16,7 +16,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from ha.cli.server.request import GO, NUMBER_BYTES, number, read_number, unpack
+from ha.toolsd.request import GO, NUMBER_BYTES, number, read_number, unpack
 
 CLIENT = Path(sys.executable).parent / "toolsd-client"
 pytestmark = pytest.mark.skipif(not CLIENT.exists(), reason="there was no C compiler when the commands were installed")

@@ -6,8 +6,8 @@ from __future__ import annotations
 import pytest
 
 from ha import __version__
-from ha.cli.server.calls import is_served
-from ha.cli.server.request import RequestError, unpack
+from ha.toolsd.calls import is_served
+from ha.toolsd.request import RequestError, unpack
 
 
 @pytest.mark.parametrize(

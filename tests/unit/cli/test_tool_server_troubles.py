@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from ha.cli.server import caller
-from ha.cli.server.desk import Desk
-from ha.cli.server.request import OPENING, number
 from ha.ipc.credentials import Peer
 from ha.root import Root
+from ha.toolsd import caller
+from ha.toolsd.desk import Desk
+from ha.toolsd.request import OPENING, number
 
 
 class Loop:

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from ha.cli import crm_node
+from ha.cli.compat import crm_node
 from ha.ipc.client import ONLY_ASKS
 
 CIB = """\
@@ -73,7 +73,7 @@ def run(line: str) -> int:
     for command in before:
         assert run(command) == 0, command
     tool, *words = shlex.split(last)
-    return importlib.import_module(f"ha.cli.{tool}").main(words)
+    return importlib.import_module(f"ha.cli.compat.{tool}").main(words)
 
 
 @pytest.mark.parametrize(

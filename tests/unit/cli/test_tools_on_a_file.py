@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from ha.cli import cibadmin, crm_attribute, crm_diff, crm_resource, crm_standby, crm_verify
+from ha.cli.compat import cibadmin, crm_attribute, crm_diff, crm_resource, crm_standby, crm_verify
 from tests.unit.pe import small_cib
 
 CIB = """\

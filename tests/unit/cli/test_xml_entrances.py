@@ -14,12 +14,12 @@ from click.testing import CliRunner
 from lxml import etree
 
 from ha.cib.io.files import CibFiles
-from ha.cli import cibadmin, crm_diff, crm_shadow, crm_simulate
 from ha.cli.arguments import first_invalid
-from ha.cli.report.command import crm_report
-from ha.cli.server.calls import is_served
-from ha.cli.source import cib as source
+from ha.cli.compat import cibadmin, crm_diff, crm_shadow, crm_simulate
+from ha.cli.ha.report import crm_report
+from ha.client.source import cib as source
 from ha.root import Root
+from ha.toolsd.calls import is_served
 
 CIB = """<!-- 前言 --><cib admin_epoch="0" epoch="1" num_updates="0" validate-with="pacemaker-3.9" have-quorum="1">
 <configuration><crm_config><cluster_property_set id="o"><nvpair id="o1" name="stonith-enabled" value="false"/>

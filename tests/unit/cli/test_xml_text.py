@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from lxml import etree
 
-from ha.cli.output.xml_text import indented
+from ha.cib.language.xml_text import indented
 
 names = st.sampled_from(["a", "b", "ab", "nvpair"])
 texts = st.text(st.characters(exclude_categories=("Cs", "Cc", "Cn", "Co")) | st.sampled_from("<>&\"'\n\t"))

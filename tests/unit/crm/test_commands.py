@@ -17,11 +17,11 @@ from click.testing import CliRunner
 
 from ha.ccm.msg import GetMembership, Member, MembershipEvent, View, ViewId
 from ha.cib.msg import Answer, Query, Version
-from ha.cli import crm_node, crmadmin
-from ha.cli.idle import await_idle
-from ha.cli.node import node as ha_node
-from ha.cli.plan.edits import by_command
-from ha.cli.plan.model import PlanError
+from ha.cli.compat import crm_node, crmadmin
+from ha.cli.ha.node import node as ha_node
+from ha.client.idle import await_idle
+from ha.client.plan.edits import by_command
+from ha.client.plan.model import PlanError
 from ha.crm.msg import AddNode, Done, GetState, RemoveNode, State
 from ha.ipc import codec
 from ha.ipc.frames import FrameReader, frame
@@ -177,7 +177,7 @@ def test_who_waits_for_the_cluster_outlives_a_worker(workers: Path) -> None:
 
 def test_a_plan_changes_nothing_of_the_running_cluster(workers: Path, capfd: pytest.CaptureFixture[str]) -> None:
     """`ha plan crm_node -R n2` would otherwise take n2 out."""
-    crm_node_at_work = "import sys; from ha.cli.crm_node import main; sys.exit(main(sys.argv[1:]))"
+    crm_node_at_work = "import sys; from ha.cli.compat.crm_node import main; sys.exit(main(sys.argv[1:]))"
     by_command(small_cib.cib(), [sys.executable, "-c", crm_node_at_work, "-n"])
     with pytest.raises(PlanError, match="exit code 102"):
         by_command(small_cib.cib(), [sys.executable, "-c", crm_node_at_work, "-f", "-R", "n2"])

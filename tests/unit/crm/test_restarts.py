@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from ha.cli.status import restart_findings
+from ha.cli.ha.status import restart_findings
 from ha.crm.core.restarts import Restarts
 from ha.lrm.msg import OperationResult, Resource
 

@@ -7,7 +7,7 @@ import random
 
 import pytest
 
-from ha.cli.membership import _show
+from ha.cli.ha.membership import _show
 from ha.heartbeat.core.arrivals import LEAST_KNOWN, Arrivals
 from ha.heartbeat.model import HaCfError, Times, parse
 from ha.heartbeat.msg import Accusations, GetAccusations, PortClosed

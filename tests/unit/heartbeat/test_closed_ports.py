@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from ha.cli.membership import _show
+from ha.cli.ha.membership import _show
 from ha.heartbeat.msg import Accusations, GetAccusations, PortClosed
 from ha.machine import Client, Received, Wire
 from tests.unit.heartbeat.wire_world import World

@@ -4,8 +4,8 @@
 import pytest
 from click.testing import CliRunner
 
-from ha.cli.cluster.commands import cluster
-from ha.cli.keys import keys
+from ha.cli.ha.cluster import cluster
+from ha.cli.ha.keys import keys
 from ha.heartbeat.daemon import _record_cut_keys
 from ha.heartbeat.io import identity
 from ha.heartbeat.io.config import load_key_file

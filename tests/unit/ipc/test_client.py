@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from ha.attrd.msg import UpdateAttribute, Updated
-from ha.cli.source.attributes import change
+from ha.client.source.attributes import change
 from ha.ipc import codec
 from ha.ipc.client import MAX_SUCCESSORS, Connection, NotConnected
 from ha.ipc.frames import FrameReader, frame

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from ha.cli import cibsecret
-from ha.cli.exit_codes import Exit
+from ha.cli.compat import cibsecret
+from ha.client.exit_codes import Exit
 from ha.root import Root
 from ha.runner import secrets
 
@@ -34,7 +34,8 @@ def root(short_path: Path, monkeypatch: pytest.MonkeyPatch) -> Root:
     shell = short_path / "shell"
     shell.write_text(
         f"#!/bin/sh\n[ -e {short_path}/cut ] && exit 255\nexec {sys.executable} -c "
-        f'"import sys; from ha.cli.cibsecret import main; sys.exit(main(sys.argv[1:]))" --root {short_path}/$1 $3\n'
+        f'"import sys; from ha.cli.compat.cibsecret import main; sys.exit(main(sys.argv[1:]))"'
+        f" --root {short_path}/$1 $3\n"
     )
     shell.chmod(0o755)
     monkeypatch.setenv("HA_SSH", str(shell))

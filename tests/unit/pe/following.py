@@ -13,7 +13,7 @@ from ha.cib.language.parse import parse
 from ha.cib.model.diff import apply_diff, diff_of
 from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
-from ha.cli.crm_simulate.scores import ScoreLines
+from ha.cli.compat.crm_simulate.scores import ScoreLines
 from ha.pe.core.engine import Decision, schedule
 from ha.pe.core.kept.model import KeptModel
 from tests.unit.pe.small_cib import operation

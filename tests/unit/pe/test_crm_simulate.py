@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.cli.crm_simulate import main
+from ha.cli.compat.crm_simulate import main
 from tests.unit.pe.small_cib import absent, cib, primitive, running
 
 

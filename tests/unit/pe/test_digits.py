@@ -13,7 +13,7 @@ from ha.cib.language import scores
 from ha.cib.language.digits import LARGEST, number
 from ha.cib.language.history import split_key
 from ha.cib.language.values import compare_names, integer, integer_range, interval_ms, milliseconds
-from ha.cli.crm_simulate import main as crm_simulate
+from ha.cli.compat.crm_simulate import main as crm_simulate
 from tests.unit.cli.simulated_cluster import CLUSTER
 
 ENDLESS = "9" * 5_000

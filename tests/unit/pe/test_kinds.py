@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from ha.cli.crm_mon.xml_report import append_resources
-from ha.cli.output.status_text import status_lines
+from ha.cli.render.monitor.xml_report import append_resources
+from ha.cli.render.status_text import status_lines
 from ha.pe.core import kinds
 from ha.pe.core.engine import schedule
 from tests.unit.pe.following import Follower

@@ -11,7 +11,7 @@ from lxml import etree
 from ha.cib.language.dates import is_date, parse_moment
 from ha.cib.language.values import exact_milliseconds, interval_ms, milliseconds
 from ha.cib.model.stop_chain import longest_stop_chain_ms
-from ha.cli.source.durations import parse_duration
+from ha.client.source.durations import parse_duration
 from ha.pe.core.engine import schedule
 from ha.te.model import parse_graph
 from tests.unit.pe.small_cib import NOW, absent, cib, primitive

@@ -7,7 +7,7 @@ import random
 
 import pytest
 
-from ha.cli.crm_simulate.scores import ScoreLines
+from ha.cli.compat.crm_simulate.scores import ScoreLines
 from ha.pe.core.engine import schedule
 from ha.pe.core.placement import colocation_scores, wishes
 from tests.unit.pe.long_chain import chain

@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from ha import system_calls
-from ha.cli.playground.power import family
+from ha.playground.power import family
 from ha.runner.model import AdoptedJob, End, Holder, Job
 from ha.runner.process import has_ended, start_ticks
 from ha.runner.runners import FORK_PATIENCE_MS, FORK_STRIKES, OnEnd, Runners

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from ha.cli.config.convert import older_cib
-from ha.cli.config.sbd import sbd_findings
+from ha.client.sbd_check import sbd_findings
+from ha.config.convert import older_cib
 from ha.root import Root
 from ha.saved_text import ConfigError
 from ha.sbd.settings import read_sbd_settings, refuse_shared_watchdog

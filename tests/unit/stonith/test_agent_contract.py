@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from ha.cli.config.fence_traps import fence_traps
+from ha.config.fence_traps import fence_traps
 from ha.stonith.model.device import AgentTraits, Device, parse_host_list, parse_host_map
 from tests.unit.pe.small_cib import cib
 

@@ -1,0 +1,276 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`cibadmin`: read and change the cluster information base.
+
+Options, outputs and exit codes are those of Pacemaker 2.1's, which crmsh, pcs and Hawk call.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import os
+import sys
+from collections.abc import Iterator, Sequence
+
+from ha import __version__
+from ha.cib.language.xml_text import as_xml, indented, quoteattr
+from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
+from ha.client.exit_codes import Exit, words
+from ha.escaping import printable
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from lxml.etree import _Element as Element
+
+    from ha.cib.msg import Operation, Written
+    from ha.client.source.cib import CibSource
+
+PROGRAM = "cibadmin"
+DEFAULT_TIMEOUT_S = 30
+FEATURES = "acls cibsecrets generated-manpages lsb-agents nagios systemd"
+
+ORDERS: dict[str, Operation] = {
+    "create": "create",
+    "modify": "modify",
+    "replace": "replace",
+    "delete": "delete",
+    "delete_all": "delete-all",
+    "erase": "erase",
+    "patch": "patch",
+    "bump": "bump",
+    "upgrade": "upgrade",
+}
+NEEDS_XML = {"create", "modify", "replace", "patch"}
+
+
+def parser() -> argparse.ArgumentParser:
+    p = ToolParser(PROGRAM, "Read and change the cluster information base (CIB).", add_help=False)
+    p.add_argument("--help", action="help", help="show this help")
+    p.add_argument("-$", "--version", action="version", version=f"cibadmin (Heartbeat) {__version__}")
+    p.add_argument("-!", "--feature-set", dest="features", action="store_true", help=HIDDEN)
+    p.add_root()
+    for short, name, text in (
+        ("-Q", "query", "print the CIB, a section, or what --xpath selects"),
+        ("-C", "create", "add the XML to its section; 108 when it is there already"),
+        ("-M", "modify", "merge the XML into what it matches by tag and id; 105 when there is nothing to match"),
+        ("-R", "replace", "put the XML in place of what it matches; 103 when the CIB given is older"),
+        ("-D", "delete", "remove the first match of the XML or of --xpath"),
+        ("-d", "delete-all", "remove every match of the XML or of --xpath"),
+        ("-E", "erase", "empty the whole configuration; needs --force"),
+        ("-P", "patch", "apply a difference as crm_diff writes it"),
+        ("-B", "bump", "raise the epoch"),
+        ("-u", "upgrade", "name the newest schema"),
+        ("-5", "md5-sum", "print the digest of the XML given, or of the whole CIB"),
+        ("-6", "md5-sum-versioned", "print the digest that leaves out who wrote the XML and when"),
+    ):
+        p.add_command(name.replace("-", "_"), short, f"--{name}", help=text)
+    p.add_command("empty", "-a", "--empty", metavar="SCHEMA", nargs="?", help="print an empty CIB")
+    what = p.add_argument_group("what")
+    what.add_argument("-o", "--scope", "--obj_type", default="", metavar="SECTION", help="nodes, resources, status ...")
+    what.add_argument("-A", "--xpath", default="", metavar="XPATH")
+    what.add_argument("-X", "--xml-text", metavar="XML")
+    what.add_argument("-x", "--xml-file", metavar="FILE")
+    what.add_argument("-p", "--xml-pipe", action="store_true", help="XML from standard input")
+    how = p.add_argument_group("how")
+    how.add_argument("-c", "--allow-create", action="store_true", help="for --modify: add what is not there")
+    how.add_argument("-n", "--no-children", action="store_true", help="print elements without their children")
+    how.add_argument("-e", "--node-path", action="store_true", help="with --query --xpath: print where the matches are")
+    how.add_argument("-f", "--force", action="store_true")
+    how.add_argument("-l", "--local", action="store_true", help="read this node's copy (it always is)")
+    how.add_argument("-s", "--sync-call", "--blank", action="store_true", help=HIDDEN)
+    how.add_argument("-t", "--timeout", type=_seconds, default=DEFAULT_TIMEOUT_S, metavar="SECONDS")
+    how.add_argument("-b", "--no-bcast", action="store_true", help=HIDDEN)
+    how.add_argument("-N", "--node", "--host", help=HIDDEN)
+    how.add_argument("-h", dest="host", nargs="?", const="", help=HIDDEN)
+    how.add_argument("-S", "--show-access", nargs="?", const="auto", choices=("auto", "color", "text", "namespace"),
+                     help="with --query and --user: mark what the user may read and write")  # fmt: skip
+    how.add_argument("-U", "--user", default="", help="do it with this user's rights")
+    how.add_argument("-V", "--verbose", action="count", default=0)
+    return p
+
+
+def _seconds(text: str) -> int:
+    """As in Pacemaker, a number below 1 means the default."""
+    from ha.client.source.durations import parse_duration
+
+    return DEFAULT_TIMEOUT_S if text.startswith("-") else round(parse_duration(text)) or DEFAULT_TIMEOUT_S
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    try:
+        options = parser().parse_args(argv)
+    except SystemExit as ended:
+        return exit_code_of(ended)
+    if options.host == "":  # -h without a host
+        parser().print_help()
+        return Exit.OK
+    if options.features:
+        print(f"Pacemaker 2.1.5 (Build: heartbeat-{__version__}): {FEATURES}")
+        return Exit.OK
+    if options.command is None:
+        print(f"{PROGRAM}: give a command, such as --query or --modify; see --help", file=sys.stderr)
+        return Exit.USAGE
+    from ha.client.source.cib import SourceError
+    from ha.root import RootError
+
+    try:
+        return carry_out(options.command, options)
+    except SourceError as error:
+        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
+        print(f"Call cib_{options.command} failed ({error.code}): {words(error.code)}", file=sys.stderr)
+        return error.code
+    except RootError as error:
+        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
+        return Exit.USAGE
+
+
+def carry_out(order: str, options: argparse.Namespace) -> int:
+    from ha.client.source.cib import SourceError, open_cib
+    from ha.root import Root
+
+    if order == "empty":
+        return print_empty(options.operand)
+    if options.no_bcast and not options.force:
+        raise SourceError(Exit.UNSAFE, "--no-bcast needs --force")
+    if options.no_bcast and order in ORDERS:
+        raise SourceError(Exit.UNIMPLEMENTED, "--no-bcast is not supported: every change reaches all members")
+    xml = read_xml(options)
+    if (order in NEEDS_XML and xml is None) or (order.startswith("delete") and xml is None and not options.xpath):
+        print(f"{PROGRAM}: --{order} needs XML: --xml-text, --xml-file or --xml-pipe", file=sys.stderr)
+        return Exit.USAGE
+    cib = open_cib(Root.choose(options.root), PROGRAM, options.timeout * 1000)
+    if order == "query" and options.show_access:
+        return show_access(cib, options)
+    if order == "query":
+        with _as_user(options.user):
+            return query(cib, options)
+    if order.startswith("md5_sum"):
+        from ha.client.source.checksums import on_disk_sum, versioned_sum
+
+        print((on_disk_sum if order == "md5_sum" else versioned_sum)(_parsed(cib.read() if xml is None else xml)))
+        return Exit.OK
+    return write(cib, order, xml or "", options)
+
+
+def print_empty(schema: str | None) -> int:
+    from lxml import etree
+
+    from ha.cib.model.document import Document
+
+    root = Document.empty().root
+    root.set("epoch", "1")
+    if schema:
+        root.set("validate-with", as_xml(schema))
+    print(etree.tostring(root, encoding="unicode", pretty_print=True), end="")
+    return Exit.OK
+
+
+@contextlib.contextmanager
+def _as_user(name: str) -> Iterator[None]:
+    """Have queries run with this user's rights. Every source of a CIB takes the user from CIB_user."""
+    before = os.environ.get("CIB_user", "")
+    os.environ["CIB_user"] = name or before
+    try:
+        yield
+    finally:
+        if before:
+            os.environ["CIB_user"] = before
+        else:
+            del os.environ["CIB_user"]
+
+
+def query(cib: CibSource, options: argparse.Namespace) -> int:
+    from ha.client.source.cib import SourceError, places
+
+    if options.node_path and options.xpath:
+        found = places(cib.read(), options.xpath)
+        if not found:
+            raise SourceError(Exit.NO_SUCH_OBJECT, f"nothing at {options.xpath}")
+        print("\n".join(found))
+    else:
+        print(pretty(cib.query(scope=options.scope, xpath=options.xpath, no_children=options.no_children)), end="")
+    return Exit.OK
+
+
+def show_access(cib: CibSource, options: argparse.Namespace) -> int:
+    from ha.cib.io.users import named_user
+    from ha.cib.language.refusal import Refusal
+    from ha.cib.model.query import section, select
+    from ha.client.source.access import marked_lines
+    from ha.client.source.cib import SourceError
+
+    if not options.user:
+        raise SourceError(Exit.USAGE, "--show-access needs --user")
+    form = options.show_access if options.show_access != "auto" else "color" if sys.stdout.isatty() else "text"
+    root = _parsed(cib.read())
+    try:
+        parts = select(root, options.xpath) if options.xpath else [section(root, options.scope)]
+    except Refusal as refusal:
+        raise SourceError(refusal.rc, str(refusal)) from refusal
+    user = named_user(options.user)
+    lines = [line for part in parts if part is not None for line in marked_lines(root, part, user, form)]
+    if not lines:
+        raise SourceError(Exit.NO_SUCH_OBJECT, f"nothing at {options.xpath or options.scope}")
+    print(printable(f"<!-- ACLs as evaluated for user {options.user} -->"), *lines, sep="\n")
+    return Exit.OK
+
+
+def _parsed(xml: bytes | str) -> Element:
+    from ha.cib.language.parse import parse
+    from ha.cib.language.refusal import Refusal
+    from ha.client.source.cib import SourceError
+
+    try:
+        return parse(xml)
+    except Refusal as refusal:
+        raise SourceError(refusal.rc, str(refusal)) from refusal
+
+
+def write(cib: CibSource, order: str, xml: str, options: argparse.Namespace) -> int:
+    if order == "replace" and "<status" not in xml and xml.rstrip().endswith("</cib>"):
+        xml = f"{xml.rstrip().removesuffix('</cib>')}<status/></cib>"  # a saved configuration often lacks it
+    written = cib.write(
+        ORDERS[order], scope=options.scope, xpath=options.xpath, xml=xml, allow_create=options.allow_create,
+        force=options.force, user=options.user,
+    )  # fmt: skip
+    if written.outcome == "committed":
+        if written.xml:
+            print(pretty(written.xml), end="")
+        return Exit.OK
+    return explain(written, order, options)
+
+
+def explain(written: Written, order: str, options: argparse.Namespace) -> int:
+    """Why a write was not done: prose for people, <failed> for programs, the exit code for both."""
+    code = written.rc or Exit.ERROR
+    print(f"Call cib_{order} failed ({code}): {words(code)}", file=sys.stderr)
+    print(printable(f"  {written.reason}"), file=sys.stderr)
+    if written.outcome == "unknown":
+        print("  whether it was done is not known: query the CIB before trying again", file=sys.stderr)
+    print(
+        f'<failed>\n  <failed_update object_type={quoteattr(as_xml(options.scope or "cib"))} operation="cib_{order}" '
+        f"reason={quoteattr(as_xml(written.reason))}/>\n</failed>"
+    )
+    return code
+
+
+def read_xml(options: argparse.Namespace) -> str | None:
+    """The operand, from wherever the options say. Raises SourceError."""
+    from ha.client.source.cib import STANDARD_INPUT, read_argument, read_file
+
+    if options.xml_text is not None:
+        return read_argument(options.xml_text).decode()
+    if options.xml_file is not None:
+        return read_file(options.xml_file).decode()
+    return read_file(STANDARD_INPUT).decode() if options.xml_pipe else None
+
+
+def pretty(xml: str) -> str:
+    """Indented, one element a line."""
+    if (text := indented(xml)) is not None:
+        return text
+    from lxml import etree
+
+    from ha.cib.language.parse import parse_own
+
+    return etree.tostring(parse_own(xml, comments=True), encoding="unicode", pretty_print=True)

@@ -1,0 +1,147 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`crm_diff`: the difference between two CIBs, as a patch that `cibadmin --patch` takes; or apply one to a file."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from collections.abc import Sequence
+
+from ha import __version__
+from ha.cli.compat.tool_options import ToolParser
+from ha.client.exit_codes import Exit
+from ha.escaping import printable
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from lxml.etree import _Element as Element
+
+    from ha.cib.model.document import Document
+
+PROGRAM = "crm_diff"
+FRAGMENT_PATH = "/cib/configuration"
+
+
+def parser() -> argparse.ArgumentParser:
+    p = ToolParser(PROGRAM, "Compare two configurations, or apply a patch to one.", ("xml", "operation", "additional"))
+    p.add_argument("-$", "--version", action="version", version=f"crm_diff (Heartbeat) {__version__}")
+    p.add_argument("-o", "--original", metavar="FILE")
+    p.add_argument("-O", "--original-string", metavar="XML")
+    p.add_argument("-n", "--new", metavar="FILE")
+    p.add_argument("-N", "--new-string", metavar="XML")
+    p.add_argument("-p", "--patch", metavar="FILE", help="apply this patch to the original and print the result")
+    p.add_argument("-c", "--cib", action="store_true", help="with --patch: refuse a patch for another version")
+    p.add_argument("-s", "--stdin", action="store_true", help="read from standard input what is not given as a string")
+    p.add_argument("-u", "--no-version", action="store_true", help="leave the versions out of the patch")
+    p.add_argument("-f", "--filter", action="store_true", help=argparse.SUPPRESS)
+    p.add_argument("-V", "--verbose", action="count", default=0)
+    return p
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    """Return 0 for equal inputs or an applied patch, 1 for a difference or a patch that does not fit, and 65 for input
+    that cannot be read. With --cib, a patch for another version gives 103."""
+    try:
+        options = parser().parse_args(argv)
+    except SystemExit as ended:
+        return Exit.USAGE if ended.code else Exit.OK
+    from ha.cib.language.refusal import Rc, Refusal
+    from ha.client.source.cib import SourceError
+
+    try:
+        original = _input(options.original, options.original_string, "original", from_stdin=options.stdin)
+        if options.patch is not None:
+            patch = _input(options.patch, None, "patch", from_stdin=options.stdin)
+            return apply_patch(original, patch, check_version=options.cib)
+        new = _input(options.new, options.new_string, "new", from_stdin=options.stdin)
+        return compare(original, new, with_version=not options.no_version)
+    except SourceError as error:
+        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
+        return Exit.DATA_ERROR
+    except Refusal as refusal:
+        print(printable(f"{PROGRAM}: {refusal}"), file=sys.stderr)
+        return {Rc.OLD: Rc.OLD, Rc.NO_SUCH: Rc.ERROR, Rc.DIGEST: Rc.ERROR}.get(refusal.rc, Rc.DATA)
+
+
+def _input(file: str | None, text: str | None, name: str, *, from_stdin: bool) -> Element:
+    """Return the root of the input called `name`. Raises SourceError."""
+    from ha.cib.language.parse import parse
+    from ha.cib.language.refusal import Refusal
+    from ha.client.source.cib import SourceError, read_argument, read_file, read_stream
+
+    if text is not None:
+        data = read_argument(text)
+    elif from_stdin:
+        data = read_stream(sys.stdin.buffer)  # at a terminal, each input ends with its own Ctrl-D
+    elif file is not None:
+        data = read_file(file)
+    else:
+        raise SourceError(Exit.DATA_ERROR, f"the {name} XML is missing; see --help")
+    try:
+        return parse(data)
+    except Refusal as refusal:
+        raise SourceError(refusal.rc, f"the {name} XML: {refusal}") from refusal
+
+
+def _as_document(root: Element) -> Document:
+    """Return a CIB as a document. Any other XML is put at FRAGMENT_PATH of an empty one."""
+    from lxml import etree
+
+    from ha.cib.model.document import Document
+
+    if root.tag == "cib":
+        return Document(root)
+    cib = etree.Element("cib")
+    etree.SubElement(cib, "configuration").append(root)
+    return Document(cib)
+
+
+def compare(original: Element, new: Element, *, with_version: bool) -> int:
+    """Print the patch that turns `original` into `new`, if they differ. Raises Refusal."""
+    from ha.cib.language.parse import describe
+    from ha.cib.language.refusal import Rc, Refusal
+    from ha.cib.model.diff import diff_of
+    from ha.cib.model.version import COUNTERS
+
+    is_cib = original.tag == "cib"
+    if original.tag != new.tag or (not is_cib and original.get("id") != new.get("id")):
+        raise Refusal(Rc.DATA, f"cannot compare {describe(original)} with {describe(new)}")
+    for name in COUNTERS if is_cib and not with_version else ():
+        if (value := original.get(name)) is not None:
+            new.set(name, value)
+        elif name in new.attrib:
+            del new.attrib[name]
+    old, other = _as_document(original), _as_document(new)
+    patch = diff_of(old, other, with_version and is_cib)
+    if patch is None:
+        raise Refusal(Rc.DATA, "they differ in elements that no patch can name: use cibadmin --replace")
+    if patch.find("change") is None and old.version == other.version:
+        return Exit.OK
+    for change in () if is_cib else patch.iterfind("change"):
+        change.set("path", change.get("path", "").removeprefix(FRAGMENT_PATH))
+    _print(patch)
+    return Exit.ERROR
+
+
+def apply_patch(original: Element, patch: Element, *, check_version: bool) -> int:
+    """Print `original` with the patch applied. Raises Refusal."""
+    from ha.cib.language.refusal import Rc, Refusal
+    from ha.cib.model.diff import apply_diff
+    from ha.cib.model.edit import Transaction
+    from ha.cib.model.version import version_of
+
+    document = _as_document(original)
+    source = patch.find("version/source")
+    if check_version and source is not None and (made_for := version_of(source)) != document.version:
+        raise Refusal(Rc.OLD, f"the patch was made for version {made_for}; the CIB has {document.version}")
+    for change in () if original.tag == "cib" else patch.iterfind("change"):
+        change.set("path", FRAGMENT_PATH + change.get("path", ""))
+    apply_diff(Transaction(document), patch)
+    _print(original)
+    return Exit.OK
+
+
+def _print(root: Element) -> None:
+    from lxml import etree
+
+    print(etree.tostring(root, encoding="unicode", pretty_print=True), end="")

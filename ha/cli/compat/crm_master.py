@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`crm_master`: an agent's promotion score of its resource on this node. A front for crm_attribute --promotion."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+from collections.abc import Sequence
+
+from ha.cli.compat.tool_options import ToolParser, exit_code_of
+from ha.cli.render.result import add_version
+from ha.client.exit_codes import Exit
+
+PROGRAM = "crm_master"
+
+
+def parser() -> argparse.ArgumentParser:
+    p = ToolParser(PROGRAM, "Show, set or delete a resource's promotion score.", usage_code=Exit.ERROR)
+    add_version(p)
+    p.add_root()
+    p.add_command("query", "-G", "--query", "--get-value", help="print the score (the default)")
+    p.add_command("update", "-v", "--update", "--attr-value", metavar="SCORE")
+    p.add_command("delete", "-D", "--delete", "--delete-attr")
+    p.add_argument("-r", "--resource", metavar="ID", help="default: OCF_RESOURCE_INSTANCE, which agents have")
+    p.add_argument("-N", "--node", "-U", "--uname", metavar="NODE", help="default: this node")
+    p.add_argument("-l", "--lifetime", metavar="reboot|forever", default="forever", help="default: forever")
+    p.add_argument("-q", "--quiet", "-Q", action="store_true", help="print the value alone")
+    p.add_argument("-i", "--id", "--attr-id", metavar="ID", help="the id of the nvpair")
+    p.add_argument("-V", "--verbose", action="count", default=0)
+    return p
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    """Return crm_attribute's exit code, or 1 for bad usage, as Pacemaker's script does."""
+    try:
+        options = parser().parse_args(argv)
+    except SystemExit as ended:
+        return exit_code_of(ended)
+    resource = options.resource or os.environ.get("OCF_RESOURCE_INSTANCE")
+    if not resource:
+        print(
+            f"{PROGRAM}: name the resource with --resource (agents have it in OCF_RESOURCE_INSTANCE)", file=sys.stderr
+        )
+        return Exit.ERROR
+    from ha.cli.compat import crm_attribute
+
+    call = [f"--name=master-{resource}", f"--lifetime={options.lifetime}"]
+    call += [f"--{name}={value}" for name in ("node", "root", "id") if (value := getattr(options, name))]
+    if options.quiet:
+        call.append("--quiet")
+    call.append(f"--update={options.operand}" if options.command == "update" else f"--{options.command or 'query'}")
+    return crm_attribute.main(call, program=PROGRAM)

@@ -1,0 +1,345 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The command line of crm_mon, and its live display."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+import time
+from collections.abc import Iterator, Sequence
+
+from ha import __version__
+from ha.cib.language.node_names import is_same_node
+from ha.cli.render.help import Help
+from ha.cli.render.monitor.fences import Fences
+from ha.cli.render.monitor.sections import ALL, DEFAULT, FENCING, SectionError, Sections, chosen
+from ha.cli.render.monitor.text_report import counted, report
+from ha.cli.render.status_text import Style, resource_counts
+from ha.client.exit_codes import Exit, words
+from ha.client.fencing import history as fencing_history
+from ha.client.source.cib import SourceError, chosen_file, read_cib
+from ha.client.source.durations import DurationError, parse_duration
+from ha.escaping import printable
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.document import CibError
+from ha.pe.view import is_there, view_of
+from ha.root import Root, RootError
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import TextIO
+
+    from ha.cli.compat.crm_mon.external_agent import ExternalAgent
+
+PROGRAM = "crm_mon"
+DEFAULT_INTERVAL_S = 5.0
+NAGIOS_CRITICAL = 2
+CLEAR_SCREEN = "\033[H\033[J"
+
+
+def parser() -> argparse.ArgumentParser:
+    p = argparse.ArgumentParser(prog=PROGRAM, description="Show the state of the cluster.", add_help=False,
+                                formatter_class=Help)  # fmt: skip
+    p.add_argument("-?", "--help", "--help-all", action="help", help="show this help and exit")
+    topics = ("display", "additional", "deprecated", "output")
+    p.add_argument(*(f"--help-{topic}" for topic in topics), action="help", help=argparse.SUPPRESS)
+    p.add_argument("-$", "--version", action="version", version=f"crm_mon (Heartbeat) {__version__}")
+    p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
+    mode = p.add_argument_group("mode")
+    mode.add_argument("-1", "--one-shot", action="store_true", help="show it once and exit")
+    mode.add_argument("-i", "--interval", metavar="TIME", default="5s", help="refresh at least that often (default 5s)")
+    mode.add_argument("-d", "--daemonize", action="store_true", help="keep a file up to date, in the background")
+    mode.add_argument("-p", "--pid-file", metavar="FILE", help="for --daemonize: where its process id goes")
+    mode.add_argument(
+        "-E", "--external-agent", metavar="FILE", help="call this program for each operation of a resource that ends; "
+        "it finds what happened in its environment as CRM_notify_*",
+    )  # fmt: skip
+    mode.add_argument("-e", "--external-recipient", metavar="TEXT", default="", help="for it: CRM_notify_recipient")
+    mode.add_argument("-W", "--watch-fencing", action="store_true", help="call it for each fencing that ends, too")
+    mode.add_argument("-x", "--xml-file", metavar="FILE", help="show this CIB once, not the running cluster")
+    mode.add_argument("-s", "--simple-status", action="store_true", help="one line and an exit code, for nagios")
+    output = p.add_argument_group("output")
+    output.add_argument("--output-as", choices=["console", "text", "xml", "html", "none"], default="console")
+    output.add_argument("--output-to", metavar="FILE", default="-")
+    output.add_argument("-X", "--as-xml", action="store_true", help="the older XML form: <crm_mon>, without <status>")
+    output.add_argument("--xml-legacy", action="store_true", help=argparse.SUPPRESS)
+    output.add_argument("--xml-simple-list", "--xml-substitute", action="store_true", help=argparse.SUPPRESS)
+    output.add_argument("-h", "--as-html", metavar="FILE", help="the same as --output-as=html --output-to=FILE")
+    output.add_argument("--html-title", metavar="TEXT", default="Cluster status", help="for --output-as=html")
+    output.add_argument("--html-stylesheet", metavar="URI", default="", help="for --output-as=html")
+    output.add_argument("--html-cgi", "-w", "--web-cgi", action="store_true", help="with the headers of a CGI answer")
+    output.add_argument("-N", "--disable-ncurses", "--text-fancy", action="store_true", help=argparse.SUPPRESS)
+    _add_sections(p.add_argument_group("sections, in the order of the command line"))
+    show = p.add_argument_group("show")
+    for short, name, text in (
+        ("-n", "group-by-node", "resources by node"),
+        ("-r", "inactive", "resources that do not run, too"),
+        ("-R", "show-detail", "ids of nodes, each instance of a clone by itself"),
+        ("-b", "brief", "how many resources of each agent, not which"),
+        ("-j", "pending", "operations under way (always shown)"),
+    ):
+        show.add_argument(short, f"--{name}", action="store_true", help=text)
+    show.add_argument("--node", metavar="NODE", help="this node alone, or those with this tag")
+    show.add_argument("--resource", metavar="ID", help="this resource alone, or those with this tag")
+    show.add_argument(
+        "-m", "--fence-history", nargs="?", const="2", choices=fencing_history.LEVELS, metavar="LEVEL",
+        help="fencing history: 0 none, 1 failures and what is under way (default without the option), 2 successes too "
+        "(default without LEVEL), 3 everything",
+    )  # fmt: skip
+    show.add_argument("-V", "--verbose", action="count", default=0)
+    show.add_argument("-Q", "--quiet", action="store_true", help="leave out the times in the summary")
+    # crmsh's `cluster wait_for_startup` gives a word too many, and Pacemaker's takes no notice.
+    p.add_argument("ignored", nargs="*", help=argparse.SUPPRESS)
+    return p
+
+
+class _TimingDetails(argparse.Action):
+    """Include the operations at this point of the command line, so that a later --exclude still applies."""
+
+    def __call__(self, parser: object, namespace: argparse.Namespace, values: object, option: object = None) -> None:
+        namespace.timing_details = True
+        namespace.changes = [*namespace.changes, (True, "operations")]
+
+
+def _add_sections(group: argparse._ArgumentGroup) -> None:
+    """Each of them adds (is included, names) to `changes`."""
+    group.add_argument("-I", "--include", dest="changes", action="append", metavar="NAMES", default=[],
+                       type=lambda names: (True, names), help="all, none, default, summary, fencing, "
+                       f"{', '.join(sorted(ALL))}; separated by commas")  # fmt: skip
+    group.add_argument("-U", "--exclude", dest="changes", action="append", metavar="NAMES",
+                       type=lambda names: (False, names), help="leave these out")  # fmt: skip
+    for short, name, part, text in (
+        ("-f", "failcounts", "failcounts", "fail counts"),
+        ("-o", "operations", "failcounts,operations", "the operation history"),
+        ("-c", "tickets", "tickets", "tickets"),
+        ("-A", "show-node-attributes", "attributes", "node attributes"),
+    ):
+        group.add_argument(short, f"--{name}", dest="changes", action="append_const", const=(True, part), help=text)
+    group.add_argument("-t", "--timing-details", action=_TimingDetails, nargs=0, default=False,
+                       help="the operation history with times")  # fmt: skip
+    group.add_argument("-D", "--hide-headers", dest="changes", action="append_const", const=(False, "summary"),
+                       help="no summary")  # fmt: skip
+    group.add_argument("-L", "--neg-locations", dest="changes", action="append", nargs="?", const=(True, "bans"),
+                       type=lambda prefix: (True, f"bans:{prefix}"), metavar="PREFIX",
+                       help="constraints that keep resources away")  # fmt: skip
+
+
+def sections_of(options: argparse.Namespace, form: str) -> Sections:
+    """What is to be shown, but for the names of --node and --resource: only the cluster knows its tags.
+
+    Raises SectionError.
+    """
+    implied = [(False, "times")] if options.quiet else []
+    if options.fence_history == "0" or options.watch_fencing:
+        implied.append((False, "fencing"))
+    elif options.fence_history in ("2", "3"):
+        implied.append((True, "fencing"))
+    parts, bans = chosen(ALL if form == "xml" else DEFAULT, [*implied, *options.changes])
+    return Sections(
+        parts=parts,
+        style=Style(inactive=options.inactive or form == "xml", detail=options.show_detail),
+        group_by_node=options.group_by_node,
+        brief=options.brief,
+        timing=options.timing_details,
+        bans=bans,
+    )
+
+
+def narrowed(sections: Sections, options: argparse.Namespace, cluster: Cluster) -> Sections:
+    """With what --node and --resource name, each itself or the members of a tag (which are ids, also of nodes)."""
+    if options.node is None and options.resource is None:
+        return sections
+    from copy import copy
+
+    nodes = resources = None
+    if options.node not in (None, "*"):
+        tagged = cluster.tags.get(options.node, ())
+        nodes = frozenset(
+            node.name for node in cluster.nodes if is_same_node(node.name, options.node) or node.id in tagged
+        )
+    if options.resource not in (None, "*"):
+        resources = frozenset({options.resource, *cluster.tags.get(options.resource, ())})
+    found = copy(sections)
+    found.style = copy(sections.style)
+    found.style.nodes, found.style.resources = nodes, resources
+    return found
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    try:
+        options = parser().parse_args(argv)
+        interval_s = parse_duration(options.interval)
+    except SystemExit as ended:
+        return Exit.USAGE if ended.code else Exit.OK
+    except DurationError as error:
+        print(f"{PROGRAM}: --interval: {error}", file=sys.stderr)
+        return Exit.USAGE
+    form = "xml" if options.as_xml else "html" if options.as_html or options.html_cgi else options.output_as
+    try:
+        options.sections = sections_of(options, form)
+        root = Root.choose(options.root)
+    except (RootError, SectionError) as error:
+        print(f"{PROGRAM}: {error}", file=sys.stderr)
+        return Exit.USAGE
+    if options.external_agent and not os.access(options.external_agent, os.X_OK):
+        print(f"{PROGRAM}: --external-agent: {options.external_agent} is no program", file=sys.stderr)
+        return Exit.USAGE
+    if options.xml_file is not None:
+        os.environ["CIB_file"] = options.xml_file
+        os.environ.pop("CIB_shadow", None)
+        options.one_shot = True
+    options.caller = _caller(options)
+    if options.simple_status:
+        return simple_status(root)
+    request = list(argv if argv is not None else sys.argv[1:])
+    if options.daemonize:
+        if (options.as_html or options.output_to) == "-" and not options.external_agent:
+            print(f"{PROGRAM}: --daemonize needs --as-html=FILE, --output-to=FILE or --external-agent", file=sys.stderr)
+            return Exit.USAGE
+        from ha.cli.compat.crm_mon.background import keep_up_to_date
+
+        keep_up_to_date(root, options.pid_file, interval_s, lambda: show_once(root, options, form, request))
+    is_once = options.one_shot or options.output_to != "-"
+    if form == "console" and not is_once and (chosen_file() is None or sys.stdout.isatty()):
+        from contextlib import suppress
+
+        with suppress(KeyboardInterrupt):
+            watch(root, options, interval_s)
+        return Exit.OK
+    return show_once(root, options, form, request)
+
+
+def _caller(options: argparse.Namespace) -> ExternalAgent | None:
+    if not options.external_agent:
+        return None
+    from ha.cli.compat.crm_mon.external_agent import ExternalAgent
+
+    return ExternalAgent(os.path.abspath(options.external_agent), options.external_recipient)
+
+
+def fences_of(root: Root, options: argparse.Namespace) -> Fences:
+    """Ask stonithd if its history is to be shown or watched, and pass new events to the external agent."""
+    is_watched = options.watch_fencing and options.caller is not None
+    if chosen_file() is not None or not (is_watched or options.sections.parts & FENCING):
+        return Fences()
+    fences = Fences.ask(root)
+    if is_watched and fences.events is not None:
+        options.caller.look_at_fencing(fences.events)
+    return fences
+
+
+def looked_at(root: Root, options: argparse.Namespace) -> Cluster:
+    """The cluster as it is now; the external agent hears what is new. Raises SourceError, CibError."""
+    cluster = view_of(read_cib(root, PROGRAM), int(time.time()))
+    if options.caller is not None:
+        options.caller.look(cluster)
+    return cluster
+
+
+def show_once(root: Root, options: argparse.Namespace, form: str, request: list[str]) -> int:
+    code, errors, cluster = Exit.OK, [], None
+    try:
+        cluster = looked_at(root, options)
+    except SourceError as error:
+        code, errors = error.code, [str(error)]
+    except CibError as error:
+        code, errors = Exit.DATA_ERROR, [str(error)]
+    fences = fences_of(root, options) if cluster is not None else Fences()
+    target = options.as_html or options.output_to
+    try:
+        if target == "-":
+            print_result(sys.stdout, cluster, options, form, request, code, errors, fences)
+        else:
+            with open(target, "w") as out:
+                print_result(out, cluster, options, form, request, code, errors, fences)
+    except BrokenPipeError:
+        raise  # the entry's: whoever read us has seen enough
+    except OSError as error:
+        print(f"{PROGRAM}: {target}: {error.strerror}", file=sys.stderr)
+        return Exit.CANNOT_CREATE
+    if form != "xml" or _is_legacy(options):
+        for text in errors:
+            print(f"{PROGRAM}: {printable(text)}", file=sys.stderr)
+    return code
+
+
+def print_result(
+    out: TextIO, cluster: Cluster | None, options: argparse.Namespace, form: str, request: list[str], code: int,
+    errors: list[str], fences: Fences,
+) -> None:  # fmt: skip
+    sections = options.sections if cluster is None else narrowed(options.sections, options, cluster)
+    if form == "xml":
+        from ha.cli.render.monitor import xml_report
+        from ha.cli.render.xml_result import XmlResult
+
+        result = XmlResult([PROGRAM, *request])
+        if cluster is not None:
+            xml_report.report(result.root, cluster, sections, fences)
+        out.write(xml_report.legacy(result.root) if _is_legacy(options) else result.finish(code, words(code), errors))
+    elif form == "html" and cluster is not None:
+        from ha.cli.render.monitor.html_report import page
+
+        if options.html_cgi:
+            print("Content-Type: text/html\n", file=out)
+        refresh_s = round(parse_duration(options.interval)) if options.daemonize else 0
+        for line in page(_text(cluster, sections, options, fences), title=options.html_title,
+                         stylesheet=options.html_stylesheet, refresh_s=refresh_s):  # fmt: skip
+            print(line, file=out)
+    elif form != "none" and cluster is not None:
+        for line in _text(cluster, sections, options, fences):
+            print(line, file=out)
+
+
+def _is_legacy(options: argparse.Namespace) -> bool:
+    return bool(options.as_xml or options.xml_legacy)
+
+
+def _text(cluster: Cluster, sections: Sections, options: argparse.Namespace, fences: Fences) -> Iterator[str]:
+    return report(cluster, sections, fences.lines(sections.parts, is_full=options.fence_history == "3"))
+
+
+def simple_status(root: Root) -> int:
+    """One line for nagios: 0 all online, 1 something is offline, 2 the cluster cannot be asked."""
+    try:
+        cluster = view_of(read_cib(root, PROGRAM), int(time.time()))
+    except (SourceError, CibError) as error:
+        print(f"CLUSTER CRIT: {printable(str(error))}")
+        return NAGIOS_CRITICAL
+    offline = [printable(node.name) for node in cluster.nodes if not is_there(node)]
+    standby = [node.name for node in cluster.nodes if node.online and node.standby]
+    maintenance = [node for node in cluster.nodes if node.online and node.maintenance and not node.standby]
+    if cluster.dc is None or offline:
+        complaints = [" ".join(f"offline node: {name}" for name in offline)] if offline else []
+        print(f"CLUSTER WARN: {', '.join(['No DC'] * (cluster.dc is None) + complaints)}")
+        return Exit.ERROR if chosen_file() is None else Exit.OK
+    facts = [f"{counted(len(cluster.nodes) - len(standby) - len(maintenance), 'node')} online"]
+    if standby:
+        facts.append(counted(len(standby), "standby node"))
+    if maintenance:
+        facts.append(counted(len(maintenance), "maintenance node"))
+    facts.append(f"{counted(resource_counts(cluster)[0], 'resource instance')} configured")
+    print(f"CLUSTER OK: {', '.join(facts)}")
+    return Exit.OK
+
+
+def watch(root: Root, options: argparse.Namespace, interval_s: float) -> None:
+    """Draw the state again on each change of the CIB, and each `interval_s` at least, until interrupted."""
+    from ha.cli.compat.crm_mon.changes import changes_of_cluster, changes_of_file
+
+    path = chosen_file()
+    for trouble in changes_of_cluster(root, interval_s) if path is None else changes_of_file(path, interval_s):
+        if trouble:
+            print(f"{CLEAR_SCREEN}{PROGRAM}: {trouble}", flush=True)
+        else:
+            draw(root, options)
+
+
+def draw(root: Root, options: argparse.Namespace) -> None:
+    try:
+        cluster = looked_at(root, options)
+        fences = fences_of(root, options)
+        text = "\n".join(_text(cluster, narrowed(options.sections, options, cluster), options, fences))
+    except (SourceError, CibError) as error:
+        text = printable(f"{PROGRAM}: {error}")
+    print(f"{CLEAR_SCREEN}{text}", flush=True)

@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`crm_node`: this node's name and id, the members of the cluster, quorum; forgetting a node.
+
+Options and outputs are those of Pacemaker 2.1's. crmsh reads `-l` as `ID NAME STATE` with a numeric ID, so a node
+whose id in the configuration is no number is shown with its place in the list.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+from collections.abc import Sequence
+
+from ha import __version__
+from ha.cib.language.node_names import node_key
+from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
+from ha.client.exit_codes import Exit
+from ha.escaping import printable
+from ha.ipc.client import ONLY_ASKS, NotConnected, TimedOut
+from ha.ipc.plain import connect, plain
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ha.ccm.msg import GetMembership, MembershipEvent
+    from ha.crm.msg import Done, RemoveNode
+    from ha.root import Root
+else:
+    GetMembership, MembershipEvent = plain("ccm", "GetMembership", "MembershipEvent")
+    Done, RemoveNode = plain("crm", "Done", "RemoveNode")
+
+PROGRAM = "crm_node"
+TIMEOUT_MS = 10_000
+
+
+def parser() -> argparse.ArgumentParser:
+    parser = ToolParser(PROGRAM, "Show the nodes and the membership of the cluster.", ("commands", "additional"))
+    parser.add_root()
+    parser.add_argument("--version", "-$", action="version", version=f"Heartbeat {__version__}")
+    parser.add_argument("-Q", "--quiet", action="store_true", help="print only what was asked for")
+    parser.add_argument("-V", "--verbose", action="count", default=0, help=HIDDEN)
+    parser.add_argument("-C", "--corosync", action="store_true", help=HIDDEN)
+    parser.add_argument("-f", "--force", action="store_true", help="with --remove: do not ask")
+    parser.add_command("name", "-n", "--name", help="the name of this node")
+    parser.add_command("id", "-i", "--cluster-id", help="the id of this node")
+    parser.add_command("name-for-id", "-N", "--name-for-id", metavar="ID", help="the name of the node with this id")
+    parser.add_command("list", "-l", "--list", help="all nodes: id, name, member or lost")
+    parser.add_command("partition", "-p", "--partition", help="the members of this node's partition")
+    parser.add_command("quorum", "-q", "--quorum", help="1 if this partition has quorum, else 0 (exit code 106)")
+    parser.add_command("remove", "-R", "--remove", metavar="NODE", help="forget a node that has left or was fenced")
+    return parser
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    """The command; returns its exit code."""
+    try:
+        options = parser().parse_args(argv)
+    except SystemExit as ended:
+        return exit_code_of(ended)
+    if options.command is None:
+        return _fail(Exit.USAGE, "give a command, such as --list or --name; see --help")
+    from ha.client.source.cib import SourceError
+    from ha.root import Root, RootError
+
+    try:
+        return _run(Root.choose(options.root), options)
+    except RootError as error:
+        return _fail(Exit.USAGE, str(error))
+    except SourceError as error:
+        return _fail(error.code, str(error))
+    except TimedOut as error:
+        return _fail(Exit.TIMEOUT, str(error))
+    except NotConnected as error:
+        return _fail(Exit.NOT_CONNECTED, str(error))
+
+
+def _run(root: Root, options: argparse.Namespace) -> int:
+    if options.command == "remove":
+        return _remove(root, node_key(options.operand), options.force)
+    if options.command == "name" and (in_agent := os.environ.get("OCF_RESKEY_CRM_meta_on_node")):
+        print(in_agent)
+        return Exit.OK
+    name, members, is_quorate = _planned_membership(root) if ONLY_ASKS in os.environ else _membership(root)
+    if options.command == "name" or (options.command, options.operand) == ("name-for-id", "0"):
+        print(name)
+    elif options.command == "quorum":
+        print(int(is_quorate))
+        return Exit.OK if is_quorate else Exit.QUORUM
+    elif options.command == "partition":
+        print(" ".join(members))
+    else:
+        return _numbered(root, options, name, members)
+    return Exit.OK
+
+
+def _numbered(root: Root, options: argparse.Namespace, name: str, members: Sequence[str]) -> int:
+    numbers = _numbers(root, members)
+    if options.command == "list":
+        for node, number in sorted(numbers.items(), key=lambda pair: (int(pair[1]), pair[0])):
+            print(f"{number} {node} {'member' if node in members else 'lost'}")
+        return Exit.OK
+    if options.command == "id":
+        found = numbers.get(name)
+        wanted = f"this node, {name}, is not in the configuration yet"
+    else:
+        found = next((node for node, number in numbers.items() if number == options.operand), None)
+        wanted = f"no node has the id {options.operand} (crm_node -l lists them)"
+    if found is None:
+        return _fail(Exit.NO_SUCH_OBJECT if options.command == "id" else Exit.NO_HOST, wanted)
+    print(found)
+    return Exit.OK
+
+
+def _membership(root: Root) -> tuple[str, list[str], bool]:
+    """Return the name of this node, the members of its partition, and whether they have quorum."""
+    with connect(root, "ccm", PROGRAM) as ccm:
+        answer = ccm.ask(GetMembership(), TIMEOUT_MS)
+        if not isinstance(answer, MembershipEvent):
+            raise NotConnected(f"ccm answered {type(answer).__name__} to GetMembership: is it another version?")
+        if answer.view is None:
+            return ccm.node, [], False
+        return ccm.node, [member.node for member in answer.view.members], answer.view.quorate
+
+
+def _planned_membership(root: Root) -> tuple[str, list[str], bool]:
+    """Return the same from the CIB, for `ha plan`, whose command cannot reach the cluster's sockets."""
+    from ha.cib.language.values import is_true
+    from ha.client.source.cib import open_cib
+    from ha.client.source.nodes import query_elements
+
+    cib = open_cib(root, PROGRAM)
+    members = [
+        node_key(state.get("uname", ""))
+        for _, state in query_elements(cib, xpath="/cib/status/node_state", no_children=True)
+        if is_true(state.get("in_ccm")) and not is_true(state.get("remote_node"))
+    ]
+    [(_, top)] = query_elements(cib, no_children=True)
+    return root.node_name(), members, is_true(top.get("have-quorum"))
+
+
+def _numbers(root: Root, members: Sequence[str]) -> dict[str, str]:
+    """Node name -> its id if that is a number, else its place. Members that the configuration lacks come last."""
+    from ha.client.source.cib import open_cib
+    from ha.client.source.nodes import node_entries
+
+    ids = {node_key(node.name): node.id for node in node_entries(open_cib(root, PROGRAM)) if node.kind == "cluster"}
+    for node in members:
+        ids.setdefault(node, "")
+    taken = {number for number in ids.values() if number.isdecimal()}
+    free = (str(n) for n in range(1, 2 * len(ids) + 1) if str(n) not in taken)
+    return {node: number if number.isdecimal() else next(free) for node, number in ids.items()}
+
+
+def _remove(root: Root, node: str, force: bool) -> int:
+    if not force and sys.stdin.isatty():
+        print(f"Forget node {node}, its history and its attributes? [y/N] ", end="", flush=True)
+        if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+            return _fail(Exit.ERROR, "nothing was changed")
+    with connect(root, "crmd", PROGRAM) as crmd:
+        answer = crmd.ask(RemoveNode(request_id=crmd.new_request_id(), node=node), TIMEOUT_MS)
+    if not isinstance(answer, Done):
+        raise NotConnected(f"crmd answered {type(answer).__name__} to RemoveNode: is it another version?")
+    return _fail(answer.rc, answer.reason) if answer.rc else Exit.OK
+
+
+def _fail(code: int, text: str) -> int:
+    print(printable(f"{PROGRAM}: {text}"), file=sys.stderr)
+    return code

@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""--digests: the hashes by which the cluster notices that a definition has changed since an operation was done."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from lxml import etree
+
+from ha.cib.language.element import Element, children
+from ha.cib.language.history import LAST_FAILURE
+from ha.cib.language.node_names import is_same_node
+from ha.cib.language.values import integer
+from ha.cib.language.xml_text import as_xml
+from ha.cli.compat.crm_resource.session import OrderError, Session
+from ha.cli.render.result import emit
+from ha.client.exit_codes import Exit
+from ha.pe.core.configuration.digests import calculate
+
+KINDS = {"all": "all parameters", "nonprivate": "non-private parameters", "nonreloadable": "non-reloadable parameters"}
+
+
+def digests(session: Session) -> int:
+    """Of --resource on --node; NAME=VALUE arguments count as if they were configured so (pcs tries new ones)."""
+    resource, options = session.resource(), session.options
+    if not options.node:
+        raise OrderError(Exit.USAGE, "--digests needs --node")
+    if not resource.is_primitive:
+        raise OrderError(Exit.UNIMPLEMENTED, f"--digests needs a primitive resource; {options.resource} is not one")
+    node = session.cluster.node(session.require_node(options.node))
+    assert node is not None, options.node
+    overrides = dict(pair(word) for word in options.overrides)
+    interval_ms = integer(overrides.get("CRM_meta_interval")) or 0
+    task = "monitor" if interval_ms else "start"
+    done = _last(session, node.name, resource.id)
+    found = calculate(resource, task, interval_ms, node, done, True, overrides)
+    hashes = {"all": found.everything, "nonprivate": found.secure, "nonreloadable": found.restart}
+    element = etree.Element("digests", resource=resource.id, node=node.name, task=task, interval=f"{interval_ms}ms")
+    covered = dict(zip(hashes, (found.parameters, found.public_parameters, found.restart_parameters), strict=True))
+    for kind, text in hashes.items():
+        if text is not None:
+            listed = etree.SubElement(etree.SubElement(element, "digest", type=kind, hash=text), "parameters")
+            for name, value in covered[kind].items():
+                with suppress(ValueError):  # a name such as a#b cannot be an XML attribute
+                    listed.set(name, as_xml(value))
+    lines = [f"{text} ({KINDS[kind]})" for kind, text in hashes.items() if text is not None]
+    return emit(options, session.request, lines, [element])
+
+
+def pair(word: str) -> tuple[str, str]:
+    name, equals, value = word.partition("=")
+    if not name or not equals:
+        raise OrderError(Exit.USAGE, f"{word!r} is no NAME=VALUE")
+    return name, value
+
+
+def _last(session: Session, node: str, resource: str) -> Element | None:
+    """Return the history entry that says which parameters are private and which can be reloaded."""
+
+    def rank(operation: Element) -> tuple[bool, bool, int]:
+        is_failure = str(operation.get("id")).endswith(LAST_FAILURE)
+        return operation.get("op-restart-digest") is not None, not is_failure, integer(operation.get("call-id")) or 0
+
+    status = session.cluster.document.section("status")
+    for state in children(status, "node_state") if status is not None else ():
+        if is_same_node(state.get("uname"), node):
+            for history in state.iterfind("lrm/lrm_resources/lrm_resource"):
+                if history.get("id") == resource:
+                    return max(children(history, "lrm_rsc_op"), key=rank, default=None)
+    return None

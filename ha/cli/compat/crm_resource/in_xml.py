@@ -1,0 +1,225 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What crm_resource tells, as elements for programs: those of its looks that have a form in Pacemaker's schema."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+
+from lxml import etree
+
+from ha.cib.language import scores
+from ha.cib.language.xml_text import yes_no
+from ha.cli.compat.crm_resource import agents
+from ha.cli.compat.crm_resource.listing import definition_text, entries_of, execution_words, operations_of, places
+from ha.cli.compat.crm_resource.parameters import definition, value_of
+from ha.cli.compat.crm_resource.relations import subject
+from ha.cli.compat.crm_resource.session import OrderError, Session
+from ha.cli.render.status_text import is_pending_recovery
+from ha.client.exit_codes import Exit
+from ha.pe.core.configuration.resources import target_role
+from ha.pe.core.placement.health import health_grade
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.node import Node
+from ha.pe.model.resource import Resource
+from ha.pe.model.roles import Role
+from ha.pe.view import moment, primitives, running_nodes
+
+
+def _element(
+    tag: str, attributes: Mapping[str, str], children: Iterable[etree._Element | tuple[str, str]] = ()
+) -> etree._Element:
+    """`children` are elements, or (tag, text)."""
+    element = etree.Element(tag, dict(attributes))
+    for child in children:
+        if isinstance(child, tuple):
+            etree.SubElement(element, child[0]).text = child[1]
+        else:
+            element.append(child)
+    return element
+
+
+def _list(name: str, items: Iterable[tuple[dict[str, str], str]]) -> etree._Element:
+    found = []
+    for attributes, text in items:
+        item = etree.Element("item", attributes)
+        item.text = text
+        found.append(item)
+    return _element("list", {"name": name, "count": str(len(found))}, found)
+
+
+def _resources(session: Session) -> etree._Element:
+    from ha.cli.render.monitor.xml_report import append_resources
+
+    parent = etree.Element("parent")
+    append_resources(parent, session.cluster)
+    return parent[0]
+
+
+def _names(session: Session) -> etree._Element:
+    return _list("resource names", (({"name": "resource"}, each.id) for each in primitives(session.cluster.resources)))
+
+
+def _places(session: Session) -> etree._Element:
+    found = places(session)
+    element = etree.Element("nodes", resource=str(session.options.resource))
+    for node, is_promoted in found:
+        etree.SubElement(element, "node", {"state": "promoted"} if is_promoted else {}).text = node
+    return element
+
+
+def _definition(session: Session) -> etree._Element:
+    from ha.cli.render.monitor.xml_report import append_resource
+
+    resource = session.resource()
+    element = etree.Element("resource_config")
+    append_resource(element, resource)
+    source = resource.orig_xml if session.options.query_xml_raw else resource.xml
+    etree.SubElement(element, "xml").text = etree.CDATA(definition_text(source))
+    return element
+
+
+def _operations(session: Session) -> etree._Element:
+    return _element("operations", {}, _each_operation(session))
+
+
+def _each_operation(session: Session) -> Iterator[etree._Element]:
+    for node, entry in entries_of(session):
+        known = session.cluster.find(str(entry.get("id")))
+        for done in operations_of(session, entry):
+            attributes = {
+                "op": done.get("operation_key"), "node": node, "call": done.get("call-id"), "rc": done.get("rc-code"),
+                "status": execution_words(done.get("op-status")), "rsc": entry.get("id"),
+                "agent": _agent(known) if known is not None else None,
+                "last-rc-change": moment(done.get("last-rc-change")) or None, "exec-time": done.get("exec-time"),
+            }  # fmt: skip
+            yield _element("operation", {name: str(value) for name, value in attributes.items() if value is not None})
+
+
+def _agent(resource: Resource) -> str:
+    """Here the provider has its place even when there is none: `lsb::exim`."""
+    return ":".join(resource.xml.get(name) or "" for name in ("class", "provider", "type"))
+
+
+def _constraints(session: Session) -> etree._Element:
+    from ha.pe.core.constraints.section import read_constraints
+
+    resource = subject(session)
+    read_constraints(session.cluster)
+    recursive = session.options.recursive or session.options.stack
+    found = [*_locations(resource)]
+    for followers in (True, False):
+        found += _tied(resource, followers=followers, recursive=recursive, above=(resource,))
+    return _element("constraints", {}, found)
+
+
+def _locations(resource: Resource) -> Iterator[etree._Element]:
+    for location in reversed(resource.locations):
+        for at in location.candidates:
+            given = {"node": at.node.name, "rsc": resource.id, "id": location.id, "score": scores.readable(at.score)}
+            yield _element("rsc_location", given)
+
+
+def _tied(
+    resource: Resource, *, followers: bool, recursive: bool, above: tuple[Resource, ...]
+) -> Iterator[etree._Element]:
+    """Yield the resource's own colocations; unlike the text, not those of its members."""
+    for tie in resource.with_this if followers else resource.this_with:
+        other = tie.dependent if followers else tie.primary
+        ends = {"id": tie.id, "rsc": tie.dependent.id, "with-rsc": tie.primary.id}
+        roles = {"rsc-role": tie.dependent_role, "with-rsc-role": tie.primary_role}
+        named = {name: role.text for name, role in roles.items() if role is not Role.UNKNOWN}
+        yield _element("rsc_colocation", {**ends, "score": scores.readable(tie.score), **named})
+        if other not in above:
+            yield from _locations(other)
+            if recursive:
+                yield from _tied(other, followers=followers, recursive=True, above=(*above, other))
+
+
+def _reason(session: Session) -> etree._Element:
+    """What keeps resources from where they would otherwise be; the text of --why tells more."""
+    node = session.cluster.node(session.require_node(session.options.node)) if session.options.node else None
+    if session.options.resource:
+        resource = session.resource()
+        here = running_nodes(resource)
+        if node is None:
+            return _element("reason", {"running": yes_no(bool(here))}, [_check(resource, node)])
+        return _element("reason", {"running_on": node.name} if node.name in here else {}, [_check(resource, node)])
+    listed = []
+    for resource in session.cluster.resources if node is None else node.running:
+        given = {"id": resource.id, "running": yes_no(bool(running_nodes(resource)))}
+        listed.append(_element("resource", given | ({"host": node.name} if node else {}), [_check(resource, node)]))
+    return _element("reason", {}, [_element("resources", {}, listed)])
+
+
+def _check(resource: Resource, node: Node | None) -> etree._Element:
+    role = target_role(resource)
+    given = {"id": resource.top.id}
+    if role is Role.STOPPED:
+        given["remain_stopped"] = "true"
+    elif role is Role.UNPROMOTED:
+        given["promotable"] = "false"
+    if not resource.managed and not is_pending_recovery(resource):
+        given["unmanaged"] = "true"
+    if resource.lock_node is not None:
+        given["locked-to"] = resource.lock_node.name
+    nodes = [node] if node is not None else [each.node for each in resource.allowed.values()]
+    if nodes and all(_is_unhealthy(resource.cluster, each) for each in nodes):
+        given["unhealthy"] = "true"
+    return _element("check", given)
+
+
+def _is_unhealthy(cluster: Cluster, node: Node) -> bool:
+    """Return True if the node's health alone keeps resources away from it."""
+    lowest_allowed = {"migrate-on-red": 0, "only-green": 1}.get(cluster.option("node-health-strategy").lower())
+    return lowest_allowed is not None and health_grade(cluster, node) < lowest_allowed
+
+
+def _standards(session: Session) -> etree._Element:
+    return _list("standards", (({}, name) for name in agents.STANDARDS))
+
+
+def _providers(session: Session) -> etree._Element:
+    return _element("providers", {"standard": "ocf"}, [("provider", name) for name in agents.ocf_providers(session)])
+
+
+def _alternatives(session: Session) -> etree._Element:
+    found = agents.alternatives(session)
+    return _element("providers", {"for": session.options.list_ocf_alternatives}, [("provider", name) for name in found])
+
+
+def _agents(session: Session) -> etree._Element:
+    standard, _, provider = session.options.list_agents.partition(":")
+    given = {"standard": standard} | ({"provider": provider} if provider else {})
+    return _element("agents", given, [("agent", name) for name in agents.of_class(session)])
+
+
+def _metadata(session: Session) -> etree._Element:
+    element = etree.Element("metadata")
+    element.text = etree.CDATA(agents.metadata(session))
+    return element
+
+
+def _property(session: Session) -> etree._Element:
+    name = session.options.get_property
+    value = definition(session).get(name)
+    if value is None:
+        raise OrderError(Exit.OK, f"Attribute '{name}' not found for '{session.options.resource}'")
+    return _list("properties", [({"name": name}, str(value))])
+
+
+def _parameter(session: Session) -> etree._Element:
+    name = session.options.get_parameter
+    value = value_of(session)
+    if value is None:
+        raise OrderError(Exit.OK, f"Attribute '{name}' not found for '{session.options.resource}'")
+    return _list("attributes", [({"name": name}, value)])
+
+
+FORMS: dict[str, Callable[[Session], etree._Element]] = {
+    "list": _resources, "list_raw": _names, "list_cts": _names, "locate": _places, "query_xml": _definition,
+    "query_xml_raw": _definition, "list_operations": _operations, "list_all_operations": _operations,
+    "constraints": _constraints, "stack": _constraints, "why": _reason, "list_standards": _standards,
+    "list_ocf_providers": _providers, "list_ocf_alternatives": _alternatives, "list_agents": _agents,
+    "get_parameter": _parameter, "get_property": _property, "show_metadata": _metadata,
+}  # fmt: skip
+"""Order -> the element that answers it."""

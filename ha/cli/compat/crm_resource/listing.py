@@ -1,0 +1,196 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What resources there are, and where they run."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ha.cib.language.element import Element, children
+from ha.cib.language.node_names import is_same_node
+from ha.cib.language.values import integer
+from ha.cli.compat.crm_resource.session import Session, tell
+from ha.cli.render.people import echo
+from ha.client.exit_codes import Exit
+from ha.pe.model.resource import Resource
+from ha.pe.model.roles import Role
+from ha.pe.view import instances, moment, primitives
+
+
+def list_resources(session: Session) -> int:
+    """--list: as crm_mon prints them."""
+    from ha.cli.render.status_text import Style, resource_lines
+
+    if not session.cluster.resources:
+        print("No resources")
+        return Exit.OK
+    print("Full List of Resources:")
+    for resource in session.cluster.resources:
+        for line in resource_lines(resource, Style(places=False)):
+            echo(f"  {line}")
+    return Exit.OK
+
+
+def list_raw(session: Session) -> int:
+    """--list-raw: the ids of all primitives, one a line."""
+    for resource in primitives(session.cluster.resources):
+        print(resource.id)
+    return Exit.OK
+
+
+def locate(session: Session) -> int:
+    """--locate: one line for each place, with --quiet the node alone; "NOT running" goes to standard error. The exit
+    code is 0 both ways."""
+    name, found = session.options.resource, places(session)
+    for node, is_promoted in found:
+        if session.options.quiet:
+            print(node)
+        else:
+            echo(f"resource {name} is running on: {node}{' Promoted' if is_promoted else ''}")
+    if not found:
+        tell(f"resource {name} is NOT running")
+    return Exit.OK
+
+
+def places(session: Session) -> list[tuple[str, bool]]:
+    """Return each node where --resource runs, and whether it is promoted there, the last instance first.
+
+    The plain id of a cloned resource stands for all its instances, `db:0` for one.
+    """
+    resource = session.resource()
+    if resource.is_clone:
+        parts = resource.children
+    elif resource.is_bundle:
+        from ha.cli.render.instances_text import parts_of_replicas
+
+        everything = list(parts_of_replicas(resource))
+        parts = [each for each in everything if each.top.is_clone and each.active] or everything
+    elif resource.top.is_clone and ":" not in session.options.resource:
+        parts = [each for each in _within(resource.top) if each.xml.get("id") == resource.xml.get("id")]
+    else:
+        parts = [resource]
+    found: dict[tuple[str, str], bool] = {}
+    for part in parts:
+        for each in primitives([part]):
+            for node in each.active:
+                key = (resource.id if resource.is_bundle else part.id, node.name)
+                found[key] = found.get(key, False) or each.orig_role is Role.PROMOTED
+    return [(node, is_promoted) for (_, node), is_promoted in reversed(found.items())]
+
+
+def _within(resource: Resource) -> Iterator[Resource]:
+    for child in resource.children:
+        yield child
+        yield from _within(child)
+
+
+def query_xml(session: Session) -> int:
+    """--query-xml: the definition with its template merged in."""
+    return _print_definition(session.resource(), session.resource().xml)
+
+
+def query_xml_raw(session: Session) -> int:
+    """--query-xml-raw: the definition as it is configured."""
+    return _print_definition(session.resource(), session.resource().orig_xml)
+
+
+def _print_definition(resource: Resource, element: Element) -> int:
+    from ha.cli.render.status_text import Style, resource_lines
+
+    lines = list(resource_lines(resource, Style(inactive=False)))
+    for line in lines[1:] if resource.children else lines:
+        print(line.strip().removeprefix("* "))
+    print("Resource XML:")
+    print(definition_text(element), end="")
+    return Exit.OK
+
+
+def definition_text(element: Element) -> str:
+    """Indented anew, however it stands in its CIB."""
+    from lxml import etree
+
+    def copy(element: Element) -> etree._Element:
+        copied = etree.Element(element.tag, dict(element.items()))
+        copied.extend(map(copy, element))
+        return copied
+
+    return etree.tostring(copy(element), encoding="unicode", pretty_print=True)
+
+
+def list_operations(session: Session) -> int:
+    """--list-operations: the history, one line an operation."""
+    for node, entry in entries_of(session):
+        _print_operations(session, node, entry)
+    return Exit.OK
+
+
+def entries_of(session: Session) -> Iterator[tuple[str, Element]]:
+    """Yield (node, history of one resource there), for --resource and --node if given.
+
+    --resource may be one that is no longer configured.
+    """
+    options = session.options
+    wanted_node = session.require_node(options.node) if options.node else None
+    wanted = None
+    if options.resource:
+        known = session.cluster.find(options.resource)
+        wanted = {options.resource, *(each.xml.get("id") for each in (instances(known) if known is not None else ()))}
+    status = session.cluster.document.section("status")
+    for state in children(status, "node_state") if status is not None else ():
+        if wanted_node is None or is_same_node(wanted_node, state.get("uname")):
+            for entry in state.iterfind("lrm/lrm_resources/lrm_resource"):
+                if wanted is None or entry.get("id") in wanted:
+                    yield str(state.get("uname")), entry
+
+
+def operations_of(session: Session, entry: Element) -> list[Element]:
+    """Return a history's operations in the order of their calls, pending ones last.
+
+    --list-operations leaves out those before the last start, and all if a successful stop followed it.
+    """
+
+    def call_order(operation: Element) -> tuple[bool, int]:
+        call = integer(operation.get("call-id")) or 0
+        return call < 0, call
+
+    operations = sorted(children(entry, "lrm_rsc_op"), key=call_order)
+    if session.options.list_all_operations:
+        return operations
+    stopped = started = changed_role = found_running = -1
+    for index, operation in enumerate(operations):
+        task = operation.get("operation")
+        if task == "stop" and operation.get("op-status") == "0":
+            stopped = index
+        elif task in ("start", "migrate_from"):
+            started = index
+        elif task in ("promote", "demote"):
+            changed_role = index
+        elif task == "monitor" and found_running <= stopped and operation.get("rc-code") in ("0", "8"):
+            found_running = index
+    first = next((index for index in (started, changed_role, found_running) if index >= 0), -1)
+    return [] if first < stopped else operations[max(first, 0) :]
+
+
+def _print_operations(session: Session, node: str, entry: Element) -> None:
+    from ha.cli.render.status_text import Style, primitive_text
+
+    name = str(entry.get("id"))
+    known = session.cluster.find(name)
+    if known is None or not known.is_primitive:
+        title = f"{name}\t({':'.join(v for n in ('class', 'provider', 'type') if (v := entry.get(n)))}):\t REMOVED"
+    else:
+        title = primitive_text(known, name, None, Style(pending=False))
+    for operation in operations_of(session, entry):
+        done = execution_words(operation.get("op-status"))
+        echo(
+            f"{title}: {operation.get('operation_key')} (node={node}, call={operation.get('call-id')}, "
+            f"rc={operation.get('rc-code')}, last-rc-change='{moment(operation.get('last-rc-change'))}', "
+            f"exec={operation.get('exec-time')}ms): {done}"
+        )
+
+
+def execution_words(status: str | None) -> str:
+    """How an operation's execution ended, in the words that clients expect."""
+    from ha.cli.render.monitor.text_report import STATUS_WORDS
+
+    code = integer(status)
+    return "UNKNOWN!" if code is None else STATUS_WORDS.get(code, "UNKNOWN!")

@@ -1,0 +1,262 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The order in which a simulation is done and told, and how it ends."""
+
+from __future__ import annotations
+
+import argparse
+import io
+import os
+import sys
+import time
+from collections.abc import Sequence
+from functools import cached_property
+
+from ha.cib.language.values import integer
+from ha.cli.compat.crm_simulate import report as sections
+from ha.cli.compat.crm_simulate.options import PROGRAM, BadOption, check, events_are_wanted, parser
+from ha.cli.compat.crm_simulate.report import Report, Shown, TextReport, XmlReport
+from ha.cli.compat.crm_simulate.scores import ScoreLines
+from ha.cli.compat.crm_simulate.source import read_input, store_in_place, validate
+from ha.client.exit_codes import Exit
+from ha.client.source.cib import SourceError, read_file
+from ha.pe.core import reading
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.document import CibError, Document
+from ha.pe.simulate.item import Item
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import TextIO
+
+    from ha.pe.simulate.edited_cib import EditedCib
+
+MAX_MOMENT_S = 253_402_300_799
+"""The end of the year 9999; what is later is no date."""
+ODD_NAMES = "backslashreplace"
+"""How what has no place in the output's encoding is told: no name, however odd, is a reason to break off."""
+
+
+def run(argv: Sequence[str] | None) -> int:
+    """Exit code of the command with these arguments, None for those of the process."""
+    try:
+        options = parser().parse_args(argv)
+    except SystemExit as ended:
+        return Exit.USAGE if ended.code else Exit.OK
+    request = [PROGRAM, *(sys.argv[1:] if argv is None else argv)]
+    try:
+        if options.output_to == "-":
+            if isinstance(sys.stdout, io.TextIOWrapper):
+                sys.stdout.reconfigure(errors=ODD_NAMES)
+            code = tell(options, request, sys.stdout)
+        else:
+            with open(options.output_to, "w", encoding="utf-8", errors=ODD_NAMES) as out:
+                code = tell(options, request, out)
+    except BrokenPipeError:
+        # Whoever reads has seen enough. What is left in the buffer has nowhere to go.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        return Exit.IO_ERROR
+    except OSError as error:
+        print(f"{PROGRAM}: {options.output_to}: {error.strerror}", file=sys.stderr)
+        return Exit.CANNOT_CREATE
+    return code
+
+
+def tell(options: argparse.Namespace, request: Sequence[str], out: TextIO) -> int:
+    """Simulate into `out`. Returns the exit code. Raises OSError for what cannot be written."""
+    report = report_for(options, request, out)
+    code, errors = attempt(options, report)
+    report.finish(code, errors)
+    out.flush()
+    return code
+
+
+def report_for(options: argparse.Namespace, request: Sequence[str], out: TextIO) -> Report:
+    shown = Shown(attributes=options.show_attrs, failcounts=options.show_failcounts)
+    if options.output_as == "xml":
+        return XmlReport(out, shown, request)
+    return TextReport(io.StringIO() if options.output_as == "none" else out, shown, quiet=options.quiet)
+
+
+def attempt(options: argparse.Namespace, report: Report) -> tuple[int, list[str]]:
+    """(exit code, why it is not 0). A warning of the report may be all the reason there is."""
+    try:
+        check(options)
+        return (profile if options.profile else simulate)(options, report), []
+    except SourceError as error:
+        return error.code, [str(error)]
+    except CibError as error:
+        return Exit.DATA_ERROR, [f"the CIB cannot be used: {error}"]
+    except BadOption as error:
+        return Exit.USAGE, [str(error)]
+    except BrokenPipeError:
+        raise
+    except OSError as error:
+        return Exit.CANNOT_CREATE, [f"{error.filename}: {error.strerror}"]
+
+
+def simulate(options: argparse.Namespace, report: Report) -> int:
+    return Simulation(options, report).run()
+
+
+class Simulation:
+    """One run of the command."""
+
+    def __init__(self, options: argparse.Namespace, report: Report) -> None:
+        self.options = options
+        self.report = report
+        self.scores = ScoreLines(scores=options.show_scores, utilization=options.show_utilization)
+        self.text = read_input(options)
+        self.document = Document.read(self.text)
+        if options.xml_file:
+            validate(self.text, self.document.root.get("validate-with"))
+
+    @cached_property
+    def cib(self) -> EditedCib:
+        """The copy that is changed, for those who change something."""
+        from ha.pe.simulate.edited_cib import EditedCib
+
+        return EditedCib(self.text)
+
+    def run(self) -> int:
+        options = self.options
+        cluster = self.read(self.document, sanitized=bool(options.xml_file))
+        self.report.status(sections.BEFORE, cluster)
+        if events_are_wanted(options):
+            cluster = self.inject(cluster)
+        if options.save_input:
+            _save(options.save_input, self.saved_form())
+        if options.simulate or options.in_place or options.op_fail:
+            return self.play(cluster, self.decide(cluster))
+        if self.decides:
+            self.decide(cluster)
+        self.store()
+        return Exit.OK
+
+    @property
+    def decides(self) -> bool:
+        """Whether more is asked than how the cluster looks."""
+        o = self.options
+        return bool(o.run or o.save_graph or o.save_dotfile or o.show_scores or o.show_utilization)
+
+    def saved_form(self) -> bytes:
+        """Return the changed CIB as it is written to a file."""
+        from lxml import etree
+
+        return etree.tostring(self.cib.root.getroottree(), encoding="utf-8", pretty_print=True)
+
+    def store(self) -> None:
+        if self.options.save_output:
+            _save(self.options.save_output, self.saved_form())
+        elif self.options.in_place:
+            store_in_place(self.options, self.saved_form(), self.report.warn)
+
+    # Stages ----------------------------------------------------------------------------------------------------
+
+    def read(self, cib: bytes | Document, *, sanitized: bool) -> Cluster:
+        wants = self.options.show_scores or self.options.show_utilization
+        return reading.read(cib, self.now(), self.scores if wants else None, sanitized=sanitized)
+
+    def now(self) -> int:
+        """The moment to decide for: as asked, else when the input was made, else now."""
+        wanted = self.options.set_datetime
+        if wanted:
+            from ha.cib.language.dates import parse_moment
+
+            moment = parse_moment(wanted, int(time.time()))
+            if moment is None:
+                raise BadOption(f"--set-datetime: '{wanted}' is no date")
+            self.report.notice(f"Setting effective cluster time: {wanted}")
+            return moment
+        made = integer(self.document.root.get("execution-date"))
+        if made is None or not 0 <= made <= MAX_MOMENT_S:
+            return int(time.time())
+        from ha.cib.language.dates import moment_text
+
+        self.report.notice(f"Using the original execution date of: {moment_text(made)}")
+        return made
+
+    def inject(self, cluster: Cluster) -> Cluster:
+        from ha.cli.compat.crm_simulate.injections import inject
+
+        self.report.begin(sections.MODIFICATIONS)
+        inject(self.cib, cluster, self.options, self.report.item, self.report.warn)
+        return self.read(self.cib.text(), sanitized=bool(self.options.xml_file))
+
+    def decide(self, cluster: Cluster) -> bytes:
+        from ha.pe.core.engine import decide_on
+        from ha.pe.simulate.summary import TransitionSummary
+
+        options = self.options
+        graph = decide_on(cluster).graph_xml
+        # Made before the picture: it gives a node to actions that have none.
+        summary = TransitionSummary(cluster).items()
+        if options.show_scores or options.show_utilization:
+            both = options.show_scores and options.show_utilization
+            one = sections.SCORES if options.show_scores else sections.UTILIZATION
+            self._tell(sections.SCORES_AND_UTILIZATION if both else one, self.scores.lines)
+        if options.save_graph:
+            _save(options.save_graph, graph, Exit.IO_ERROR)
+        if options.save_dotfile:
+            from ha.cli.compat.crm_simulate.dot import dot_text
+
+            picture = dot_text(cluster, options.all_actions, options.verbose > 0)
+            _save(options.save_dotfile, picture.encode(), Exit.IO_ERROR)
+        self._tell(sections.ACTIONS, summary)
+        return graph
+
+    def _tell(self, section: sections.Section, items: Sequence[Item]) -> None:
+        self.report.begin(section)
+        for item in items:
+            self.report.item(item)
+
+    def play(self, cluster: Cluster, graph: bytes) -> int:
+        from ha.cli.compat.crm_simulate.injections import with_known_node
+        from ha.pe.simulate.play import Player
+
+        def known(name: str) -> bool:
+            return cluster.find(name) is not None
+
+        self.report.begin(sections.TRANSITION)
+        failures = [with_known_node(spec, cluster) for spec in self.options.op_fail]
+        player = Player(self.cib, graph, failures, known, self.report.item, self.report.warn)
+        complete = player.play()
+        self.store()
+        if not self.options.quiet or self.options.output_as == "xml":
+            self.report.status(sections.AFTER, reading.read(self.cib.root, self.now()))
+        return Exit.OK if complete else Exit.ERROR
+
+
+def _save(target: str, data: bytes, error_code: int = Exit.CANNOT_CREATE) -> None:
+    """Write a file, compressed if its name ends in .bz2 or .gz. Raises SourceError."""
+    from ha.cib.language.saved_xml import compress
+
+    compression = {".bz2": "bzip2", ".gz": "gzip"}.get(os.path.splitext(target)[1], "")
+    try:
+        with open(target, "wb") as file:
+            file.write(compress(data, compression))
+    except OSError as error:
+        raise SourceError(error_code, f"{target}: {error.strerror}") from error
+
+
+def profile(options: argparse.Namespace, report: Report) -> int:
+    """Times reading and deciding for every CIB of a folder."""
+    from pathlib import Path
+
+    from ha.pe.core.engine import schedule
+
+    folder = Path(options.profile)
+    if not folder.is_dir():
+        raise SourceError(Exit.NO_INPUT, f"{folder}: no such folder")
+    report.begin(sections.TIMINGS)
+    for path in sorted(folder.glob("*.xml")):
+        text = read_file(path)
+        began = time.process_time()
+        try:
+            for _ in range(options.repeat):
+                schedule(text, int(time.time()))
+        except CibError as error:
+            raise SourceError(Exit.DATA_ERROR, f"{path}: the CIB cannot be used: {error}") from error
+        took_s = time.process_time() - began
+        attributes = {"file": os.fsencode(path).decode(errors="backslashreplace"), "duration": f"{took_s:.6f}"}
+        report.item(Item(f"Testing {path} ... {took_s:.2f} secs", "timing", attributes))
+    return Exit.OK

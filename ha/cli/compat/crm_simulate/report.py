@@ -1,0 +1,205 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What a simulation tells, as it goes: as lines for people, or as one XML document for programs."""
+
+from __future__ import annotations
+
+import re
+import sys
+from abc import ABC, abstractmethod
+from collections.abc import Mapping, Sequence
+from types import MappingProxyType
+
+from ha.client.exit_codes import words
+from ha.escaping import printable
+from ha.pe.model.cluster import Cluster
+from ha.pe.simulate.item import Item
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import TextIO
+
+    from lxml.etree import _Element as Element
+
+PROGRAM = "crm_simulate"
+_NOTHING: Mapping[str, str] = MappingProxyType({})
+
+
+class Section:
+    """`tag` is its element. An `essential` one is told to those as well who want it quiet."""
+
+    __slots__ = ("essential", "tag", "title")
+
+    def __init__(self, title: str, tag: str, essential: bool = False) -> None:
+        self.title = title
+        self.tag = tag
+        self.essential = essential
+
+
+BEFORE = Section("Current cluster status", "cluster_status")
+MODIFICATIONS = Section("Performing Requested Modifications", "modifications")
+SCORES = Section("Assignment Scores", "allocations", essential=True)
+UTILIZATION = Section("Utilization Information", "utilizations", essential=True)
+SCORES_AND_UTILIZATION = Section(
+    "Assignment Scores and Utilization Information", "allocations_utilizations", essential=True
+)
+ACTIONS = Section("Transition Summary", "actions")
+TRANSITION = Section("Executing Cluster Transition", "transition")
+AFTER = Section("Revised Cluster Status", "revised_cluster_status")
+TIMINGS = Section("Timings", "timings", essential=True)
+
+
+class Shown:
+    """What a cluster's status has beside nodes and resources."""
+
+    __slots__ = ("attributes", "failcounts")
+
+    def __init__(self, *, attributes: bool, failcounts: bool) -> None:
+        self.attributes = attributes
+        self.failcounts = failcounts
+
+
+class Report(ABC):
+    """`notice` is a sentence about the input, for people alone. `warn` says what is wrong although the simulation goes
+    on. `items` go into the section begun last. `finish` is called once, at the end; `errors` are why `code` is what
+    it is."""
+
+    @abstractmethod
+    def notice(self, text: str) -> None: ...
+
+    @abstractmethod
+    def warn(self, text: str) -> None: ...
+
+    @abstractmethod
+    def begin(self, section: Section) -> None: ...
+
+    @abstractmethod
+    def item(self, item: Item) -> None: ...
+
+    @abstractmethod
+    def status(self, section: Section, cluster: Cluster) -> None: ...
+
+    @abstractmethod
+    def finish(self, code: int, errors: Sequence[str]) -> None: ...
+
+
+class TextReport(Report):
+    """Lines, printed at once; warnings and errors go to standard error."""
+
+    def __init__(self, out: TextIO, shown: Shown, *, quiet: bool) -> None:
+        self.out = out
+        self.shown = shown
+        self.quiet = quiet
+        self._told_before = False
+        self._muted = False
+
+    def notice(self, text: str) -> None:
+        if not self.quiet:
+            self._line(printable(text))
+
+    def warn(self, text: str) -> None:
+        print(f"{PROGRAM}: {printable(text)}", file=sys.stderr)
+
+    def begin(self, section: Section) -> None:
+        self._muted = self.quiet and not section.essential
+        if not self.quiet:
+            self._space()
+            self._line(f"{section.title}:")
+            self._told_before = True
+
+    def item(self, item: Item) -> None:
+        if not self._muted:
+            self._line(printable(item.text if self.quiet else f"  * {item.text}"))
+
+    def status(self, section: Section, cluster: Cluster) -> None:
+        if self.quiet:
+            return
+        from ha.cli.compat.crm_simulate.status import lines
+
+        if section is BEFORE:
+            self._remarks(cluster)
+        self.begin(section)
+        for line in lines(cluster, self.shown, pending=section is BEFORE):
+            self._line(f"  {line}" if line else "")
+
+    def finish(self, code: int, errors: Sequence[str]) -> None:
+        for text in errors:
+            self.warn(text)
+
+    def _remarks(self, cluster: Cluster) -> None:
+        from ha.cli.render.status_text import resource_counts
+
+        if cluster.in_maintenance:
+            self._line("")
+            self._line("              *** Resource management is DISABLED ***")
+            self._line("  The cluster will not attempt to start, stop or recover services")
+            self._told_before = True
+        total, disabled, blocked = resource_counts(cluster)
+        if disabled or blocked:
+            self._space()
+            self._line(
+                f"{disabled} of {total} resource instances DISABLED and "
+                f"{blocked} BLOCKED from further action due to failure"
+            )
+            self._told_before = True
+
+    def _space(self) -> None:
+        if self._told_before:
+            self._line("")
+
+    def _line(self, text: str) -> None:
+        self.out.write(f"{text}\n")
+
+
+class XmlReport(Report):
+    """One document, written at the end: also when the simulation failed. There is nothing to leave out of it for those
+    who want it quiet."""
+
+    def __init__(self, out: TextIO, shown: Shown, request: Sequence[str]) -> None:
+        from ha.cli.render.xml_result import XmlResult
+
+        self.out = out
+        self.shown = shown
+        self.result = XmlResult(request)
+        self._section: Element | None = None
+        self._warnings: list[str] = []
+
+    def notice(self, text: str) -> None:
+        pass
+
+    def warn(self, text: str) -> None:
+        self._warnings.append(text)
+
+    def begin(self, section: Section) -> None:
+        self._section = _append(self.result.root, section.tag, _NOTHING)
+
+    def item(self, item: Item) -> None:
+        assert self._section is not None
+        if not item.tag:
+            for name, value in item.attributes.items():
+                self._section.set(name, value)
+            return
+        element = _append(self._section, item.tag, item.attributes)
+        for name, amount in item.amounts.items():
+            _append(element, _tag_for(name), _NOTHING).text = str(amount)
+
+    def status(self, section: Section, cluster: Cluster) -> None:
+        from ha.cli.compat.crm_simulate.status import append
+
+        self.begin(section)
+        assert self._section is not None
+        append(self._section, cluster, self.shown)
+
+    def finish(self, code: int, errors: Sequence[str]) -> None:
+        self.out.write(self.result.finish(code, words(code), [*self._warnings, *errors]))
+
+
+def _append(parent: Element, tag: str, attributes: Mapping[str, str]) -> Element:
+    from lxml import etree
+
+    return etree.SubElement(parent, tag, dict(attributes))
+
+
+def _tag_for(name: str) -> str:
+    """A name that a configuration gives may be one that XML does not allow for an element, or too long for libxml2."""
+    safe = re.sub(r"[^\w.-]", "_", name[:1_000])
+    return safe if safe and (safe[0].isalpha() or safe[0] == "_") else f"_{safe}"

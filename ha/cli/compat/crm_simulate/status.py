@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""How a cluster looks before and after a simulation, in the words and elements of crm_mon."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ha.cli.compat.crm_simulate.report import Shown
+from ha.cli.render.status_text import status_lines
+from ha.pe.model.cluster import Cluster
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from lxml.etree import _Element as Element
+
+
+def lines(cluster: Cluster, shown: Shown, *, pending: bool) -> Iterator[str]:
+    """`pending` shows operations under way by words of their own."""
+    yield from status_lines(cluster, pending=pending)
+    if shown.attributes or shown.failcounts:
+        yield from _more_lines(cluster, shown)
+
+
+def _more_lines(cluster: Cluster, shown: Shown) -> Iterator[str]:
+    from ha.cli.render.monitor import text_report
+    from ha.cli.render.monitor.history import shown_failures
+
+    if shown.attributes and (attributes := list(text_report.attribute_lines(cluster))):
+        yield ""
+        yield from _as_list(iter(attributes))
+    if shown.failcounts and _has_history(cluster):
+        yield ""
+        yield from _as_list(text_report.failcount_lines(cluster))
+    if shown.failcounts and (failures := shown_failures(cluster)):
+        yield ""
+        yield "* Failed Resource Actions:"
+        yield from (f"  * {text_report.failure_detail(failure)}" for failure in failures)
+
+
+def append(parent: Element, cluster: Cluster, shown: Shown) -> None:
+    """As `lines`, as children of `parent`."""
+    from ha.cli.render.monitor import xml_report
+
+    xml_report.append_nodes(parent, cluster)
+    xml_report.append_resources(parent, cluster)
+    if shown.attributes:
+        xml_report.append_node_attributes(parent, cluster)
+    if shown.failcounts:
+        if _has_history(cluster):
+            xml_report.append_failcounts(parent, cluster)
+        xml_report.append_failures(parent, cluster)
+
+
+def _has_history(cluster: Cluster) -> bool:
+    from ha.cli.render.monitor.history import states_online
+
+    return any(True for _ in states_online(cluster))
+
+
+def _as_list(section: Iterator[str]) -> Iterator[str]:
+    """A section of crm_mon as an entry of an outer list."""
+    yield f"* {next(section)}"
+    yield from section

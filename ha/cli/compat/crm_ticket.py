@@ -1,0 +1,301 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`crm_ticket`: the tickets of this site of a multi-site cluster: show, grant, revoke, make standby, attributes.
+
+Options, outputs and exit codes are those of Pacemaker 2.1's, which booth, crmsh and pcs use: several --set-attr, each
+with its --attr-value, are one change of the CIB.
+"""
+
+from __future__ import annotations
+
+import argparse
+import re
+import sys
+import time
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from ha.cib.language.values import is_true
+from ha.cib.language.xml_text import quoteattr
+from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
+from ha.cli.render.result import add_version
+from ha.client.exit_codes import Exit
+from ha.escaping import printable, printable_lines
+
+if TYPE_CHECKING:
+    from lxml import etree
+
+    from ha.cib.msg import Operation
+    from ha.client.source.cib import CibSource
+
+PROGRAM = "crm_ticket"
+DATES = ("last-granted", "expires")
+STATE_FIRST = ("granted", "standby", *DATES)
+"""Attributes of a ticket that have a meaning of their own; others are the site's (booth's)."""
+
+GRANT_WARNING = """\
+If another site holds '{ticket}', its resources would run at both sites, and crm_ticket cannot check that.
+Make sure that no other site holds it, then repeat the command with --force."""
+REVOKE_WARNING = """\
+Revoking '{ticket}' applies the loss-policy of its constraints, which may fence nodes.
+List them with --constraints, or stop the resources first with --standby. Then repeat the command with --force."""
+
+
+class TicketError(Exception):
+    """The order cannot be carried out. `code` is the exit code; `advice` is printed below."""
+
+    def __init__(self, code: int, text: str, advice: str = "") -> None:
+        super().__init__(text)
+        self.code = code
+        self.advice = advice
+
+
+class Change(argparse.Action):
+    """Collects grants, attributes to set and to delete in the order of the command line."""
+
+    def __call__(self, parser, namespace, values, option_string=None):  # type: ignore[no-untyped-def]
+        if self.dest in ("set_attr", "attr_value"):  # either may come first
+            setattr(namespace, self.dest, values)
+            if namespace.set_attr is None or namespace.attr_value is None:
+                return
+            made = (namespace.set_attr, namespace.attr_value)
+            namespace.set_attr = namespace.attr_value = None
+        else:
+            made = {"grant": ("granted", "true"), "revoke": ("granted", "false"), "standby": ("standby", "true"),
+                    "activate": ("standby", "false"), "delete_attr": (values, None)}[self.dest]  # fmt: skip
+        namespace.changes = [*(namespace.changes or ()), made]
+
+
+def parser() -> argparse.ArgumentParser:
+    p = ToolParser(PROGRAM, "Show and change the tickets of this site.",
+                   ("queries", "commands", "advanced", "additional", "deprecated"))  # fmt: skip
+    add_version(p)
+    p.add_root()
+    p.set_defaults(changes=None)
+    p.add_argument("-t", "--ticket", metavar="ID")
+    for short, name, text in (
+        ("-l", "info", "the tickets, each with its state"),
+        ("-L", "details", "with all attributes"),
+        ("-w", "raw", "their ids"),
+        ("-q", "query-xml", "their XML"),
+        ("-c", "constraints", "the constraints that depend on them"),
+    ):
+        p.add_command(name, short, f"--{name}", help=text)
+    p.add_command("get-attr", "-G", "--get-attr", metavar="ATTRIBUTE", help="one attribute of --ticket")
+    p.add_command("cleanup", "-C", "--cleanup", help="forget the state of --ticket")
+    p.add_argument("-x", "--xml-file", help=HIDDEN)
+    p.add_argument("-d", "--default", metavar="VALUE", help="what --get-attr prints when there is none")
+    change = p.add_argument_group("change --ticket")
+    for short, name, text in (
+        ("-g", "grant", "this site has it (needs --force)"),
+        ("-r", "revoke", "this site no longer has it (needs --force)"),
+        ("-s", "standby", "what depends on it stops in good order"),
+        ("-a", "activate", "the end of standby"),
+    ):
+        change.add_argument(short, f"--{name}", action=Change, nargs=0, help=text)
+    change.add_argument("-S", "--set-attr", action=Change, metavar="ATTRIBUTE", help="needs --attr-value")
+    change.add_argument("-v", "--attr-value", action=Change, metavar="VALUE")
+    change.add_argument("-D", "--delete-attr", action=Change, metavar="ATTRIBUTE")
+    change.add_argument("-f", "--force", action="store_true")
+    for short, name in (("-n", "set-name"), ("-i", "nvpair")):
+        p.add_argument(short, f"--{name}", help=HIDDEN)
+    p.add_argument("-Q", "--quiet", action="store_true", help="the value alone (it always is)")
+    p.add_argument("-V", "--verbose", action="count", default=0)
+    return p
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    try:
+        options = parser().parse_args(argv)
+    except SystemExit as ended:
+        return exit_code_of(ended)
+    from ha.client.source.cib import SourceError, open_cib
+    from ha.root import Root, RootError
+
+    try:
+        _check(options)
+        return carry_out(open_cib(Root.choose(options.root), PROGRAM), options, int(time.time()))
+    except TicketError as error:
+        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
+        if error.advice:
+            print(printable_lines(error.advice))
+        return error.code
+    except SourceError as error:
+        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
+        return error.code
+    except RootError as error:
+        print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
+        return Exit.USAGE
+
+
+def _check(options: argparse.Namespace) -> None:
+    if options.set_attr is not None:
+        raise TicketError(Exit.USAGE, f"--set-attr {options.set_attr} needs --attr-value")
+    if options.attr_value is not None:
+        raise TicketError(Exit.USAGE, "--attr-value needs --set-attr")
+    for name, _ in options.changes or ():
+        if name == "id" or not re.fullmatch(r"[^\W\d][\w.-]*", name):
+            raise TicketError(Exit.USAGE, f"invalid attribute name {name!r}: expected an XML name other than id")
+    if not options.command and not options.changes:
+        raise TicketError(Exit.USAGE, "give a command, such as --info or --grant; see --help")
+    if (options.changes or options.command in ("get-attr", "cleanup")) and not options.ticket:
+        code = Exit.NO_SUCH_OBJECT if options.command == "get-attr" else Exit.USAGE
+        raise TicketError(code, "name the ticket with --ticket")
+
+
+def carry_out(cib: CibSource, options: argparse.Namespace, now: int) -> int:
+    if options.changes:
+        return change(cib, _parsed(cib.read()), options, now)
+    if options.command == "cleanup":
+        return cleanup(cib, _parsed(cib.read()), options)
+    from ha.client.source.cib import read_file
+
+    root = _parsed(read_file(options.xml_file) if options.xml_file else cib.read())
+    if options.command == "get-attr":
+        return get_attribute(root, options)
+    if options.command == "constraints":
+        return constraints(root, options)
+    if options.command == "query-xml":
+        return query_xml(root, options)
+    return listing(root, options)
+
+
+def _parsed(data: bytes) -> etree._Element:
+    from ha.cib.language.parse import parse
+    from ha.cib.language.refusal import Refusal
+
+    try:
+        return parse(data, comments=False)
+    except Refusal as refusal:
+        raise TicketError(refusal.rc, str(refusal)) from refusal
+
+
+def constraints(root: etree._Element, options: argparse.Namespace) -> int:
+    """Print one constraint bare, and several inside <xpath-query>."""
+    from lxml import etree
+
+    found = [c for c in root.iterfind("configuration/constraints/rsc_ticket") if _meant(c.get("ticket"), options)]
+    if not found:
+        raise TicketError(Exit.NO_SUCH_OBJECT, f"no constraint depends on {options.ticket or 'a ticket'}")
+    several = etree.Element("xpath-query")
+    several.extend(found)
+    print("Constraints XML:\n")
+    shown = found[0] if len(found) == 1 else several
+    print(etree.tostring(shown, encoding="unicode", with_tail=False, pretty_print=True), end="")
+    return Exit.OK
+
+
+def _meant(ticket: str | None, options: argparse.Namespace) -> bool:
+    return not options.ticket or ticket == options.ticket
+
+
+def states(root: etree._Element) -> dict[str, dict[str, str]]:
+    """Ticket -> its attributes. Those that only a constraint names have none."""
+    found: dict[str, dict[str, str]] = {}
+    for state in root.iterfind("status/tickets/ticket_state"):
+        found[str(state.get("id"))] = {str(k): str(v) for k, v in state.attrib.items() if k != "id"}
+    for constraint in root.iterfind("configuration/constraints/rsc_ticket"):
+        found.setdefault(str(constraint.get("ticket")), {})
+    return found
+
+
+def listing(root: etree._Element, options: argparse.Namespace) -> int:
+    found = {ticket: state for ticket, state in states(root).items() if _meant(ticket, options)}
+    if options.ticket and not found:
+        raise TicketError(Exit.NO_SUCH_OBJECT, f"No such ticket '{options.ticket}'")
+    for ticket, state in found.items():
+        print(ticket if options.command == "raw" else _line(ticket, state, details=options.command == "details"))
+    return Exit.OK
+
+
+def _line(ticket: str, state: dict[str, str], *, details: bool) -> str:
+    granted = "granted" if is_true(state.get("granted")) else "revoked"
+    standby = "[standby]" if is_true(state.get("standby")) else ""
+    line = f"{printable(ticket)}\t{granted} {standby:<9}"
+    if not details:
+        date = state.get("last-granted")
+        return line if date is None else f"{line} last-granted={_shown('last-granted', date)}"
+    names = [name for name in STATE_FIRST if name in state] + [name for name in state if name not in STATE_FIRST]
+    return line + (f" ({', '.join(f'{name}={_shown(name, state[name])}' for name in names)})" if names else "")
+
+
+def _shown(name: str, value: str) -> str:
+    digits = value.isascii() and value.isdigit() and len(value) <= 11
+    return f"'{time.ctime(int(value))}'" if name in DATES and digits else printable(value)
+
+
+def query_xml(root: etree._Element, options: argparse.Namespace) -> int:
+    from lxml import etree
+
+    path = f"status/tickets/ticket_state[@id={_literal(options.ticket)}]" if options.ticket else "status/tickets"
+    found = root.find(path)
+    if found is None:
+        raise TicketError(Exit.NO_SUCH_OBJECT, "Could not query ticket XML: there is no state of it")
+    print("State XML:\n")
+    print(etree.tostring(found, encoding="unicode", with_tail=False, pretty_print=True), end="")
+    return Exit.OK
+
+
+def _literal(text: str) -> str:
+    if "'" in text or '"' in text:
+        raise TicketError(Exit.USAGE, f"{text!r} is no id of a ticket")
+    return f"'{text}'"
+
+
+def get_attribute(root: etree._Element, options: argparse.Namespace) -> int:
+    value = states(root).get(options.ticket, {}).get(options.operand, options.default)
+    if value is None:
+        return Exit.NO_SUCH_OBJECT
+    print(value)
+    return Exit.OK
+
+
+def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, now: int) -> int:
+    """All changes of the call in one write. Granting and revoking by hand need --force."""
+    state = states(root).get(options.ticket, {})
+    was_granted = is_true(state.get("granted"))
+    for name, value in options.changes:
+        if name == "granted" and not options.force:
+            warning = GRANT_WARNING if is_true(value) else REVOKE_WARNING
+            raise TicketError(
+                Exit.NO_PRIVILEGE, "Ticket modification not allowed", warning.format(ticket=options.ticket)
+            )
+        if value is None:
+            state.pop(name, None)
+        else:
+            state[name] = value
+    if is_true(state.get("granted")) and not was_granted:
+        state["last-granted"] = str(now)
+    _replace(cib, root, options.ticket, state)
+    return Exit.OK
+
+
+def cleanup(cib: CibSource, root: etree._Element, options: argparse.Namespace) -> int:
+    known = states(root)
+    if options.ticket not in known and not options.force:
+        raise TicketError(Exit.NO_SUCH_OBJECT, f"No such ticket '{options.ticket}'")
+    if is_true(known.get(options.ticket, {}).get("granted")) and not options.force:
+        raise TicketError(
+            Exit.NO_PRIVILEGE, "Ticket cleanup not allowed",
+            f"Cleaning up '{options.ticket}' can trigger its loss-policy while it is granted: revoke it, or --force",
+        )  # fmt: skip
+    if root.find(f"status/tickets/ticket_state[@id={_literal(options.ticket)}]") is None:
+        return Exit.OK
+    _write(cib, "delete", xml=f"<ticket_state id={quoteattr(options.ticket)}/>")
+    print(f"Cleaned up {options.ticket}")
+    return Exit.OK
+
+
+def _replace(cib: CibSource, root: etree._Element, ticket: str, state: dict[str, str]) -> None:
+    """The ticket's state as a whole: an attribute that is absent now is gone."""
+    attributes = "".join(f" {name}={quoteattr(value)}" for name, value in state.items())
+    element = f"<ticket_state id={quoteattr(ticket)}{attributes}/>"
+    if root.find(f"status/tickets/ticket_state[@id={_literal(ticket)}]") is not None:
+        _write(cib, "replace", xml=element)
+    elif state:
+        _write(cib, "modify", xml=f"<status><tickets>{element}</tickets></status>")
+
+
+def _write(cib: CibSource, operation: Operation, *, xml: str) -> None:
+    written = cib.write(operation, scope="status", xml=xml, allow_create=operation == "modify")
+    if written.outcome != "committed":
+        raise TicketError(written.rc or Exit.ERROR, f"the change was {written.outcome}: {written.reason}")

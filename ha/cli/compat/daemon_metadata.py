@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`pacemaker-schedulerd metadata` and its like: the cluster options, as pcs and crmsh learn them.
+
+The metadata is generated from the tables in `ha.cib.language`, so clients can set exactly what the cluster reads.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator
+
+from ha.cib.language.daemon_options import BASE, CONTROLLER, DEVICE, SCHEDULER, Parameter
+from ha.cib.language.value_types import FENCE_ACTIONS
+from ha.client.exit_codes import Exit
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from lxml import etree
+
+VERSION = "1.1"
+TYPES = {"boolean": "boolean", "duration": "time", "count": "integer", "score": "integer", "word": "select",
+         "text": "string"}  # fmt: skip
+"""Unit of an option -> the type that clients check values by."""
+
+
+def scheduler() -> Iterator[Parameter]:
+    """The policy engine's options, under their older names, too, which clients of Pacemaker 2.1 know."""
+    from ha.cib.language.options import OPTIONS
+
+    for option in OPTIONS.values():
+        words = tuple(getattr(option.allows, "words", ()))
+        meaning = option.meaning[0].upper() + option.meaning[1:]
+        for name in filter(None, (option.older_name, option.name)):
+            yield Parameter(name, TYPES[option.unit], option.default, meaning, words)
+    yield from SCHEDULER
+
+
+def fence_devices() -> Iterator[Parameter]:
+    """What every fence device may be told, whatever its agent."""
+    yield from DEVICE
+    for action in FENCE_ACTIONS:
+        yield Parameter(f"pcmk_{action}_action", "string", action, f"What the agent calls '{action}'")
+        yield Parameter(f"pcmk_{action}_timeout", "time", "60s", f"Its own timeout for '{action}'")
+        yield Parameter(f"pcmk_{action}_retries", "integer", "2", f"How often '{action}' is tried within the timeout")
+
+
+def metadata(daemon: str, text: str, parameters: Iterator[Parameter]) -> str:
+    """The document that `DAEMON metadata` prints."""
+    from lxml import etree
+
+    root = etree.Element("resource-agent", name=daemon, version=VERSION)
+    _text(root, "version", VERSION, language=False)
+    _text(root, "longdesc", text)
+    _text(root, "shortdesc", text)
+    listed = etree.SubElement(root, "parameters")
+    for parameter in parameters:
+        element = etree.SubElement(listed, "parameter", name=parameter.name)
+        allowed = f"  Allowed values: {', '.join(parameter.words)}" if parameter.words else ""
+        _text(element, "longdesc", parameter.meaning + allowed)
+        _text(element, "shortdesc", parameter.meaning.partition(":")[0])
+        content = etree.SubElement(element, "content", type=parameter.type, default=parameter.default)
+        for word in parameter.words:
+            etree.SubElement(content, "option", value=word)
+    return etree.tostring(root, encoding="unicode", pretty_print=True)
+
+
+def _text(parent: etree._Element, tag: str, text: str, *, language: bool = True) -> None:
+    from lxml import etree
+
+    etree.SubElement(parent, tag, {"lang": "en"} if language else {}).text = text
+
+
+def _main(daemon: str, text: str, parameters: Iterator[Parameter]) -> int:
+    if sys.argv[1:] == ["version"]:
+        from ha.cli.compat.pacemakerd import COMPATIBLE_VERSION
+
+        print(f"CRM Version: {COMPATIBLE_VERSION} (Heartbeat)")
+        return Exit.OK
+    if sys.argv[1:] != ["metadata"]:
+        print(f"usage: {daemon} metadata | version", file=sys.stderr)
+        print(f"{daemon} prints the cluster options; the work is done by rmd's workers.", file=sys.stderr)
+        return Exit.USAGE
+    print('<?xml version="1.0"?>')
+    print(metadata(daemon, text, parameters), end="")
+    return Exit.OK
+
+
+def schedulerd() -> int:
+    return _main("pacemaker-schedulerd", "Cluster options of the policy engine", scheduler())
+
+
+def controld() -> int:
+    return _main("pacemaker-controld", "Cluster options of the crmd", iter(CONTROLLER))
+
+
+def based() -> int:
+    return _main("pacemaker-based", "Cluster options of the cib", iter(BASE))
+
+
+def fenced() -> int:
+    return _main("pacemaker-fenced", "Instance attributes of every fence device", fence_devices())

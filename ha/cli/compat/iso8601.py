@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`iso8601`: how the cluster understands a date, a period or a duration. pcs uses its exit status."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+import time
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
+from fractions import Fraction
+
+from ha.cib.language.dates import add_components, duration_components, parse_date
+from ha.cli.render.result import add_version
+from ha.client.exit_codes import Exit
+
+PROGRAM = "iso8601"
+YEAR_ZERO_S = 62_135_596_800
+"""What Pacemaker calls seconds since the year 0 counts from 0001-01-01; these are until 1970."""
+
+
+class DateError(ValueError):
+    """A text that is no date, period or duration."""
+
+
+def parser() -> argparse.ArgumentParser:
+    p = argparse.ArgumentParser(prog=PROGRAM, description="Show how the cluster reads ISO 8601 dates and times.")
+    add_version(p)
+    what = p.add_argument_group("what")
+    what.add_argument("-n", "--now", dest="date", action="store_const", const="now", help="the current date and time")
+    what.add_argument(
+        "-d", "--date", metavar="DATE", help="a date ('2019-09-24 00:30:00 +01:00', 2019-040, 2019-W39-2)"
+    )
+    what.add_argument("-p", "--period", metavar="PERIOD", help="START/END, START/DURATION or DURATION/END")
+    what.add_argument("-D", "--duration", metavar="DURATION", help="a duration, such as P1M; it is added to --date")
+    what.add_argument("-E", "--expected", metavar="TEXT", help="exit 1 if the resulting date is a different one")
+    form = p.add_argument_group("form")
+    for short, name, text in (
+        ("-s", "seconds", "seconds since the year 0"),
+        ("-S", "epoch", "seconds since 1970-01-01"),
+        ("-L", "local", "in the date's own time zone instead of UTC"),
+        ("-O", "ordinal", "as year and day of the year"),
+        ("-W", "week", "as year, week and day of the week"),
+    ):
+        form.add_argument(short, f"--{name}", action="store_true", help=text)
+    p.add_argument("-V", "--verbose", action="count", default=0)
+    return p
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    try:
+        options = parser().parse_args(argv)
+    except SystemExit as ended:
+        return Exit.USAGE if ended.code else Exit.OK
+    try:
+        return show(options, int(time.time()))
+    except DateError as error:
+        print(f"{PROGRAM}: {error}", file=sys.stderr)
+        return Exit.INVALID_PARAMETER
+
+
+def show(options: argparse.Namespace, now: int) -> int:
+    """Print what the options ask for, and return the exit code. Raises DateError."""
+    result = None
+    if options.date is not None:
+        is_now = options.date.lower() == "now"
+        result = datetime.fromtimestamp(now).astimezone() if is_now else date(options.date, now)
+        print(f"{'Current date/time' if is_now else 'Date'}: {written(result, options)}")
+    components = None if options.duration is None else duration(options.duration)
+    if components is not None:
+        print(f"Duration: {duration_words(components)}")
+    if options.period is not None:
+        start, end = period(options.period, now)
+        print(f"Period: {written(start, options)} to {written(end, options)}")
+    if result is None:
+        return Exit.OK
+    if components is not None:
+        result = _add(result, components)
+        print(f"Duration ends at: {written(result, options, with_zone=True)}")
+    is_expected = options.expected is None or options.expected.lower() == written(result, options).lower()
+    return Exit.OK if is_expected else Exit.ERROR
+
+
+def date(text: str, now: int) -> datetime:
+    """Raises DateError."""
+    found = parse_date(text, now)
+    if found is None:
+        raise DateError(f"Invalid date/time specified: {text}")
+    return found
+
+
+def duration(text: str) -> dict[str, Fraction]:
+    """Raises DateError."""
+    components = duration_components(text.strip())
+    if components is None:
+        raise DateError(f"Invalid duration specified: {text}")
+    return components
+
+
+def duration_words(components: Mapping[str, Fraction]) -> str:
+    """As `1 year 2 months 3 days`."""
+    return " ".join(
+        f"{float(amount):.15g} {unit[:-1] if abs(amount) == 1 else unit}" for unit, amount in components.items()
+    )
+
+
+def period(text: str, now: int) -> tuple[datetime, datetime]:
+    """Return the start and end of START/END, START/DURATION, DURATION/END or DURATION. Raises DateError."""
+    first, slash, second = text.partition("/")
+    if first.startswith("P") and slash:
+        end = date(second, now)
+        return _add(end, {unit: -amount for unit, amount in duration(first).items()}), end
+    if first.startswith("P"):
+        start = datetime.fromtimestamp(now).astimezone()
+        return start, _add(start, duration(first))
+    if not slash:
+        raise DateError(f"Invalid interval specified: {text}")
+    start = date(first, now)
+    return start, _add(start, duration(second)) if second.startswith("P") else date(second, now)
+
+
+def _add(start: datetime, components: Mapping[str, Fraction]) -> datetime:
+    end = add_components(start, components)
+    if end is None:
+        raise DateError("Invalid duration specified: the result is outside the years 1 to 9999")
+    return end
+
+
+def written(moment: datetime, options: argparse.Namespace, *, with_zone: bool = False) -> str:
+    """Return a date in the form that the options ask for: in UTC, unless `with_zone` or --local keeps its zone."""
+    if options.seconds:
+        return str(int(moment.timestamp()) + YEAR_ZERO_S)
+    if options.epoch:
+        return str(int(moment.timestamp()))
+    if not (with_zone or options.local):
+        moment = moment.astimezone(UTC)
+    if options.week:
+        day = "{:04}-W{:02}-{}".format(*moment.isocalendar())
+    else:
+        day = f"{moment.year:04}-{moment:%j}" if options.ordinal else moment.date().isoformat()
+    zone = f"{moment:%z}"
+    return f"{day} {moment:%H:%M:%S}" + (f" {zone[:3]}:{zone[3:5]}" if moment.utcoffset() else "Z")

@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The `ha` command: one file for each group of verbs. They parse arguments, call `ha.client` and print the result."""

@@ -1,0 +1,242 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`ha apphb`: who is watched on this node, and how well everybody is; and the watch over shell scripts."""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import subprocess
+from collections.abc import Callable
+from functools import partial
+from typing import Any, NoReturn
+
+import click
+import msgspec
+
+from ha import system_calls
+from ha.apphbd.client import Application, Refused
+from ha.apphbd.model.applications import MAX_MS
+from ha.apphbd.msg import ClientEvent, ClientLine, Clients, GetClients, Subscribe
+from ha.apphbd.relay import LAST_LINE, Outcome, Relay
+from ha.client.exit_codes import Exit
+from ha.ipc.client import Connection, NotConnected, TimedOut
+from ha.machine import Message
+from ha.root import Root, RootError
+
+ASK_TIMEOUT_MS = 5_000
+EVENT_WAIT_MS = 3_600_000
+
+BEATS_DESCRIPTOR = 3
+"""In the command of `run`. A fixed one, and below 10: no other can be named in a POSIX shell's redirection."""
+
+REFUSALS = {
+    errno.EPERM: ("only root may ask for --boot", Exit.NO_PRIVILEGE),
+    errno.EINVAL: ("a name has 1 to 255 bytes, an instance at most as many, all printable", Exit.INVALID_PARAMETER),
+    errno.ENOSPC: ("too many applications are watched", Exit.UNAVAILABLE),
+}
+
+MEANINGS = {
+    "HBREG": "is ready",
+    "HBWARN": "is late",
+    "NOHB": "is silent: it hangs",
+    "HBAGAIN": "beats again",
+    "HUP": "hung up without a word",
+    "HBUNREG": "ended its watch",
+}
+
+root_option = click.option(
+    "--root", "prefix", help="The node's root directory (default: HA_ROOT, else this machine's own)."
+)
+output_option = click.option("--output-as", type=click.Choice(["text", "json"]), default="text", show_default=True)
+
+
+@click.group()
+def apphb() -> None:
+    """Processes that have themselves watched: the node's workers, applications, and programs by NOTIFY_SOCKET."""
+
+
+@apphb.command()
+@root_option
+@output_option
+def status(prefix: str | None, output_as: str) -> None:
+    """Show every client of apphbd: its state, its last beat, and how long it may be silent.
+
+    Exit status 0 when all are well, 1 when somebody is late or hangs.
+    """
+    with _connect(prefix) as apphbd:
+        answer = _ask(apphbd, GetClients())
+    if not isinstance(answer, Clients):
+        _fail(f"apphbd answered {type(answer).__name__}: is it another version?", Exit.NOT_CONNECTED)
+    lines = sorted(answer.clients, key=lambda line: (line.module, line.pid))
+    if output_as == "json":
+        click.echo(json.dumps(msgspec.to_builtins(lines), indent=2))
+    else:
+        click.echo(f"{'client':<24}{'pid':>8}  {'state':<9}{'last beat':>12}{'may be silent':>15}")
+        for line in lines:
+            click.echo(_row(line))
+    if any(line.state in {"late", "hung"} for line in lines):
+        raise SystemExit(Exit.ERROR)
+
+
+@apphb.command()
+@root_option
+@output_option
+def watch(prefix: str | None, output_as: str) -> None:
+    """Print what befalls the clients, as it happens, until interrupted."""
+    with _connect(prefix) as apphbd:
+        _ask(apphbd, Subscribe())
+        while True:
+            try:
+                message = apphbd.receive(EVENT_WAIT_MS)
+            except TimedOut:
+                continue
+            except NotConnected as error:
+                _fail(str(error), Exit.NOT_CONNECTED)
+            if isinstance(message, ClientEvent):
+                click.echo(_event(message, output_as))
+
+
+def registration_options(command: Callable[..., None]) -> Callable[..., None]:
+    """What `_register` takes."""
+    time_ms = click.IntRange(1, MAX_MS)
+    for add in reversed((
+        click.argument("name"),
+        click.option("--instance", default="default", show_default=True, help="Tells several of one name apart."),
+        click.option("--interval-ms", type=time_ms, metavar="MS", required=True, help="So long a silence is a hang."),
+        click.option("--warn-ms", type=time_ms, metavar="MS", help="So long a silence is late."),
+        click.option("--boot", is_flag=True, help="A failure resets this machine (for root alone)."),
+        root_option,
+    )):  # fmt: skip
+        command = add(command)
+    return command
+
+
+@apphb.command()
+@registration_options
+def beat(**registration: Any) -> None:
+    """Have a script watched as NAME: each line on standard input is a beat, and the line "end" ends the watch.
+
+    \b
+    { for file in *; do copy "$file" >&2 || exit; echo; done; echo end; } |
+    ha apphb beat backup --interval-ms 60000
+
+    Input that ends without that line is a failure, as silence is: the script has crashed. SIGTERM and SIGINT end the
+    watch in good order. A recovery kills this process and not the script: for that there is "ha apphb run".
+
+    Exit status 0 after a good end, 1 when the input ended without one, 2 for a name or time that cannot be, 4 for
+    --boot without root, 69 when too many are watched, 102 without apphbd.
+    """
+    relay = Relay(0, _warn)
+    application = _register(**registration)
+    if relay.follow(application) is Outcome.INPUT_ENDED:
+        _fail(f'the input ended without the line "{LAST_LINE.decode()}": a failure for apphbd', Exit.ERROR)
+    if not _unregister(application):
+        raise SystemExit(Exit.NOT_CONNECTED)
+
+
+@apphb.command()
+@registration_options
+@click.argument("command", nargs=-1, required=True)
+def run(command: tuple[str, ...], **registration: Any) -> None:
+    """Run COMMAND and have it watched as NAME: each line that it writes to descriptor 3 is a beat (echo >&3).
+
+    \b
+    ha apphb run backup --interval-ms 60000 -- backup.sh /srv
+
+    Any other end than exit status 0 is a failure, as silence is. SIGTERM and SIGINT are passed on, and no end after
+    them is a failure. COMMAND is killed when this process is, by a recovery say.
+
+    The exit status is that of COMMAND, 128 + N after signal N. When it was not started: 2 for a name or time that
+    cannot be, 4 for --boot without root, 5 when it cannot be executed, 69 when too many are watched, 102 without
+    apphbd.
+    """
+    heard, said = os.pipe()
+    relay = Relay(heard, _warn)
+    application = _register(**registration)
+    try:
+        script = _start(command, said)
+    except OSError as error:
+        _unregister(application)  # a typing error must not reset the machine
+        _fail(f"{command[0]}: {error.strerror}", Exit.NOT_INSTALLED)
+    life = system_calls.pidfd_open(script.pid)
+    while (outcome := relay.follow(application, life)) is not Outcome.PROCESS_ENDED:
+        if outcome is Outcome.STOPPED:
+            os.kill(script.pid, relay.stop_signal)  # not reaped yet, so its number is still its own
+    ended = script.wait()
+    if ended == 0 or relay.stop_signal:
+        _unregister(application)
+    raise SystemExit(ended if ended >= 0 else 128 - ended)
+
+
+def _register(
+    *, name: str, instance: str, interval_ms: int, warn_ms: int | None, boot: bool, prefix: str | None
+) -> Application:
+    if warn_ms is not None and warn_ms >= interval_ms:
+        _fail("--warn-ms has to be less than --interval-ms: who has failed is not late", Exit.INVALID_PARAMETER)
+    try:
+        return Application.register(
+            Root.choose(prefix), name, instance, interval_ms=interval_ms, warntime_ms=warn_ms or 0, reset=boot
+        )
+    except Refused as refusal:
+        _fail(*REFUSALS.get(refusal.error, (str(refusal), Exit.UNAVAILABLE)))
+    except NotConnected as error:
+        _fail(str(error), Exit.NOT_CONNECTED)
+
+
+def _unregister(application: Application) -> bool:
+    try:
+        application.unregister()
+    except (NotConnected, Refused) as error:
+        _warn(f"apphbd was not told of the good end: {error}")
+        return False
+    return True
+
+
+def _start(command: tuple[str, ...], said: int) -> subprocess.Popen[bytes]:
+    """With every descriptor of the caller, and `said` for its beats. Raises OSError."""
+    from ha.rmd.io.child import bind_to_parent  # it brings supervisor along, which no other command here needs
+
+    def prepare(parent: int) -> None:
+        os.dup2(said, BEATS_DESCRIPTOR)
+        os.set_inheritable(BEATS_DESCRIPTOR, True)  # should it have had that number already
+        bind_to_parent(parent)
+
+    return subprocess.Popen(command, close_fds=False, preexec_fn=partial(prepare, os.getpid()))  # noqa: PLW1509 (no threads)
+
+
+def _event(event: ClientEvent, output_as: str) -> str:
+    if output_as == "json":
+        return json.dumps(msgspec.to_builtins(event))
+    return f"{event.module} (pid {event.pid}) {MEANINGS[event.event]}, {event.silent_ms} ms after its last beat"
+
+
+def _row(line: ClientLine) -> str:
+    limit = f"{line.deadline_ms} ms" if line.deadline_ms else "for ever"
+    says = f"  {line.status}" if line.status else ""
+    return f"{line.module:<24}{line.pid:>8}  {line.state:<9}{f'{line.silent_ms} ms':>12}{limit:>15}{says}"
+
+
+def _connect(prefix: str | None) -> Connection:
+    try:
+        return Connection.open(Root.choose(prefix), "apphbd", program="ha")
+    except (NotConnected, RootError) as error:
+        _fail(str(error), Exit.NOT_CONNECTED)
+
+
+def _ask(apphbd: Connection, request: Message) -> Message:
+    try:
+        return apphbd.ask(request, ASK_TIMEOUT_MS)
+    except TimedOut as error:
+        _fail(str(error), Exit.TIMEOUT)
+    except NotConnected as error:
+        _fail(str(error), Exit.NOT_CONNECTED)
+
+
+def _warn(text: str) -> None:
+    click.echo(f"ha apphb: {text}", err=True)
+
+
+def _fail(text: str, status: int) -> NoReturn:
+    _warn(text)
+    raise SystemExit(status)

@@ -1,0 +1,184 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Clones and bundles as text: the part of `status_text` that a cluster without them does not need."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cmp_to_key
+
+from ha.cib.language.values import compare_names
+from ha.cli.render.status_text import (
+    Style,
+    code_words,
+    failed_probe,
+    is_listed,
+    management,
+    primitive_text,
+    resource_lines,
+    titled,
+)
+from ha.escaping import printable
+from ha.pe.core.configuration.resources import is_disabled
+from ha.pe.core.kinds.bundle import Bundle, Replica
+from ha.pe.core.kinds.clone import Clone
+from ha.pe.model.node import Node, by_name
+from ha.pe.model.resource import Resource
+from ha.pe.model.roles import Role, parse_role
+
+
+def lines_of_instances(resource: Resource, style: Style) -> Iterator[str]:
+    """A clone or a bundle and what is in it."""
+    if isinstance(resource, Clone):
+        yield from _clone_lines(resource, style)
+    elif isinstance(resource, Bundle):
+        yield f"* {_bundle_title(resource)}:"
+        for replica, parts in shown_replicas(resource, style):
+            if not style.detail and (style.resources is None or resource.id in style.resources):
+                yield f"  * {_replica(replica, style)}"
+                continue
+            is_numbered = len(resource.replicas) > 1
+            if is_numbered:
+                yield f"  * Replica[{replica.number}]"
+            for part in parts:
+                text = primitive_text(part, part.printable_id, part.current_node, style)
+                yield f"    * {text}" if is_numbered else f"  * {text}"
+
+
+# Bundles -------------------------------------------------------------------------------------------------------------
+
+
+def parts_of_replicas(bundle: Resource) -> Iterator[Resource]:
+    assert isinstance(bundle, Bundle)
+    for replica in bundle.replicas:
+        yield from _parts(replica)
+
+
+def _parts(replica: Replica) -> list[Resource]:
+    return [part for part in (replica.ip, replica.child, replica.container, replica.connection) if part is not None]
+
+
+def shown_replicas(bundle: Bundle, style: Style) -> Iterator[tuple[Replica, list[Resource]]]:
+    """Yield the replicas that pass the style's filters, each with those of its parts that pass."""
+    for replica in bundle.replicas:
+        assert replica.container is not None
+        parts = [part for part in _parts(replica) if style.is_named(part)]
+        if parts and style.is_placed(replica.container):
+            yield replica, parts
+
+
+def _bundle_title(bundle: Bundle) -> str:
+    several = " set" if len(bundle.replicas) > 1 else ""
+    unique = " (unique)" if bundle.unique else ""
+    special = management(bundle)
+    remark = f" ({special[0]})" if special else ""
+    return printable(f"Container bundle{several}: {bundle.id} [{bundle.definition.image}]{unique}{remark}")
+
+
+def _replica(replica: Replica, style: Style) -> str:
+    container = replica.container
+    assert container is not None
+    shown = replica.child or container
+    name = (replica.connection or container).printable_id
+    if replica.address is not None:
+        name += f" ({replica.address})"
+    return primitive_text(shown, name, container.current_node, style)
+
+
+# Clones --------------------------------------------------------------------------------------------------------------
+
+
+def cloned_id(clone: Resource) -> str:
+    """The id of what is cloned."""
+    assert isinstance(clone, Clone)
+    return clone.child_id
+
+
+def _clone_title(clone: Clone) -> str:
+    remarks = ["promotable"] if clone.promotable else []
+    if clone.unique:
+        remarks.append("unique")
+    if is_disabled(clone):
+        remarks.append("disabled")
+    return titled(f"Clone Set: {clone.id} [{clone.child_id}]", remarks + management(clone))
+
+
+def _clone_lines(clone: Clone, style: Style) -> Iterator[str]:
+    lines: list[str] = []
+    promoted: list[Node] = []
+    started: list[Node] = []
+    stopped: dict[str, str] = {}
+    for child in clone.children:
+        if not style.shows(child):
+            continue
+        if style.detail or _needs_lines(clone, child, style.pending):
+            listed = is_listed(child, style) or clone.unique or child.is_active(False)
+            lines.extend(resource_lines(child, style) if listed else ())
+        elif not child.is_active(False):
+            if not child.removed and style.inactive and not clone.unique:
+                stopped[child.id] = "Stopped"
+        else:
+            place = child.location(current=True)
+            assert place is not None
+            (promoted if child.state(True) > Role.UNPROMOTED else started).append(place.node)
+    if promoted:
+        lines.append(f"* Promoted: [ {_names(promoted)} ]")
+    if started:
+        lines.append(f"* {_started_words(clone)}: [ {_names(started)} ]")
+    if style.detail:
+        stopped = {}
+    elif style.inactive and not clone.unique and clone.clone_max > len(promoted) + len(started):
+        stopped = _where_stopped(clone, style)
+    by_state: dict[str, list[str]] = {}
+    for name, state in stopped.items():
+        by_state.setdefault(state, []).append(name)
+    for state in sorted(by_state):
+        lines.append(printable(f"* {state}: [ {' '.join(sorted(by_state[state], key=cmp_to_key(compare_names)))} ]"))
+    if lines or style.inactive:
+        yield f"* {_clone_title(clone)}:"
+    for line in lines:
+        yield f"  {line}"
+
+
+def _needs_lines(clone: Clone, child: Resource, pending: bool) -> bool:
+    """Whether an instance is shown by itself, not in a list of nodes."""
+    active = child.is_active(False)
+    if clone.unique:
+        return active or not clone.removed
+    if pending and child.pending_action is not None:
+        return True
+    if not active:
+        return False
+    if child.any_within("removed") or not child.all_within("managed") or child.any_within("failed"):
+        return True
+    place = child.location(current=True) if child.is_active(True) else None
+    return place is None or (not place.node.online and place.node.unclean)
+
+
+def _names(nodes: list[Node]) -> str:
+    return printable(" ".join(node.name for node in sorted(nodes, key=by_name)))
+
+
+def _configured_role(clone: Clone) -> Role:
+    role = clone.meta.get("target-role")
+    if role is None and clone.children:
+        role = clone.children[0].meta.get("target-role")
+    return parse_role(role)
+
+
+def _started_words(clone: Clone) -> str:
+    if not clone.promotable:
+        return "Started"
+    return "Unpromoted (target-role)" if _configured_role(clone) is Role.UNPROMOTED else "Unpromoted"
+
+
+def _where_stopped(clone: Clone, style: Style) -> dict[str, str]:
+    """The nodes that have no instance, with the reason."""
+    candidates = [entry.node for entry in clone.allowed.values()] or list(clone.probed.values())
+    state = "Stopped (disabled)" if _configured_role(clone) is Role.STOPPED else "Stopped"
+    active = {id(node) for node in clone.active}
+    found: dict[str, str] = {}
+    for node in sorted(candidates, key=by_name):
+        if id(node) not in active and style.shows_node(node):
+            code = failed_probe(clone, node.name)
+            found[node.name] = state if code is None else f"Stopped ({code_words(code)})"
+    return found

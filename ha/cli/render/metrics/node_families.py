@@ -1,0 +1,177 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What the workers of this node say, each asked on its own: who does not answer in time is down, and costs nobody else.
+
+ha_up says of every source whether it answered; what it would have told is left out otherwise.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from typing import TypeVar
+
+from ha.apphbd.msg import ClientLine, Clients, GetClients
+from ha.ccm.core import quorum
+from ha.ccm.msg import GetMembership, MembershipEvent, View
+from ha.cib.msg import GetStorage, Storage
+from ha.cli.render import groups
+from ha.cli.render.metrics.openmetrics import Family, duration_families
+from ha.crm.msg import GetState, State
+from ha.haresources.msg import GetHolding, Holding
+from ha.heartbeat.msg import GetNodes, Nodes
+from ha.ipc.client import Connection, NotConnected
+from ha.ipc.links import PROGRAMS_MAY_DIAL, WORKERS
+from ha.machine import Message
+from ha.rmd.msg import GetWorkers, Workers
+from ha.root import Root
+
+ANSWER_TIMEOUT_MS = 2_000
+"""For the connection and for the answer. Prometheus waits 10 s for all."""
+ASKED = tuple(worker for worker in WORKERS if worker in PROGRAMS_MAY_DIAL)
+STATES = ("starting", "well", "late", "hung")
+"""Of a client of apphbd, from the best to the worst; `starting` has not beaten yet."""
+
+M = TypeVar("M", bound=Message)
+
+
+def ask_all(
+    root: Root, workers: Sequence[str] = ASKED, timeout_ms: int = ANSWER_TIMEOUT_MS
+) -> dict[str, Message | None]:
+    """The answers of all workers that live: None of those that are not asked more than whether they let us in."""
+    with ThreadPoolExecutor(len(workers)) as pool:
+        asked = {worker: pool.submit(_ask, root, worker, timeout_ms) for worker in workers}
+    return {worker: answer for worker, (lives, answer) in ((w, f.result()) for w, f in asked.items()) if lives}
+
+
+def _ask(root: Root, worker: str, timeout_ms: int) -> tuple[bool, Message | None]:
+    try:
+        with Connection.open(root, worker, program="ha", timeout_ms=timeout_ms) as link:
+            match worker:
+                case "apphbd":
+                    return True, link.ask(GetClients(), timeout_ms)
+                case "rmd":
+                    return True, link.ask(GetWorkers(), timeout_ms)
+                case "cib":
+                    return True, link.ask(GetStorage(request_id=link.new_request_id()), timeout_ms)
+                case "heartbeat":
+                    return True, link.ask(GetNodes(), timeout_ms)
+                case "ccm":
+                    return True, link.ask(GetMembership(), timeout_ms)
+                case "crmd":
+                    return True, link.ask(GetState(request_id=link.new_request_id()), timeout_ms)
+                case "haresources":
+                    return True, link.ask(GetHolding(), timeout_ms)
+            return True, None
+    except NotConnected:
+        return False, None
+
+
+def families_of(
+    answers: dict[str, Message | None], sources: dict[str, bool], asked: Sequence[str] = ASKED
+) -> Iterator[Family]:
+    """`sources` are what else was read, and whether it could be."""
+    up = Family("ha_up", "Whether a worker of this node answers, or a source of these metrics could be read.")
+    for worker in asked:
+        up.add(worker in answers, module=worker)
+    for source, was_read in sources.items():
+        up.add(was_read, module=source)
+    yield up
+    if (membership := _of(answers, "ccm", MembershipEvent)) is not None:
+        yield from _membership(membership)
+    if (nodes := _of(answers, "heartbeat", Nodes)) is not None:
+        yield _ring_errors(nodes)
+    if (state := _of(answers, "crmd", State)) is not None:
+        yield from _crmd(state)
+    if (holding := _of(answers, "haresources", Holding)) is not None:
+        yield from groups.families_of(holding)
+    if (storage := _of(answers, "cib", Storage)) is not None:
+        failing = Family("ha_cib_disk_failing", "The nodes that cannot write the CIB to their disks; always 1.")
+        for node in storage.failing:
+            failing.add(1, node=node)
+        yield failing
+        count = Family("ha_cib_disks_failing", "How many nodes cannot write the CIB to their disks.")
+        count.add(len(storage.failing))
+        yield count
+    if (clients := _of(answers, "apphbd", Clients)) is not None:
+        yield from _clients(clients.clients)
+    if (workers := _of(answers, "rmd", Workers)) is not None:
+        restarts = Family("ha_worker_restarts", "How often rmd has restarted a worker.", "counter")
+        for line in workers.workers:
+            restarts.add(line.restarts, module=line.worker)
+        yield restarts
+
+
+def _of(answers: dict[str, Message | None], worker: str, kind: type[M]) -> M | None:
+    """None also for a worker of another release that answers in words of its own."""
+    answer = answers.get(worker)
+    return answer if isinstance(answer, kind) else None
+
+
+def _membership(event: MembershipEvent) -> Iterator[Family]:
+    quorate = event.view is not None and event.view.quorate
+    for name in ("ha_membership_quorate", "ha_cluster_corosync_quorate"):
+        family = Family(name, "Whether this node is in a view with quorum.")
+        family.add(quorate)
+        yield family
+    doubt = Family("ha_membership_in_doubt", "Whether a member of the view in force is missed: nothing new is begun.")
+    doubt.add(event.event == "NOT_PRIMARY")
+    yield doubt
+    number = Family("ha_membership_view", "The number of the view in force, 0 without one.")
+    number.add(event.view.id.instance if event.view is not None else 0)
+    yield number
+    member = Family("ha_membership_member", "The members of the view in force; always 1.")
+    for name in event.view.names() if event.view is not None else ():
+        member.add(1, node=name)
+    count = Family("ha_membership_members", "How many members the view in force has.")
+    count.add(len(member.samples))
+    yield count
+    yield member
+    if event.view is not None and event.view.votes:
+        yield _quorum_votes(event.view)
+
+
+def _quorum_votes(view: View) -> Family:
+    """Return the votes as corosync-quorumtool counts them, which gives two equal nodes a quorum of 1."""
+    expected = sum(view.votes.values())
+    family = Family(
+        "ha_cluster_corosync_quorum_votes", "The votes of all nodes, of the members, and needed for quorum."
+    )
+    family.add(expected, type="expected_votes")
+    family.add(expected, type="highest_expected")
+    family.add(sum(view.votes.get(name, 0) for name in view.names()), type="total_votes")
+    family.add(1 if isinstance(quorum.choose(view.votes), quorum.TwoNode) else expected // 2 + 1, type="quorum")
+    return family
+
+
+def _ring_errors(nodes: Nodes) -> Family:
+    family = Family("ha_cluster_corosync_ring_errors", "How many media do not reach another node that is alive.")
+    peers = [line for line in nodes.nodes if line.kind == "normal" and line.state in ("up", "active")]
+    family.add(len({link for line in peers for link, is_up in line.links.items() if not is_up}))
+    return family
+
+
+def _crmd(state: State) -> Iterator[Family]:
+    dc = Family("ha_crmd_is_dc", "Whether this node is the DC.")
+    dc.add(state.dc == state.node and bool(state.dc))
+    yield dc
+    known = Family("ha_crmd_has_dc", "Whether this node knows a DC.")
+    known.add(bool(state.dc))
+    yield known
+    idle = Family("ha_crmd_idle", "Whether there is nothing to do for the crmd of this node.")
+    idle.add(state.idle)
+    yield idle
+
+
+def _clients(lines: list[ClientLine]) -> Iterator[Family]:
+    """Of several clients with one name the one that is worst counts: it is what somebody has to look at."""
+    worst: dict[tuple[str, str], ClientLine] = {}
+    for line in sorted(lines, key=lambda line: (STATES.index(line.state), line.silent_ms)):
+        worst[line.module, line.kind] = line
+    states = Family("ha_worker_state", "How well apphbd finds a client; one line for each state, 1 for what holds.")
+    silent = []
+    for (module, kind), line in sorted(worst.items()):
+        for state in STATES:
+            states.add(state == line.state, module=module, kind=kind, state=state)
+        silent.append((line.silent_ms, {"module": module, "kind": kind}))
+    yield states
+    yield from duration_families("ha_worker_silent", "Time since the last beat of a client.", silent)

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Which constraints keep which resources away from which nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ha.cli.render.monitor.sections import Sections
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.node import Node
+from ha.pe.model.roles import Role
+
+
+class Ban:
+    __slots__ = ("id", "node", "promoted_only", "resource", "weight")
+
+    def __init__(self, id: str, resource: str, node: Node, weight: int, promoted_only: bool) -> None:
+        self.id = id
+        self.resource = resource
+        self.node = node
+        self.weight = weight
+        self.promoted_only = promoted_only
+
+
+def bans_of(cluster: Cluster, sections: Sections) -> Iterator[Ban]:
+    """Those in force now and to be shown, rules included; the last constraint first. `cluster` was read, and nothing
+    decided yet."""
+    section = cluster.document.section("constraints")
+    if section is None or section.find(".//rsc_location") is None:
+        return
+    if not cluster.locations:
+        from ha.pe.core.constraints.section import read_constraints
+
+        read_constraints(cluster)
+    for location in reversed(cluster.locations):
+        if not location.id.startswith(sections.bans) or not sections.style.is_named(location.resource):
+            continue
+        for place in location.candidates:
+            if place.score < 0:
+                yield Ban(location.id, location.resource.id, place.node, place.score, location.role is Role.PROMOTED)

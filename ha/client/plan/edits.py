@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A change, made on a copy of the CIB by an editor, or by the command that the operator would use on the cluster."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shlex
+import subprocess
+import tempfile
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+
+from lxml import etree
+from msgspec import Struct
+
+from ha.cib.language.parse import parse_own
+from ha.cib.language.refusal import Refusal
+from ha.cib.model.diff import diff_of
+from ha.cib.model.document import Document
+from ha.cib.model.edit import PASSING_ATTRIBUTES
+from ha.cib.model.judge import apply_write
+from ha.cib.msg import Write
+from ha.cib.schema import load as load_schema
+from ha.client.exit_codes import Exit
+from ha.client.plan.isolation import run_on_copy
+from ha.client.plan.model import PlanError
+from ha.client.source.cib import SourceError, read_file
+from ha.root import Root
+
+REQUEST_ID = "ha-plan"
+
+
+def by_command(cib: bytes, command: Sequence[str], root: Root | None = None) -> bytes:
+    """Return the copy as `command` leaves it. Raises PlanError if the command is refused, cannot be run, or fails."""
+    limit = ". Only changes of the CIB can be planned: the command has no access to the running cluster"
+    with _copy_of(cib) as copy:
+        _run(lambda: run_on_copy(command, copy, root or Root.choose()), shlex.join(command), limit)
+        return from_file(copy)
+
+
+def by_editor(cib: bytes) -> bytes:
+    """The copy as the operator leaves it. Raises PlanError."""
+    editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or "vi"
+    name = f"the editor {editor!r}"
+    root = parse_own(cib, comments=True)
+    etree.indent(root)
+    with _copy_of(etree.tostring(root, pretty_print=True)) as copy:
+        try:
+            command = [*shlex.split(editor), str(copy)]
+        except ValueError as error:
+            raise PlanError(Exit.NOT_INSTALLED, f"{name} cannot be run: {error}") from error
+        _run(lambda: subprocess.run(command, check=False).returncode, name)
+        return from_file(copy)
+
+
+@contextlib.contextmanager
+def _copy_of(cib: bytes) -> Iterator[Path]:
+    with tempfile.TemporaryDirectory(prefix="ha-plan-") as folder:
+        copy = Path(folder) / "cib.xml"
+        copy.write_bytes(cib)
+        yield copy
+
+
+def _run(run: Callable[[], int], name: str, hint: str = "") -> None:
+    """Call `run`, which returns the exit code of the program `name`. Raises PlanError unless that is 0."""
+    try:
+        status = run()
+    except OSError as error:
+        raise PlanError(Exit.NOT_INSTALLED, f"{name} cannot be run: {error.strerror}") from error
+    if status:
+        raise PlanError(Exit.ERROR, f"{name} ended with exit code {status}: nothing to plan{hint}")
+
+
+def from_file(path: Path) -> bytes:
+    """A changed copy that is there already. Raises PlanError."""
+    try:
+        return read_file(path)
+    except SourceError as error:
+        raise PlanError(error.code, str(error)) from error
+
+
+class Edit(Struct, frozen=True):
+    """`patch` turns the CIB of `revision` into `cib`, as the cluster will have it; "" when nothing is changed."""
+
+    revision: str
+    patch: str
+    cib: bytes
+
+
+def edit_between(before: bytes, after: bytes) -> Edit:
+    """Raises PlanError when no patch can tell what became of the copy, or the cluster would refuse it."""
+    try:
+        old, new = Document.from_bytes(before), Document.from_bytes(after)
+        revision = str(old.version)
+        if (new.version.admin_epoch, new.version.epoch) < (old.version.admin_epoch, old.version.epoch):
+            raise PlanError(
+                Exit.OLD,
+                f"the copy is of revision {new.version}, and the cluster's CIB is at {revision}: change a new copy, or "
+                "the plan would take back what was changed since",
+            )
+        _with_the_moment_of(old.root, new.root)
+        diff = diff_of(old, new)
+        if diff is None:
+            raise PlanError(Exit.DATA_ERROR, "no patch can tell the change: give the elements it touches ids")
+        if diff.find("change") is None:
+            return Edit(revision, "", before)
+        if any(_is_status(change) for change in diff.iterchildren("change")):
+            raise PlanError(Exit.DATA_ERROR, "the change touches the status, which only the cluster itself writes")
+        patch = etree.tostring(diff, encoding="unicode")
+        apply_write(old, Write(request_id=REQUEST_ID, operation="patch", xml=patch), load_schema())
+        return Edit(revision, patch, old.snapshot().to_bytes())
+    except Refusal as refusal:
+        raise PlanError(refusal.rc, f"the cluster would refuse it: {refusal}") from refusal
+
+
+def _with_the_moment_of(old: etree._Element, new: etree._Element) -> None:
+    """The tool that made the change counted for itself; the cluster does so on its own."""
+    for name in PASSING_ATTRIBUTES:
+        if (value := old.get(name)) is not None:
+            new.set(name, value)
+        else:
+            new.attrib.pop(name, "")
+
+
+def _is_status(change: etree._Element) -> bool:
+    path = change.get("path") or ""
+    return path == "/cib/status" or path.startswith("/cib/status/")

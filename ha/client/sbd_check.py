@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What `ha config check` reports about sbd."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Literal, TypeAlias
+
+from ha.client.source.cib import chosen_file
+from ha.ipc.client import Connection, NotConnected
+from ha.root import Root
+from ha.saved_text import ConfigError
+from ha.sbd.settings import read_sbd_settings, refuse_shared_watchdog
+from ha.stonith.model.configuration import ConfigurationError, parse_configuration
+from ha.stonith.model.sbd import REQUIRED_SETTINGS, remedy, sbd_devices
+from ha.stonith.msg import FencingStatus, GetFencingStatus
+
+SbdFinding: TypeAlias = tuple[Literal["error", "warning"], str, str]
+"""Weight, what is wrong, and the remedy."""
+
+ANSWER_TIMEOUT_MS = 5_000
+
+
+def sbd_findings(root: Root, cib: bytes | None) -> Iterator[SbdFinding]:
+    """Check this node's sbd settings, and which nodes lack the daemon that a fence device of the CIB needs."""
+    try:
+        yield from _settings(root)
+    except ConfigError as error:
+        yield "error", str(error), ""
+    if cib is not None and b"sbd" in cib:
+        yield from _nodes(root, cib)
+
+
+def _settings(root: Root) -> Iterator[SbdFinding]:
+    """Raises ConfigError."""
+    from ha.apphbd.daemon import read_settings
+
+    sbd = read_sbd_settings(root)
+    if sbd is None:
+        return
+    if sbd.follows_pacemaker or sbd.syncs_startup:
+        what = "sbd's Pacemaker integration is not turned off completely: sbd waits for Pacemaker, or does not start"
+        yield "error", f"{sbd.source}: {what}", f"set {REQUIRED_SETTINGS}, and remove -P from SBD_OPTS"
+    if not sbd.watchdog:
+        what = "sbd runs without a watchdog: if this node hangs, it is not reset although its fence succeeds"
+        yield "error", f"{sbd.source}: {what}", "set SBD_WATCHDOG_DEV=/dev/watchdog, and remove -W from SBD_OPTS"
+    refuse_shared_watchdog(root, read_settings(root).watchdog_device)
+
+
+def _nodes(root: Root, cib: bytes) -> Iterator[SbdFinding]:
+    try:
+        configuration = parse_configuration(cib)
+    except ConfigurationError:
+        return  # the check of the CIB reports it
+    devices = sbd_devices(configuration)
+    if not devices:
+        return
+    status = _fencing_status(root)
+    if status is None:
+        for device in devices:
+            what = f"{device.id} fences only nodes where sbd runs, and no running cluster could be asked which do"
+            yield "warning", what, remedy(device, "every node")
+        return
+    for finding in status.findings:
+        if finding.sbd:
+            is_error = finding.sbd == "missing" and status.enabled
+            yield "error" if is_error else "warning", finding.what, finding.remedy
+
+
+def _fencing_status(root: Root) -> FencingStatus | None:
+    if chosen_file() is not None:
+        return None
+    try:
+        with Connection.open(root, "stonithd", program="ha") as stonithd:
+            answer = stonithd.ask(GetFencingStatus(request_id=stonithd.new_request_id()), ANSWER_TIMEOUT_MS)
+    except NotConnected:
+        return None
+    return answer if isinstance(answer, FencingStatus) else None

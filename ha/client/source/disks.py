@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Nodes whose disks cannot be written: the CIB itself does not tell, for it could not be written there."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ha.client.source.cib import chosen_file
+from ha.ipc.client import NotConnected
+from ha.ipc.plain import connect, plain
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ha.cib.msg import GetStorage, Storage
+    from ha.root import Root
+else:
+    GetStorage, Storage = plain("cib", "GetStorage", "Storage")
+
+ANSWER_TIMEOUT_MS = 2_000
+
+
+def disk_findings(root: Root) -> Iterator[tuple[str, str]]:
+    """What is wrong, and the remedy, per node. Nothing where no cib answers, or a file is looked at instead."""
+    if chosen_file() is not None:
+        return
+    try:
+        with connect(root, "cib", "ha", ANSWER_TIMEOUT_MS) as cib:
+            answer = cib.ask(GetStorage(request_id=cib.new_request_id()), ANSWER_TIMEOUT_MS)
+    except NotConnected:
+        return
+    for node, reason in sorted(vars(answer.failing).items()) if isinstance(answer, Storage) else ():
+        yield (
+            f"{node} cannot write the CIB to its disk: {reason}",
+            f"free the disk of {node}, or mount it writable: until then changes are safe on the other nodes only",
+        )

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Name-value pairs in the CIB: cluster options, defaults, and the attributes of nodes and tickets."""
+
+from __future__ import annotations
+
+from ha.cib.language.ids import derive_id
+from ha.cib.language.xml_text import quoteattr
+from ha.client.exit_codes import Exit
+from ha.client.source.cib import SourceError
+from ha.client.source.nodes import find_node, query_elements
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ha.cib.msg import Operation
+    from ha.client.source.cib import CibSource
+
+NODE_SECTIONS = ("nodes", "status")
+SECTIONS = (*NODE_SECTIONS, "crm_config", "rsc_defaults", "op_defaults", "tickets")
+_SET_TAGS = ("cluster_property_set", "meta_attributes", "instance_attributes", "utilization")
+
+
+class Pair:
+    """An nvpair, with the id of the set that holds it."""
+
+    def __init__(self, set_id: str, pair_id: str, name: str, value: str) -> None:
+        self.set_id = set_id
+        self.id = pair_id
+        self.name = name
+        self.value = value
+
+
+class Pairs:
+    """The pairs of one section, or of one node in it. All methods raise SourceError, also for an unknown node."""
+
+    def __init__(self, cib: CibSource, section: str, node: str = "", *, utilization: bool = False) -> None:
+        self._cib = cib
+        self._scope = "status" if section == "tickets" else section
+        self._set_tag = "instance_attributes"
+        self._parents: list[tuple[str, dict[str, str]]]
+        if section in NODE_SECTIONS:
+            known = find_node(cib, node, in_status=section == "status")
+            identity = {"id": known.id, "uname": known.name}
+            self._default_set = derive_id(section, known.id)
+            if section == "status":
+                self._parents = [("node_state", identity), ("transient_attributes", {"id": known.id})]
+                self._xpath = f"/cib/status/node_state[@id={_literal(known.id)}]/transient_attributes"
+                return
+            if known.kind in ("remote", "guest"):
+                identity["type"] = "remote"
+            if utilization:
+                self._set_tag, self._default_set = "utilization", f"{self._default_set}-utilization"
+            self._parents = [("node", identity)]
+            self._xpath = f"/cib/configuration/nodes/node[@id={_literal(known.id)}]"
+        elif section == "tickets":
+            self._parents = [("status", {}), ("tickets", {})]
+            self._xpath, self._default_set = "/cib/status/tickets", "status-tickets"
+        else:
+            self._parents = [(section, {})]
+            self._xpath = f"/cib/configuration/{section}"
+            self._set_tag, self._default_set = "meta_attributes", f"{section}-options"
+            if section == "crm_config":
+                self._set_tag, self._default_set = "cluster_property_set", "cib-bootstrap-options"
+
+    def find(self, name: str | None = None, set_id: str | None = None, pair_id: str | None = None) -> list[Pair]:
+        """Return the pairs that match every criterion that is given, in the order of the CIB."""
+        found: list[Pair] = []
+        holder: str | None = None
+        for tag, attributes in query_elements(self._cib, xpath=self._xpath):
+            if tag in _SET_TAGS:
+                holder = attributes.get("id") if tag == self._set_tag else None
+            elif tag == "nvpair" and holder is not None and "name" in attributes:
+                found.append(Pair(holder, attributes.get("id", ""), attributes["name"], attributes.get("value", "")))
+        return [
+            pair
+            for pair in found
+            if name in (None, pair.name) and set_id in (None, pair.set_id) and pair_id in (None, pair.id)
+        ]
+
+    def create(self, name: str, value: str, set_id: str | None = None, pair_id: str | None = None) -> None:
+        set_id = set_id or self._default_set
+        self.update(Pair(set_id, pair_id or self._unused_id(derive_id(set_id, name)), name, ""), value)
+
+    def update(self, pair: Pair, value: str) -> None:
+        xml = f"<nvpair id={quoteattr(pair.id)} name={quoteattr(pair.name)} value={quoteattr(value)}/>"
+        for tag, attributes in reversed([*self._parents, (self._set_tag, {"id": pair.set_id})]):
+            written = "".join(f" {name}={quoteattr(text)}" for name, text in attributes.items())
+            xml = f"<{tag}{written}>{xml}</{tag}>"
+        self._write("modify", scope=self._scope, xml=xml)
+
+    def delete(self, pair: Pair) -> None:
+        in_set = f"{self._set_tag}[@id={_literal(pair.set_id)}]/nvpair[@id={_literal(pair.id)}]"
+        self._write("delete", xpath=f"{self._xpath}/{in_set}")
+
+    def _unused_id(self, wanted: str) -> str:
+        """Different names can give one id (`db:0` and `db#0`), and a merge by id would overwrite the other pair."""
+        xpath = f"//*[starts-with(@id,{_literal(wanted)})]"
+        taken = {attributes["id"] for _, attributes in query_elements(self._cib, xpath=xpath, no_children=True)}
+        candidates = (wanted, *(f"{wanted}-{number}" for number in range(2, len(taken) + 2)))
+        return next(candidate for candidate in candidates if candidate not in taken)
+
+    def _write(self, operation: Operation, *, scope: str = "", xml: str = "", xpath: str = "") -> None:
+        written = self._cib.write(operation, scope=scope, xml=xml, xpath=xpath, allow_create=operation == "modify")
+        if written.outcome != "committed":
+            raise SourceError(written.rc or Exit.ERROR, f"the change was {written.outcome}: {written.reason}")
+
+
+def _literal(text: str) -> str:
+    """Quote text for XPath 1.0, which has no escapes."""
+    if "'" not in text:
+        return f"'{text}'"
+    return "concat('" + "', \"'\", '".join(text.split("'")) + "')"

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What this node's ccm has found out about the tie-breaker, for `ha status`. The server is not contacted."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+
+from ha.client.source.cib import chosen_file
+from ha.root import Root
+
+
+def tie_breaker_findings(root: Root) -> Iterator[tuple[str, str]]:
+    """Yield the tie-breaker's problem with its remedy; nothing if all is well, or a CIB file is shown."""
+    path = root.tie_breaker_proof
+    if chosen_file() is not None or not os.path.exists(path):
+        return
+    # The imports are late because they would slow down `ha status` in every cluster.
+    from ha.ccm import proof_file
+    from ha.ccm.model.proof import problem
+
+    try:
+        proof = proof_file.load(path)
+    except OSError as error:
+        yield f"the tie-breaker's state is unknown: {path}: {error.strerror or error}", "run as root: ha config check"
+        return
+    if proof is None or not proof.trouble:
+        return
+    from ha.ccm.io import register_of
+    from ha.heartbeat.io.config import load
+    from ha.heartbeat.model.ha_cf import HaCfError
+
+    try:
+        config = load(root).tie_breaker
+    except HaCfError:
+        yield problem(proof), "ha config check"
+        return
+    register = None if config is None else register_of(config)
+    if config is not None and register is not None and register.name == proof.register:
+        yield problem(proof), proof_file.remedy(proof, config, path)

@@ -1,0 +1,129 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Configurations that are valid and do something else than their authors expect; each with its remedy.
+
+What operators of Pacemaker clusters are caught by: infinite scores that beat each other, services that move back and
+are interrupted for it, nodes that stay banned, failures that nobody looks for.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ha.cib.language import scores
+from ha.cib.language.element import children
+from ha.cib.language.node_names import node_key
+from ha.cib.language.scores import INFINITY, MINUS_INFINITY
+from ha.cib.language.values import interval_ms
+from ha.pe.core.status.failcounts import base_name
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.resource import Resource
+from ha.pe.view import primitives
+
+Trap = tuple[str, str]
+"""(what it does, how to have it otherwise)."""
+
+OF_SAFETY = ("maintenance-mode", "no-quorum-policy", "stonith-enabled", "fencing-enabled", "takeover-grace")
+
+
+def traps(cluster: Cluster) -> Iterator[Trap]:
+    """Of a cluster that was read. What concerns several resources is one trap."""
+    services = {
+        base_name(one.id): one for one in primitives(cluster.resources) if not (one.fence_device or one.removed)
+    }
+    yield from _unwatched(services)
+    yield from _options_by_rule(cluster)
+    if len(cluster.nodes) > 1:
+        yield from _unaimed(cluster)
+        yield from _moving(services)
+        yield from _banned_for_good(services)
+        yield from _infinite_preferences(cluster)
+
+
+def _unwatched(services: dict[str, Resource]) -> Iterator[Trap]:
+    names = [name for name, resource in services.items() if not _is_watched(resource)]
+    if names:
+        yield (
+            f"no recurring monitor operation: {', '.join(names)}. A failure is noticed by nobody",
+            f'give each one, such as <op id="{names[0]}-monitor" name="monitor" interval="10s"/>',
+        )
+
+
+def _is_watched(resource: Resource) -> bool:
+    return any(op.get("name") == "monitor" and interval_ms(op.get("interval")) > 0 for op in resource.operations)
+
+
+def _options_by_rule(cluster: Cluster) -> Iterator[Trap]:
+    section = cluster.document.section("crm_config")
+    for properties in children(section, "cluster_property_set") if section is not None else ():
+        names = [name for pair in children(properties, "nvpair") if (name := pair.get("name") or "") in OF_SAFETY]
+        if names and children(properties, "rule"):
+            yield (
+                f"{properties.get('id')} has a rule for {', '.join(names)}. Only the scheduler heeds it: for fencing "
+                "and the takeover grace the set holds at all times",
+                "set the option by crm_attribute when it is due, from a timer perhaps",
+            )
+
+
+def _unaimed(cluster: Cluster) -> Iterator[Trap]:
+    """Several devices of one agent are mostly one for each node, and such an agent does not ask whose board it is."""
+    by_agent: dict[str | None, set[str]] = {}
+    for device in primitives(cluster.resources):
+        sets = children(device.xml, "instance_attributes") if device.fence_device else ()
+        names = {pair.get("name") for each in sets for pair in children(each, "nvpair")}
+        if names and names.isdisjoint(("pcmk_host_list", "pcmk_host_map", "pcmk_host_check")):
+            by_agent.setdefault(device.xml.get("type"), set()).add(base_name(device.id))
+    topology = cluster.document.section("fencing-topology")
+    for devices in map(sorted, by_agent.values()):
+        if len(devices) > 1 and (topology is None or not children(topology, "fencing-level")):
+            yield (
+                f"fence devices that do not say which nodes they reach: {', '.join(devices)}. Unless their agent "
+                "knows, any of them is tried for any node, and the wrong machine may be reset",
+                f"crm_resource --resource {devices[0]} --set-parameter pcmk_host_list --parameter-value NODE",
+            )
+
+
+def _moving(services: dict[str, Resource]) -> Iterator[Trap]:
+    names = [name for name, one in services.items() if one.stickiness == 0 and not one.top.is_clone]
+    if names:
+        yield (
+            f"resource-stickiness is 0: {', '.join(names)}. A node that comes back takes services from the others, and "
+            "each is interrupted for it",
+            "crm_attribute --type rsc_defaults --name resource-stickiness --update 1",
+        )
+
+
+def _banned_for_good(services: dict[str, Resource]) -> Iterator[Trap]:
+    names = [
+        name for name, one in services.items() if one.ban_after_failures < INFINITY and one.failure_expiration_ms == 0
+    ]
+    if names:
+        yield (
+            f"migration-threshold without failure-timeout: {', '.join(names)}. A node where one failed that often "
+            "stays banned until somebody cleans up, and in the end there is none left",
+            f"crm_resource --resource {names[0]} --meta --set-parameter failure-timeout --parameter-value 10min",
+        )
+
+
+def _infinite_preferences(cluster: Cluster) -> Iterator[Trap]:
+    """Infinite scores for and against the same place, and those that stickiness cannot hold against."""
+    section = cluster.document.section("constraints")
+    against: dict[tuple[str, str], str] = {}
+    wished: list[tuple[str, str, str]] = []
+    for constraint in children(section, "rsc_location") if section is not None else ():
+        id, name, node = (constraint.get(key) or "" for key in ("id", "rsc", "node"))
+        score = scores.parse_or(constraint.get("score"))
+        if name and node and score <= MINUS_INFINITY:
+            against[name, node_key(node)] = id
+        elif name and node and score >= INFINITY:
+            wished.append((id, name, node))
+    for id, name, node in wished:
+        resource = cluster.find(name)
+        wish = f"{id} wants {name} on {node} with INFINITY"
+        if ban := against.get((name, node_key(node))):
+            remedy = f"delete one: cibadmin --delete --xml-text '<rsc_location id=\"{id}\"/>'"
+            yield f"{wish}, and {ban} forbids it there: the ban counts", remedy
+        elif resource is not None and resource.stickiness >= INFINITY:
+            yield f"{wish}, but resource-stickiness is INFINITY, too: it stays where it is", "make one of them a number"
+        elif not id.startswith("cli-prefer-"):
+            remedy = "a score below its resource-stickiness lets it stay where it is"
+            yield f"{wish}: whenever {node} comes back, it is moved there, and interrupted for it", remedy

@@ -1,0 +1,258 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A CIB of an older schema (pacemaker-0.6, 1.x, 2.x, 3.x) => the present words, checked by our own grammar.
+
+The grammar takes what 1.0 to 4.0 say; what is rewritten is what nobody acts on any more under its old name. The status
+is left behind: the cluster finds out by itself what runs where.
+Source: the documentation of Pacemaker 1.0 to 3.0 on deprecated options.
+"""
+
+from __future__ import annotations
+
+import re
+
+from lxml import etree
+
+from ha.cib.language.options import OPTIONS
+from ha.cib.language.values import boolean, compare_versions, milliseconds
+from ha.cib.model.document import SCHEMA_DEFAULT, Document
+from ha.cib.model.edit import Transaction
+from ha.cib.model.operations import schema_number
+from ha.cib.model.upgrade import FreeIds, upgrade_acls
+from ha.config.convert import dtd_cib, node_case, two_nodes
+from ha.config.convert.attribute_sets import META_ATTRIBUTES, Layer, add_layers, option_layers, with_underscores
+from ha.config.convert.cib_text import check_valid, parent_of, read, remove, section, supersede, take, text_of
+from ha.config.convert.model import Conversion, Remarks
+from ha.config.convert.node_attributes import remark_on
+from ha.config.convert.sbd import remark_on_sbd
+
+TO_DEFAULTS = {
+    "default-action-timeout": ("op_defaults", "timeout"),
+    "default-resource-stickiness": ("rsc_defaults", "resource-stickiness"),
+    "default-migration-threshold": ("rsc_defaults", "migration-threshold"),
+    "default-resource-failure-stickiness": ("rsc_defaults", "resource-failure-stickiness"),
+    "is-managed-default": ("rsc_defaults", "is-managed"),
+}
+MEANT_NOTHING = {
+    "cluster-infrastructure": "the cluster sets it by itself",
+    "dc-version": "the cluster sets it by itself",
+    "expected-quorum-votes": "the nodes of ha.cf are counted",
+    "last-lrm-refresh": "a time stamp",
+    "short-resource-names": "resources are always named by their ids",
+    "ignore-dtd": "the schema is always checked",
+}
+_SPELLINGS = with_underscores((
+    *OPTIONS, *(option.older_name for option in OPTIONS.values() if option.older_name), *TO_DEFAULTS, *MEANT_NOTHING,
+    "cluster-recheck-interval", "dc-deadtime", "election-timeout", "remove-after-stop", "shutdown-escalation",
+)) | dict.fromkeys(with_underscores(["transition-idle-timeout"]), "cluster-delay")  # fmt: skip
+"""Today's name for each spelling of a cluster option. Other properties belong to agents, and keep their names."""
+_PLAIN_TIME = re.compile(r"[0-9]+(ms|s|m|min|h)?")
+_FEATURE_SET_OF_2_0 = "3.1.0"
+_NOTIFICATION = ("notification-agent", "notification-recipient")
+_PCMK_COMMANDS = {f"pcmk_{action}_cmd": f"pcmk_{action}_action" for action in
+                  ("list", "monitor", "off", "on", "reboot", "status")}  # fmt: skip
+_FAILURE_STICKINESS = ("resource-failure-stickiness", "resource_failure_stickiness")
+_GONE_CLASSES = {"upstart": "a systemd unit", "nagios": "an OCF agent that checks the service"}
+
+
+def convert(cib: tuple[str, bytes]) -> Conversion:
+    """The CIB as (name, bytes). Raises ConversionError when it cannot be used, or the result would not be valid."""
+    root = read(cib)
+    remarks = Remarks(cib[0])
+    _drop_status(root, remarks)
+    supersede(root, remarks)
+    ids = FreeIds(root)
+    modernizer = _Modernizer(root, ids, remarks)
+    is_of_the_dtd = dtd_cib.is_before_1_0(root)
+    had_fencing_off = is_of_the_dtd and schema_number(root.get("validate-with", "")) < (0, 7)
+    had_quorum_alone = is_of_the_dtd or two_nodes.ran_on_heartbeat(root)
+    if is_of_the_dtd:
+        dtd_cib.rewrite(root, ids, remarks)
+    elif _is_of_pacemaker_1(root):
+        modernizer.options_among_parameters()
+    modernizer.all()
+    if had_fencing_off:
+        dtd_cib.write_out_fencing_default(root, ids, remarks)
+    two_nodes.keep_takeover(root, had_quorum_alone, ids, remarks)
+    node_case.fold(root, ids, remarks)
+    remark_on_sbd(root, remarks)
+    if schema_number(root.get("validate-with", "")) < schema_number(SCHEMA_DEFAULT):
+        upgrade_acls(Transaction(Document(root)))
+        if root.get("validate-with") != "none":
+            root.set("validate-with", SCHEMA_DEFAULT)
+    check_valid(root, cib[0])
+    return Conversion({"cib.xml": text_of(root)}, tuple(remarks.made))
+
+
+def _drop_status(root: etree._Element, remarks: Remarks) -> None:
+    remark_on(root, remarks)
+    for status in root.findall("status"):
+        if len(status):
+            remarks.changed(status, "it is left behind: the cluster finds out by itself what runs where")
+        status[:] = []
+
+
+def _is_of_pacemaker_1(root: etree._Element) -> bool:
+    """Go by the feature set if there is one, because Pacemaker 2 also runs with a schema of Pacemaker 1."""
+    feature_set = root.get("crm_feature_set")
+    if feature_set:
+        return compare_versions(feature_set, _FEATURE_SET_OF_2_0) < 0
+    return (0, 0) < schema_number(root.get("validate-with", "")) < (3, 0)
+
+
+class _Modernizer:
+    def __init__(self, root: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
+        self.root, self.ids, self.remarks = root, ids, remarks
+
+    def options_among_parameters(self) -> None:
+        """Copy the meta attributes that Pacemaker 1 also found among a resource's parameters."""
+        names = {name: name for name in META_ATTRIBUTES}
+        for resource in list(self.root.iter("primitive", "group", "clone", "master")):
+            if resource.get("class") == "stonith":  # a device's `priority` is a parameter
+                continue
+            layers = option_layers(resource, "instance_attributes", names)
+            if added := add_layers(resource, "meta_attributes", self.ids, weaker=layers):
+                listed = ", ".join(sorted(added))
+                self.remarks.changed(resource, f"parameters that acted as meta attributes are copied there: {listed}")
+
+    def all(self) -> None:
+        self._cluster_options()
+        for node in self.root.iterfind("configuration/nodes/node"):
+            if node.get("type") == "normal":
+                node.set("type", "member")
+        for element in list(self.root.iter("primitive", "template")):
+            self._device_commands(element)
+            self._operations(element)
+            self._isolation(element)
+            self._agent(element)
+        for op in self.root.iterfind("configuration/resources//op[@name]"):
+            for name in ("interval", "timeout", "start-delay"):
+                self._time(op, name)
+            op.set("interval", op.get("interval", "0"))
+        for holder in list(self.root.iter("meta_attributes")):
+            self._failure_stickiness(holder)
+        for colocation in self.root.iter("rsc_colocation"):
+            for name in ("score-attribute", "score-attribute-mangle"):
+                if take(colocation, name) is not None:
+                    self.remarks.changed(colocation, f"{name} never had an effect and is left out")
+            if boolean(colocation.get("influence", "true")) is None:
+                self.remarks.changed(colocation, f"invalid influence={take(colocation, 'influence')!r}: it is left out")
+        for rkt in self.root.iter("rkt"):
+            self.remarks.lost(parent_of(rkt), "rkt containers cannot be run", "use podman or docker")
+
+    def _cluster_options(self) -> None:
+        options = section(self.root, "crm_config")
+        pairs = options.findall("cluster_property_set/nvpair[@name]")
+        always_set = {pair.get("name") for pair in pairs if parent_of(pair).find("rule") is None}
+        for pair in pairs:
+            old = pair.get("name", "")
+            name = _SPELLINGS.get(old, old)
+            if name != old and name in always_set:
+                self.remarks.changed(pair, f"it is left out: {name} is set as well, and applies")
+                remove(pair)
+            else:
+                pair.set("name", name)
+        added: set[str] = set()
+        for tag in ("rsc_defaults", "op_defaults"):
+            names = {old: new for old, (target, new) in TO_DEFAULTS.items() if target == tag}
+            layers = option_layers(options, "cluster_property_set", names)
+            if any(layer.values for layer in layers):
+                added |= add_layers(section(self.root, tag), "meta_attributes", self.ids, weaker=layers)
+        for pair in options.findall("cluster_property_set/nvpair[@name]"):
+            self._option(pair, added)
+
+    def _option(self, pair: etree._Element, added_defaults: set[str]) -> None:
+        """Report and remove a cluster option that no longer exists."""
+        name, value = pair.get("name", ""), pair.get("value", "")
+        if name in TO_DEFAULTS:
+            tag, new = TO_DEFAULTS[name]
+            if new not in added_defaults:
+                self.remarks.changed(pair, f"it is left out: {new} in {tag} is set as well, and applies")
+            elif new not in _FAILURE_STICKINESS:
+                self.remarks.changed(pair, f"it is {new} in {tag} now")
+            else:
+                self._report_failure_stickiness(pair, value)
+        elif name in _NOTIFICATION:
+            self.remarks.lost(pair, f"{value}: notifications became alerts", "configure an alert (docs/guide.md)")
+        elif name in MEANT_NOTHING:
+            self.remarks.changed(pair, f"it is left out: {MEANT_NOTHING[name]}")
+        else:
+            if name == "stonith-action" and value == "poweroff":
+                self.remarks.changed(pair, "poweroff is called off now")
+                pair.set("value", "off")
+            return
+        remove(pair)
+
+    def _agent(self, element: etree._Element) -> None:
+        agent_class, agent = element.get("class", ""), element.get("type", "")
+        if agent_class in _GONE_CLASSES:
+            self.remarks.lost(element, f"class {agent_class} cannot be run here", f"use {_GONE_CLASSES[agent_class]}")
+        elif agent_class == "lsb" and "/" in agent:
+            self.remarks.lost(element, f"{agent}: an init script cannot be named by its path",
+                              "link it into /etc/init.d, and set type to its name")  # fmt: skip
+
+    def _device_commands(self, element: etree._Element) -> None:
+        for pair in list(element.iterfind("instance_attributes/nvpair")):
+            name = pair.get("name") or ""
+            if name in _PCMK_COMMANDS:
+                pair.set("name", _PCMK_COMMANDS[name])
+            elif name == "pcmk_arg_map":
+                key, _, value = pair.get("value", "").partition(":")
+                if key == "port" and "," not in value:
+                    pair.set("name", "pcmk_host_argument")
+                    pair.set("value", value)
+                else:
+                    remove(pair)
+                    self.remarks.lost(element, f"pcmk_arg_map={pair.get('value')}", "set pcmk_host_argument")
+
+    def _operations(self, element: etree._Element) -> None:
+        for op in element.iterfind("operations/op"):
+            requires = take(op, "requires")
+            if requires is None:
+                continue
+            if op.get("name") in ("start", "promote"):
+                self._add_meta(element, "requires", requires)
+                self.remarks.changed(op, f"requires={requires} is a meta attribute of the resource now")
+            else:
+                self.remarks.changed(op, f"requires={requires} never had an effect but at start and promote")
+
+    def _time(self, op: etree._Element, name: str) -> None:
+        """Write a time in a form that the schema accepts. The DTD and Pacemaker's schema accept any text."""
+        text = op.get(name)
+        if text is None or _PLAIN_TIME.fullmatch(text):
+            return
+        value_ms = milliseconds(text)
+        if value_ms is None or value_ms < 0:
+            take(op, name)
+            effect = "the operation does not recur" if name == "interval" else "the default applies"
+            self.remarks.changed(op, f"invalid time {name}={text!r}: it is left out, so {effect}")
+        else:
+            op.set(name, f"{value_ms}ms" if value_ms % 1000 else f"{value_ms // 1000}s")
+
+    def _isolation(self, element: etree._Element) -> None:
+        for pair in list(element.iterfind("meta_attributes/nvpair")):
+            if (pair.get("name") or "").startswith("isolation"):
+                remove(pair)
+                self._add_meta(element, "target-role", "Stopped")
+                self.remarks.lost(element, f"{pair.get('name')}={pair.get('value')}: it is stopped now, so that "
+                                  "it does not run without its container", "make it a bundle")  # fmt: skip
+
+    def _failure_stickiness(self, holder: etree._Element) -> None:
+        for pair in list(holder.iterchildren("nvpair")):
+            if pair.get("name") not in _FAILURE_STICKINESS:
+                continue
+            if pair.sourceline is not None or parent_of(holder).tag != "rsc_defaults":  # else reported in crm_config
+                self._report_failure_stickiness(parent_of(holder), pair.get("value", ""))
+            if pair.get("value", "").upper() == "-INFINITY":
+                pair.set("name", "migration-threshold")
+                pair.set("value", "1")
+            else:
+                holder.remove(pair)
+
+    def _report_failure_stickiness(self, where: etree._Element, value: str) -> None:
+        if value.upper() == "-INFINITY":
+            self.remarks.changed(where, "a score of -INFINITY for each failure is migration-threshold=1 now")
+        elif value not in ("0", ""):
+            self.remarks.lost(where, f"a score of {value} for each failure", "set migration-threshold")
+
+    def _add_meta(self, element: etree._Element, name: str, value: str) -> None:
+        add_layers(element, "meta_attributes", self.ids, stronger=[Layer({name: value})])

@@ -1,0 +1,124 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Our CIB => one that Pacemaker 2.1 (schema pacemaker-3.9) accepts: what is ours alone is taken out and told.
+
+Pacemaker on corosync makes its <node> entries itself, with numbers for ids; those of ours that say nothing but a name
+are left out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from lxml import etree
+
+from ha.cib.language.node_names import find_node_name
+from ha.cib.model.edit import PASSING_ATTRIBUTES
+from ha.cib.model.operations import schema_number
+from ha.cib.model.version import COUNTERS
+from ha.config.convert.cib_text import check_valid, parent_of, read, remove, supersede, take, text_of
+from ha.config.convert.model import Conversion, Remarks
+from ha.config.convert.node_attributes import remark_on
+
+TARGET_SCHEMA = "pacemaker-3.9"
+OLDER_NAMES = {
+    "cancel-removed-actions": "stop-orphan-actions",
+    "fencing-action": "stonith-action",
+    "fencing-enabled": "stonith-enabled",
+    "fencing-timeout": "stonith-timeout",
+    "stop-removed-resources": "stop-orphan-resources",
+}
+"""Options that newer releases renamed; 2.1 knows the older names."""
+OUR_OPTIONS = {
+    "takeover-grace": "without fencing Pacemaker starts a second copy at once: configure fencing",
+    "fencing-mass-limit": "Pacemaker fences all nodes that are lost at once",
+    "fencing-mass-hold": "",
+    "fencing-drill-interval": "",
+    "fencing-disarmed-until": "Pacemaker fences at once: finish what nobody was to be fenced for",
+}
+"""With what to know of Pacemaker without them; "" for what nobody misses at once."""
+SELF_FENCING = "stonith-watchdog-timeout"
+WRITTEN_BY_THE_DC = ("cluster-infrastructure", "dc-version", "have-watchdog")
+"""Pacemaker's schema refuses what we say there, and its DC writes them anew."""
+ADDRESS_PARAMETERS = ("ip", "nic", "cidr_netmask")
+OUR_AGENTS = {"WebPage": "an agent of your own, or ocf:heartbeat:nginx or apache", "fence_playground": ""}
+
+
+def convert(cib: tuple[str, bytes], nodeids: Mapping[str, str] | None = None) -> Conversion:
+    """The CIB as (name, bytes), and ids of nodes by name as corosync.conf has them. Raises ConversionError."""
+    root = read(cib)
+    check_valid(root, cib[0])
+    remarks = Remarks(cib[0])
+    for name in PASSING_ATTRIBUTES - set(COUNTERS):
+        take(root, name)
+    if schema_number(root.get("validate-with", "")) > schema_number(TARGET_SCHEMA):
+        root.set("validate-with", TARGET_SCHEMA)
+    remark_on(root, remarks)
+    for status in root.findall("status"):
+        status[:] = []
+    for pair in list(root.iterfind("configuration/crm_config/cluster_property_set/nvpair")):
+        _option(pair, remarks)
+    for primitive in root.iter("primitive", "template"):
+        _resource(primitive, remarks)
+    for node in list(root.iterfind("configuration/nodes/node")):
+        _node(node, nodeids or {}, remarks)
+    supersede(root, remarks)
+    check_valid(root, cib[0])
+    return Conversion({"cib.xml": text_of(root)}, tuple(remarks.made))
+
+
+def _option(pair: etree._Element, remarks: Remarks) -> None:
+    name = pair.get("name", "")
+    if name in OUR_OPTIONS:
+        report = remarks.lost if OUR_OPTIONS[name] else remarks.changed
+        report(pair, f"{name}={pair.get('value')}: Pacemaker has no such option", OUR_OPTIONS[name])
+    elif name == SELF_FENCING and pair.get("value") != "0":
+        remarks.lost(pair, f"{name}={pair.get('value')}: with this option Pacemaker exits where no sbd runs",
+                     "set up sbd on every node first, then set it again")  # fmt: skip
+    elif name in WRITTEN_BY_THE_DC:
+        remarks.changed(pair, "it is left out: Pacemaker sets it by itself")
+    elif name not in OLDER_NAMES:
+        return
+    elif any(other.get("name") == OLDER_NAMES[name] for other in parent_of(pair).iterchildren("nvpair")):
+        remarks.changed(pair, f"it is left out: {OLDER_NAMES[name]} is set as well, and applies")
+    else:
+        pair.set("name", OLDER_NAMES[name])
+        return
+    remove(pair)
+
+
+def _resource(primitive: etree._Element, remarks: Remarks) -> None:
+    agent_class, agent = primitive.get("class"), primitive.get("type", "")
+    if agent_class == "heartbeat":
+        remarks.lost(
+            primitive, f"Pacemaker runs no agent of class heartbeat ({agent})", "use the OCF agent of that name"
+        )
+    elif agent_class == "stonith" and agent.startswith("fence_") and agent in OUR_AGENTS:
+        remarks.lost(primitive, f"{agent} fences nodes of a playground only", "configure the real device")
+    elif agent_class == "ocf" and primitive.get("provider") == "heartbeat" and agent == "Address":
+        _address(primitive, remarks)
+    elif agent_class == "ocf" and primitive.get("provider") == "heartbeat" and agent in OUR_AGENTS:
+        remarks.lost(primitive, f"the agent {agent} comes with this program only", f"use {OUR_AGENTS[agent]}")
+
+
+def _address(primitive: etree._Element, remarks: Remarks) -> None:
+    """Ours and IPaddr2 of resource-agents do the same for the same parameters."""
+    for pair in primitive.iterfind("instance_attributes/nvpair"):
+        if pair.get("name") not in ADDRESS_PARAMETERS:
+            remarks.lost(primitive, f"parameter {pair.get('name')} of Address: IPaddr2 has no such parameter")
+    primitive.set("type", "IPaddr2")
+    remarks.changed(primitive, "Pacemaker lacks the agent Address: IPaddr2 of resource-agents takes its place")
+
+
+def _node(node: etree._Element, nodeids: Mapping[str, str], remarks: Remarks) -> None:
+    name = node.get("uname", "")
+    listed = find_node_name(name, nodeids)
+    if listed is not None:
+        node.set("id", nodeids[listed])
+        return
+    if node.get("type") == "remote":
+        return
+    if len(node) == 0 and node.get("score") is None and node.get("description") is None:
+        remove(node)
+        return
+    remarks.changed(node, f"its attributes hang on the id {node.get('id')!r}; corosync gives it a number",
+                    f"say which with --nodeid {name}=NUMBER")  # fmt: skip

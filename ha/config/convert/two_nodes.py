@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Clusters of two nodes without fencing.
+
+Heartbeat gave the survivor of two nodes quorum, and so does corosync with `two_node`. Here the survivor has quorum only
+after fencing or with a tie-breaker. Without either, only no-quorum-policy=ignore lets it take over as it did before.
+"""
+
+from __future__ import annotations
+
+from lxml import etree
+
+from ha.cib.language.node_names import node_key
+from ha.cib.language.values import boolean
+from ha.cib.model.upgrade import FreeIds
+from ha.config.convert.attribute_sets import Layer, add_layers, option_layers
+from ha.config.convert.cib_text import section
+from ha.config.convert.model import Remarks
+
+IGNORES_QUORUM = "no-quorum-policy is ignore now, so that one of two nodes takes over without fencing, as before"
+SPLIT_BRAIN = "a network partition then runs the services on both nodes: configure fencing, and set it to stop"
+_OPTIONS = {
+    "stonith-enabled": "fencing", "fencing-enabled": "fencing", "no-quorum-policy": "policy",
+    "cluster-infrastructure": "stack",
+}  # fmt: skip
+
+
+def ran_on_heartbeat(root: etree._Element) -> bool:
+    return _options(root).get("stack", "").lower() == "heartbeat"
+
+
+def keep_takeover(root: etree._Element, had_quorum_alone: bool, ids: FreeIds, remarks: Remarks) -> None:
+    """Let the survivor take over if it is known to have had quorum alone. If that is unknown, add a remark."""
+    nodes = root.iterfind("configuration/nodes/node")
+    members = {node_key(node.get("uname", "")) for node in nodes if node.get("type", "member") == "member"}
+    options = _options(root)
+    if len(members) != 2 or boolean(options.get("fencing")) is not False or options.get("policy") == "ignore":
+        return
+    holder = section(root, "crm_config")
+    if not had_quorum_alone:
+        remarks.changed(holder, "two nodes without fencing: when one fails, the other has no quorum and takes nothing",
+                        "configure fencing or a tie_breaker; no-quorum-policy=ignore acts like two_node")  # fmt: skip
+        return
+    for pair in holder.findall("cluster_property_set/nvpair[@name='no-quorum-policy']"):
+        pair.set("value", "ignore")
+    add_layers(holder, "cluster_property_set", ids, weaker=[Layer({"no-quorum-policy": "ignore"})])
+    remarks.changed(holder, IGNORES_QUORUM, SPLIT_BRAIN)
+
+
+def _options(root: etree._Element) -> dict[str, str]:
+    """Return the strongest value of each option that matters here, whatever the rules of the sets."""
+    layers = option_layers(section(root, "crm_config"), "cluster_property_set", _OPTIONS)
+    return {name: value for layer in reversed(layers) for name, value in layer.values.items()}

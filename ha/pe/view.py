@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The cluster as the policy engine reads it from a CIB: nodes, resources, where they run, what failed."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable, Iterator
+
+from ha.cib.language.values import integer
+from ha.pe.model.roles import Role
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ha.pe.model.cluster import Cluster, FailedOperation
+    from ha.pe.model.node import Node
+    from ha.pe.model.resource import Resource
+
+NOT_INSTALLED = 5
+RC_WORDS = {
+    0: "ok", 1: "error", 2: "invalid parameter", 3: "unimplemented feature", 4: "insufficient privileges",
+    5: "not installed", 6: "not configured", 7: "not running", 8: "promoted", 9: "promoted (failed)",
+    190: "degraded", 191: "degraded promoted", 193: "(pending)",
+}  # fmt: skip
+"""Exit codes of agents, in the words that clients expect."""
+
+
+def reason_of(failure: FailedOperation) -> str:
+    """Why an operation failed, in words for people: the agent's own, if it said why."""
+    rc = integer(failure.element.get("rc-code")) or 0
+    words = "the agent, or what it needs, is not installed there" if rc == NOT_INSTALLED else RC_WORDS.get(rc)
+    return failure.element.get("exit-reason") or words or f"exit code {rc}"
+
+
+def view_of(cib: bytes, now_s: int) -> Cluster:
+    """Raises `ha.pe.model.document.CibError` for a text that is no CIB."""
+    from ha.pe.core.reading import read
+
+    return read(cib, now_s)
+
+
+MAX_SECONDS = 253_402_300_799
+"""The end of the year 9999: what is later in a CIB is no date."""
+
+
+def moment(seconds: str | int | float | None) -> str:
+    """Unix seconds as clients expect a date; what is no number, or far off, gives none."""
+    count = _seconds(seconds)
+    return time.ctime(count) if count else ""
+
+
+def iso_moment(seconds: str | int | None) -> str:
+    """Unix seconds as 2026-11-23 19:00:00Z, the form of dates in failures."""
+    count = _seconds(seconds)
+    return time.strftime("%Y-%m-%d %H:%M:%SZ", time.gmtime(count)) if count else ""
+
+
+def _seconds(given: str | int | float | None) -> int:
+    count = integer(given) or 0 if isinstance(given, str) else int(given or 0)
+    return count if 0 < count <= MAX_SECONDS else 0
+
+
+def primitives(resources: Iterable[Resource]) -> Iterator[Resource]:
+    """Every primitive instance, in the order of the configuration."""
+    for resource in resources:
+        if resource.children:
+            yield from primitives(resource.children)
+        elif resource.is_primitive:
+            yield resource
+
+
+def is_there(node: Node) -> bool:
+    """Of a node out of reach the engine may think as of one online: it may still run what it ran. To people it is
+    offline."""
+    return node.online and not node.out_of_reach
+
+
+def instances(resource: Resource) -> Iterator[Resource]:
+    """The primitives a resource consists of; where a clone has made many of it, all of them."""
+    asked = {each.xml.get("id") for each in primitives([resource])}
+    while resource.parent is not None:
+        resource = resource.parent
+    yield from (each for each in primitives([resource]) if each.xml.get("id") in asked)
+
+
+def running_nodes(resource: Resource) -> list[str]:
+    """Names of the nodes on which any part of it runs, each once, in order of the configuration."""
+    return list(dict.fromkeys(node.name for instance in instances(resource) for node in instance.active))
+
+
+def promoted_nodes(resource: Resource) -> list[str]:
+    """Of these, where it is promoted."""
+    promoted = (instance for instance in instances(resource) if instance.orig_role is Role.PROMOTED)
+    return list(dict.fromkeys(node.name for instance in promoted for node in instance.active))
+
+
+def disabled(resource: Resource) -> bool:
+    from ha.pe.core.configuration.resources import is_disabled
+
+    return is_disabled(resource) or (resource.parent is not None and disabled(resource.parent))
+
+
+def agent_name(resource: Resource) -> str:
+    """class[:provider]:type."""
+    parts = (resource.xml.get("class"), resource.xml.get("provider"), resource.xml.get("type"))
+    return ":".join(str(part) for part in parts if part)
+
+
+def is_shown(name: str) -> bool:
+    """Attributes of the machinery itself are not."""
+    own = ("terminate", "shutdown", "standby")
+    return not name.startswith(("#", "fail-count-", "last-failure-")) and name not in own
