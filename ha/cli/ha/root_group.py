@@ -6,7 +6,9 @@ from __future__ import annotations
 import click
 
 from ha import __version__
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.escaping import printable_lines
 
 
 class LazyGroup(click.Group):
@@ -33,7 +35,7 @@ class LazyGroup(click.Group):
     }
 
     def invoke(self, context: click.Context) -> object:
-        """Every command takes --root or HA_ROOT."""
+        """Run the command, and turn a failed request into its message and exit code."""
         from ha.root import RootError
 
         try:
@@ -41,6 +43,9 @@ class LazyGroup(click.Group):
         except RootError as error:
             click.echo(f"ha: {error}", err=True)
             raise SystemExit(Exit.USAGE) from error
+        except ClientError as error:
+            click.echo(f"ha: {printable_lines(str(error))}", err=True)
+            raise SystemExit(error.code) from error
 
     def list_commands(self, context: click.Context) -> list[str]:
         return sorted(self.COMMANDS)

@@ -8,6 +8,7 @@ from typing import Literal
 
 import msgspec
 
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.directives import ConfigError
 from ha.whole_file import read_text
@@ -16,12 +17,8 @@ MAX_PLAN_BYTES = 64 * 1024 * 1024
 """Of a plan's file: a CIB may be as large, and a change may replace it all."""
 
 
-class PlanError(Exception):
-    """A sentence for the operator, and the exit code that goes with it."""
-
-    def __init__(self, code: int, text: str) -> None:
-        super().__init__(text)
-        self.code = code
+class PlanError(ClientError):
+    """A plan cannot be made, read or applied."""
 
 
 class Step(msgspec.Struct, frozen=True, kw_only=True):

@@ -11,6 +11,7 @@ import os
 import sys
 
 from ha.cib.language.limits import MAX_DOCUMENT_BYTES
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.ipc.limits import CONNECT_TIMEOUT_MS
 from ha.ipc.plain import connect as connect_plainly
@@ -42,12 +43,8 @@ MAX_SHOWN_BYTES = 1024 * 1024
 _from_pipes: dict[object, bytes] = {}
 
 
-class SourceError(Exception):
-    """The CIB cannot be had or changed. `code` is the exit code for it, the text a sentence for the operator."""
-
-    def __init__(self, code: int, text: str) -> None:
-        super().__init__(text)
-        self.code = code
+class SourceError(ClientError):
+    """The CIB cannot be read or changed."""
 
 
 class CibSource(Protocol):
