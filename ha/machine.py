@@ -61,7 +61,7 @@ class Everyone(msgspec.Struct, frozen=True, order=True):
 
 class Members(msgspec.Struct, frozen=True, order=True):
     """A module on every member of the view, this one included, reached through ccm: in one order per sender, and those
-    that go together into the next view have heard the same before it (docs/ground.md)."""
+    that go together into the next view have heard the same before it (docs/internals/cluster-layer.md)."""
 
     module: str
 

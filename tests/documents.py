@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The examples of README.md and docs/*.md.
+"""The examples of README.md and the manual.
 
-A command is shown in a ```console block, each line of which begins with `$` or, where root types it, `#`. Such a block
-is executed, or the line above it says why not: <!-- not run: REASON -->.
+A ```console block shows commands, each after `$ ` or, where root types it, `# `. Other lines are the output of the
+command above them. A comment on the line above a block says how it is tested:
+
+    <!-- not run: REASON -->    tests/real/test_examples.py does not run it
+    <!-- file: NAME -->         the block is saved under that name for the commands that follow
 """
 
 from __future__ import annotations
@@ -13,31 +16,68 @@ from dataclasses import dataclass
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parents[1]
-DOCUMENTS = [REPOSITORY / "README.md", *sorted((REPOSITORY / "docs").glob("*.md"))]
-NOT_RUN = re.compile(r"\s*<!-- not run: (.+) -->")
+DOCUMENTS = [REPOSITORY / "README.md", *sorted((REPOSITORY / "docs").rglob("*.md"))]
+COMMENT = re.compile(r"\s*<!-- (not run|file): (.+) -->")
 FENCE = re.compile(r"(\s*)```(\S*)\s*$")
 PROMPT = re.compile(r"\s*[$#] (.*)")
+VARYING = re.compile(
+    r"(?<![\w.])[+-]?\d[\d:.T-]*Z?(?= ?m?s\b)|\d{4}-\d\d-\d\d|\d\d:\d\d[\d:.]*|(?<=revision )[\d.]+|(?<=DC )n\d"
+)
+"""Durations, dates, times, revisions and the DC, which differ from run to run."""
 
 
 @dataclass(frozen=True, slots=True)
 class Block:
-    """A fenced block: `kind` is its language, `reason` why it is not run ("" if it is)."""
+    """A fenced block: `kind` is its language, `reason` why it is not run, `file` the name that it is saved under."""
 
     document: Path
     line: int
     kind: str
     text: str
     reason: str
+    file: str = ""
+
+    @property
+    def session(self) -> list[tuple[str, str]]:
+        """Each command with the output that the block shows for it."""
+        found: list[tuple[str, str]] = []
+        for line in self.text.splitlines():
+            if typed := PROMPT.fullmatch(line):
+                found.append((typed[1], ""))
+            else:
+                assert found, f"{self}: the first line must begin with '$ ' or '# '"
+                found[-1] = (found[-1][0], f"{found[-1][1]}{line}\n")
+        return found
 
     @property
     def commands(self) -> list[str]:
-        """Raises AssertionError for a line that is no command."""
-        lines = [(line, PROMPT.fullmatch(line)) for line in self.text.splitlines()]
-        assert all(match for _, match in lines), f"{self}: each line begins with '$ ' or '# '"
-        return [match.group(1) for _, match in lines if match]
+        return [command for command, _ in self.session]
 
     def __str__(self) -> str:
         return f"{self.document.name}:{self.line}"
+
+
+def is_shown_by(shown: str, printed: str) -> bool:
+    """Return True if `shown` is a true sample of `printed`. A line `...` stands for any number of lines."""
+
+    def lines(text: str) -> list[str]:
+        return [" ".join(VARYING.sub("#", line).split()) for line in text.splitlines() if line.strip()]
+
+    pattern = "".join(r"(?:.*\n)*?" if line == "..." else re.escape(f"{line}\n") for line in lines(shown))
+    return re.fullmatch(pattern, "".join(f"{line}\n" for line in lines(printed))) is not None
+
+
+def rewrite(block: Block, session: list[tuple[str, str]]) -> None:
+    """Put other output into a block. Rewrite the blocks of a page from the last to the first, as lines move."""
+    prompts = [line for line in block.text.splitlines() if PROMPT.fullmatch(line)]
+    body = [
+        line.rstrip()
+        for prompt, (_, output) in zip(prompts, session, strict=True)
+        for line in (prompt, *output.splitlines())
+    ]
+    lines = block.document.read_text().splitlines()
+    lines[block.line : block.line + len(block.text.splitlines())] = body
+    block.document.write_text("\n".join(lines) + "\n")
 
 
 def blocks(document: Path) -> Iterator[Block]:
@@ -49,9 +89,10 @@ def blocks(document: Path) -> Iterator[Block]:
             at += 1
             continue
         end = next(i for i in range(at + 1, len(lines)) if lines[i].strip() == "```")
-        above = NOT_RUN.fullmatch(lines[at - 1]) if at else None
+        above = COMMENT.fullmatch(lines[at - 1]) if at else None
+        comment = {above[1]: above[2]} if above else {}
         text = "\n".join(lines[at + 1 : end])
-        yield Block(document, at + 1, opened.group(2), text, above.group(1) if above else "")
+        yield Block(document, at + 1, opened[2], text, comment.get("not run", ""), comment.get("file", ""))
         at = end + 1
 
 

@@ -1,4 +1,4 @@
-<!-- A Galera cluster of three MariaDB servers, all of which take writes, and an address on one of them: docs/databases.md.
+<!-- A Galera cluster of three MariaDB servers, all of which take writes, and an address on one of them: docs/howto/databases.md.
      Load it into a running cluster:  cibadmin -M -c -x galera.xml -->
 <configuration>
   <resources>

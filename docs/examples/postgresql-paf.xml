@@ -1,5 +1,5 @@
 <!-- A replicated PostgreSQL 15 on three nodes by PAF (ocf:heartbeat:pgsqlms), and an address that follows the primary:
-     docs/databases.md. Load it into a running cluster:  cibadmin -M -c -x postgresql-paf.xml -->
+     docs/howto/databases.md. Load it into a running cluster:  cibadmin -M -c -x postgresql-paf.xml -->
 <configuration>
   <resources>
     <clone id="postgresql-clone">

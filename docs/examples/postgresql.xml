@@ -1,5 +1,5 @@
 <!-- A replicated PostgreSQL 15 on three nodes by ocf:heartbeat:pgsql, an address for its clients and one for its
-     standbys: docs/databases.md. Load it into a running cluster:  cibadmin -M -c -x postgresql.xml -->
+     standbys: docs/howto/databases.md. Load it into a running cluster:  cibadmin -M -c -x postgresql.xml -->
 <configuration>
   <resources>
     <clone id="postgresql-clone">

@@ -1,4 +1,4 @@
-<!-- A replicated Redis on three nodes, and an address that follows the one that takes writes: docs/databases.md.
+<!-- A replicated Redis on three nodes, and an address that follows the one that takes writes: docs/howto/databases.md.
      Load it into a running cluster:  cibadmin -M -c -x redis.xml -->
 <configuration>
   <resources>

@@ -1,4 +1,4 @@
-<!-- Three virtual machines that migrate live between nodes: docs/virtual-machines.md.
+<!-- Three virtual machines that migrate live between nodes: docs/howto/virtual-machines.md.
      Load it into a running cluster:  cibadmin -M -c -x virtual-machines.xml -->
 <configuration>
   <crm_config>

@@ -13,11 +13,11 @@ from ha.heartbeat.model.tie_breaker import TieBreakerConfig
 
 _REMEDIES = {
     "lease": "mount a share that has hard links, let hacluster write there, then once: touch {target}/tie-breaker",
-    "http": "the server must allow GET and conditional PUT on the object and on OBJECT.trial-* (docs/ha.cf.md)",
+    "http": "the server must allow GET and conditional PUT on the object and on OBJECT.trial-*",
     "s3": "check the bucket, the region, the clock and the credentials, which hacluster must be able to read; "
-    "they must allow the object and OBJECT.trial-* (docs/ha.cf.md)",
+    "they must allow the object and OBJECT.trial-* (docs/reference/ha.cf.md)",
     "etcd": "check the endpoints, the certificates and the credentials, which hacluster must be able to read; "
-    "they must allow the key as a prefix (docs/ha.cf.md)",
+    "they must allow the key as a prefix (docs/reference/ha.cf.md)",
 }
 
 
@@ -41,7 +41,7 @@ def remedy(proof: Proof, config: TieBreakerConfig, path: Path) -> str:
     """Return what an operator should do about the proof's trouble. `path` is that of the stored proof."""
     if proof.verdict != "unsafe":
         return _REMEDIES[config.kind].format(target=config.target)
-    advice = "use a server with atomic conditional writes, such as etcd (docs/ha.cf.md)"
+    advice = "use a server with atomic conditional writes, such as etcd (docs/reference/ha.cf.md)"
     if config.kind == "etcd":
         advice = "list only members of one etcd cluster"
     return f"{advice}; after a repair at the same address, run on each node: rm -f {path}"

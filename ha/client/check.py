@@ -117,7 +117,7 @@ def _other_managers(root: Root) -> Iterator[Finding]:
             names.add(process.read_text().strip())
     if PACEMAKER in names:
         yield Finding("warning", "Pacemaker runs on this machine: two cluster managers must never look after the same "
-                      "services", "docs/pacemaker.md tells how to go from one to the other")  # fmt: skip
+                      "services", "docs/howto/from-pacemaker.md tells how to go from one to the other")  # fmt: skip
 
 
 def _workers_are_kept_out(root: Root) -> Iterator[Finding]:

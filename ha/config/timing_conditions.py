@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The conditions between deadlines under which nobody acts too early; docs/timing.md derives each of them.
+"""The conditions between deadlines under which nobody acts too early; docs/internals/timing.md derives each of them.
 
 A breach is an error where it may cost a second copy of a resource, or a healthy node; else a warning.
 """
@@ -16,7 +16,7 @@ from ha.crm.model.takeover import HUNG_WORKER_MS, SKEW_DEADTIMES
 
 BACK_MS = 150
 """From the death of heartbeat or rmd to the first word of the next heartbeat worker, on a machine with four busy
-processes per core: 64 to 115 ms were measured, and 139 when a core was dumped (docs/qualification.md)."""
+processes per core: 64 to 115 ms were measured, and 139 when a core was dumped (docs/benchmarks.md)."""
 
 PAIR_BACK_MS = 500
 """From the kill of a frozen half of the root pair until the watchdog is petted again, also by a fresh interpreter
@@ -81,7 +81,7 @@ class Breach(Struct, frozen=True):
 
 
 def breaches(timing: Timing) -> Iterator[Breach]:
-    """In the order of docs/timing.md."""
+    """In the order of docs/internals/timing.md."""
     yield from _silence(timing)
     yield from _grace(timing)
     yield from _watchdog(timing)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How a message for other nodes is handed to the ground, by the shell and by the simulator alike (docs/ground.md)."""
+"""How the shell and the simulator pass a message to the cluster layer (docs/internals/cluster-layer.md)."""
 
 from __future__ import annotations
 

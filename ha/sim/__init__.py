@@ -6,7 +6,7 @@ node         one machine: power, clock, disk, shared memory, processes, what its
 process      one run of one worker: what the shell is in production
 agenda, clock, disk, links, network, agents, power, supervision, programs      the twins
 stack        the production cores, and the twins of their io adapters
-rings        a second ground in the place of heartbeat and ccm, with the same cores above it (docs/ground.md)
+rings        a second cluster layer, with the same cores above it (docs/internals/cluster-layer.md)
 promises     the checkers of P1 to P4
 constraints  those of what is configured: orders and colocations
 cluster      an operator's hands: power off, cut, freeze, configure, wait until idle

@@ -177,7 +177,7 @@ class Scenario:
             if match:
                 self._guarded(act, match, command)
                 return
-        raise ScenarioError(f"{command[0]!r} is no command; see docs/simulator.md")
+        raise ScenarioError(f"{command[0]!r} is no command; see docs/internals/simulator.md")
 
     def _guarded(self, act: Act, match: re.Match[str], command: list[str]) -> None:
         try:

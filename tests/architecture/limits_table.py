@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`python -m tests.architecture.limits_table`: writes docs/limits.md, with the values that the program has."""
+"""`python -m tests.architecture.limits_table` writes docs/reference/limits.md from the constants."""
 
 from __future__ import annotations
 
 from importlib import import_module
 from pathlib import Path
 
-DOCUMENT = Path(__file__).resolve().parents[2] / "docs" / "limits.md"
+DOCUMENT = Path(__file__).resolve().parents[2] / "docs" / "reference" / "limits.md"
 HEAD = """# Limits
 
 How much is taken of what comes from outside, and what happens beyond. None of them can be configured. Each stands as a

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""docs/ground.md is what another ground would be built from: it names all that the modules above use of this one."""
+"""docs/internals/cluster-layer.md names every message of the cluster layer that the modules above it use."""
 
 from __future__ import annotations
 
@@ -22,7 +22,12 @@ CARRIERS = {"Transmit", "Multicast", "Deliver"}
 
 def documented() -> set[str]:
     """The words in `code` of the interface's table."""
-    section = (HOUSE / "docs" / "ground.md").read_text(encoding="utf-8").split("## The interface")[1].split("\n## ")[0]
+    section = (
+        (HOUSE / "docs" / "internals" / "cluster-layer.md")
+        .read_text(encoding="utf-8")
+        .split("## The interface")[1]
+        .split("\n## ")[0]
+    )
     table = "\n".join(line for line in section.splitlines() if line.startswith("|"))
     return {word for code in re.findall(r"`([^`]+)`", table) for word in re.findall(r"\w+", code)}
 
@@ -47,7 +52,7 @@ def test_the_page_names_every_message_that_is_used_above_the_ground_or_by_the_se
     used = {name for path in paths for name in messages_used(path.read_text(encoding="utf-8"))}
     if module not in ABOVE:
         used -= CARRIERS
-    assert used - documented() == set(), "add it to the table of docs/ground.md, or do without"
+    assert used - documented() == set(), "add it to the table of docs/internals/cluster-layer.md, or do without"
 
 
 @pytest.mark.parametrize("source", ["from ha.ccm.msg import Flush as F", "from ha.ccm import msg", "import ha.ccm.msg"])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""docs/limits.md says what the program does."""
+"""docs/reference/limits.md says what the program does."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The database servers that tests.real.replicated strikes, each set up as docs/databases.md says."""
+"""The database servers that tests.real.replicated strikes, each set up as docs/howto/databases.md says."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ PATIENCE_S = 180
 
 def shown(kind: str, page: str = "databases.md") -> str:
     """What a page of docs has an operator write."""
-    there = blocks(REPOSITORY / "docs" / page)
+    there = blocks(REPOSITORY / "docs" / "howto" / page)
     return textwrap.dedent(next(block.text for block in there if block.kind == kind)) + "\n"
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Debian's OCF agents, as they are, in a cluster: started, monitored, broken, moved and stopped.
 
-    python -m tests.real.debian_agents [--only NAME ...] [--table docs/agents.md]
+    python -m tests.real.debian_agents [--only NAME ...] [--table docs/reference/agents.md]
 
 As root. Two nodes of a playground, in namespaces of their own (network, mounts, processes), with one CIB that holds
 every agent for which `agent_recipes` says how; each step is done to all of them at once, and what came of it is read
@@ -224,7 +224,7 @@ def clean(text: str) -> str:
 def document(text: str, whole: int, total: int) -> str:
     return f"""# Debian's agents
 
-Written by `python -m tests.real.debian_agents --table docs/agents.md` (as root): of {total} OCF agents of Debian's
+Written by `python -m tests.real.debian_agents --table FILE` (as root): of {total} OCF agents of Debian's
 resource-agents and pacemaker-resource-agents, {whole} went through the whole cycle on two nodes, unmodified: start,
 recurring monitor, failure (its process killed, its mount or address taken away) with recovery, move to the other node,
 stop. "runs" is yes, or the steps that were passed. The others tell themselves what they lack on that machine.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A replicated database on three lab hosts, as docs/databases.md sets it up, and a client that writes all the time.
+"""The replicated databases of docs/howto/databases.md on three lab hosts, and a client that keeps writing.
 
     python -m tests.real.replicated pgsql|paf|mariadb|galera|redis [FAULT ...]
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A cluster's whole life in the hands of crmsh as Debian ships it, unmodified: `crm` finds our tools by PATH.
 
-Sub-commands that cannot work, and why, are in docs/clients.md.
+Sub-commands that cannot work, and why, are in docs/reference/clients.md.
 """
 
 from __future__ import annotations
@@ -272,7 +272,7 @@ def everything_is_replaced_and_deleted(crm: Crm) -> None:
     for resource in "abcd":
         host.await_places(resource)
     crm.running.settle()
-    # crmsh, which takes the whole away before it loads, loses its way where there is a template (docs/clients.md).
+    # crmsh deletes everything before it loads, and fails at that where there is a template.
     crm("configure delete away both d tpl")
     saved = host.folder / "all.crm"
     crm(f"configure save {saved}")

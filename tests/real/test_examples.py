@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Every example of README.md and docs/*.md is executed as it stands there, on a playground, or says why not."""
+"""The examples of each page run in order on a playground, and print what the page shows.
+
+Output is compared where the page shows some. HA_UPDATE_GOLDEN=1 writes output that differs into the page.
+"""
 
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -13,50 +15,68 @@ from pathlib import Path
 
 import pytest
 
-from tests.documents import REPOSITORY, Block, all_blocks
-from tests.real import cluster
-from tests.real.cluster import TestCluster
+from tests.documents import DOCUMENTS, REPOSITORY, Block, blocks, is_shown_by, rewrite
 
 pytestmark = pytest.mark.real
 
-RUN = [block for block in all_blocks() if block.kind == "console" and not block.reason]
-OWN = [block for block in RUN if any("playground up" in command for command in block.commands)]
-"""These bring their own cluster."""
+
+def is_run(block: Block) -> bool:
+    return block.kind == "console" and not block.reason
 
 
-def execute(block: Block, environment: dict[str, str]) -> None:
-    script = "set -e\n" + "\n".join(block.commands).replace("/tmp/incident", environment["EXAMPLES"] + "/incident")
-    done = subprocess.run(["bash", "-c", script], cwd=REPOSITORY, text=True, capture_output=True, timeout=180,
-                          check=False, env=environment)  # fmt: skip
-    assert done.returncode == 0 and "Traceback" not in done.stderr, f"{block}\n{script}\n{done.stdout}\n{done.stderr}"
+PAGES = [page for page in DOCUMENTS if any(map(is_run, blocks(page)))]
 
 
 @pytest.fixture
-def environment() -> Iterator[dict[str, str]]:
-    with tempfile.TemporaryDirectory(prefix="ha-", dir="/tmp") as folder:
-        path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
-        found = {**os.environ, "PATH": path, "HA_PLAYGROUND": f"{folder}/p", "EXAMPLES": folder}
-        yield found
-        subprocess.run(["ha", "playground", "down"], env=found, capture_output=True, check=False, timeout=60)
+def folder() -> Iterator[Path]:
+    with tempfile.TemporaryDirectory(prefix="ha-", dir="/tmp") as name:
+        (Path(name) / "docs").symlink_to(REPOSITORY / "docs")
+        yield Path(name)
+        run("ha playground down", Path(name))
 
 
-@pytest.fixture(scope="module")
-def running() -> Iterator[TestCluster]:
-    with cluster.running(3) as made:
-        made.settle()
-        yield made
+def run(command: str, folder: Path, root: str = "") -> subprocess.CompletedProcess[str]:
+    path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+    environment = {**os.environ, "PATH": path, "HA_PLAYGROUND": f"{folder}/p", "COLUMNS": "110"}
+    return subprocess.run(
+        ["bash", "-ec", command], cwd=folder, env=environment | ({"HA_ROOT": root} if root else {}), text=True,
+        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=180, check=False,
+    )  # fmt: skip
 
 
-@pytest.mark.parametrize("block", OWN, ids=str)
-def test_an_example_with_a_cluster_of_its_own(block: Block, environment: dict[str, str]) -> None:
-    execute(block, environment)
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(REPOSITORY)))
+def test_the_examples_of_a_page_print_what_it_shows(page: Path, folder: Path) -> None:
+    root = ""
+    if not any("playground up" in block.text for block in blocks(page) if is_run(block)):
+        started = run("ha playground up --nodes 3", folder)
+        assert started.returncode == 0, started.stdout
+        root = f"{folder}/p/n1"
+    outdated = []
+    for block in blocks(page):
+        if block.file:
+            (folder / block.file).write_text(f"{block.text}\n")
+        elif is_run(block):
+            session = [(command, true_output(block, command, shown, folder, root)) for command, shown in block.session]
+            if session != block.session:
+                outdated.append((block, session))
+    if os.environ.get("HA_UPDATE_GOLDEN"):
+        for block, session in reversed(outdated):
+            rewrite(block, session)
+    else:
+        assert not outdated, "\n".join(f"{block}: $ {each[0]}\n{each[1]}" for block, all_ in outdated for each in all_)
 
 
-@pytest.mark.parametrize("block", [block for block in RUN if block not in OWN], ids=str)
-def test_an_example_on_a_node(block: Block, running: TestCluster, environment: dict[str, str]) -> None:
-    execute(block, {**environment, "HA_ROOT": running.layout.root(running.layout.nodes[0]).prefix})
+def true_output(block: Block, command: str, shown: str, folder: Path, root: str) -> str:
+    """Run the command. Return `shown` if that is empty or true, else what the command printed."""
+    done = run(command, folder, root)
+    assert done.returncode == 0 and "Traceback" not in done.stdout, f"{block}: {command}\n{done.stdout}"
+    printed = done.stdout.replace(f"{folder}/p", "PLAYGROUND")
+    return shown if not shown or is_shown_by(shown, printed) else printed
 
 
-def test_there_are_examples() -> None:
-    assert OWN and len(RUN) > len(OWN)
-    assert shutil.which("bash"), "the examples are for a shell"
+def test_a_sample_must_agree_in_all_but_what_varies() -> None:
+    printed = "DC n2, with quorum\n  web   n1\ndone after 0.4 s\n"
+    assert is_shown_by("DC n1, with quorum\n...\ndone after 12.0 s\n", printed)
+    assert not is_shown_by("...\n  web   n3\n...\n", printed)
+    assert not is_shown_by("DC n2, with quorum\n", printed)
+    assert REPOSITORY / "README.md" in PAGES

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""docs/pacemaker.md by its word: three nodes of Pacemaker on Corosync are moved to this program, and back. In between
+"""Follows docs/howto/from-pacemaker.md: three nodes of Pacemaker move to Heartbeat, and back. In between
 all nodes are stopped and started in maintenance mode.
 
 What an operator types is run as it stands. Stand-ins have `make install` (links to this tree's commands: hosts of the
@@ -19,7 +19,7 @@ from tests.documents import REPOSITORY, steps
 from tests.real.legacy_lab import why_no_lab
 from tests.real.waiting import wait_for
 
-PAGE = REPOSITORY / "docs" / "pacemaker.md"
+PAGE = REPOSITORY / "docs" / "howto" / "from-pacemaker.md"
 WHY_NOT = why_no_lab() or (
     "" if shutil.which("pacemakerd", path="/usr/sbin") else "Debian's pacemaker is not installed"
 )

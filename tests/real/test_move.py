@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""docs/migration.md by its word: a cluster of Heartbeat 3.0.6 is moved to this program one node at a time, and back."""
+"""Follows docs/howto/from-heartbeat.md: a cluster of Heartbeat 3.0.6 moves over one node at a time, and back."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ HOSTS = {"alpha": ALPHA, "beta": BETA}
 
 def follow(move: Move, section: str) -> None:
     """Type what stands below that heading, on the nodes that it names."""
-    typed = list(steps(REPOSITORY / "docs" / "migration.md", section))
+    typed = list(steps(REPOSITORY / "docs" / "howto" / "from-heartbeat.md", section))
     assert typed
     for node, command in typed:
         move.type(HOSTS[node], command)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A cluster's whole life in the hands of pcs as Debian ships it, unmodified: our tools lie where it looks for them.
 
-Sub-commands that cannot work, and why, are in docs/clients.md.
+Sub-commands that cannot work, and why, are in docs/reference/clients.md.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Databases with replication, set up as docs/databases.md says: what a client was acknowledged outlives the server's
+"""The databases of docs/howto/databases.md: what a client was acknowledged outlives the server's
 death and its host's loss of power, and the host comes back as a replica."""
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The real sbd daemon resets a frozen node before its service starts elsewhere (docs/sbd.md).
+"""The real sbd daemon resets a frozen node before its service starts elsewhere (docs/howto/sbd.md).
 
 n3 is a QEMU guest, the only place where the daemon may run. n1 and n2 run on this host and only write to the disk.
 """

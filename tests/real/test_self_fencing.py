@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A node that is cut off is reset by its own kernel's watchdog before its peers start what it ran (docs/timing.md, 4).
+"""A partitioned node is reset by its watchdog before its peers start what it ran (docs/internals/timing.md).
 
 n1 and n2 are a playground's nodes on this host; n3 is a machine of its own in QEMU, behind the same switch.
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Virtual machines with live migration, set up as docs/virtual-machines.md says: whatever of the cluster dies while one
+"""The virtual machines of docs/howto/virtual-machines.md: whatever of the cluster dies while one
 migrates, it lives on, and when its host loses its power it is started elsewhere, once."""
 
 from __future__ import annotations

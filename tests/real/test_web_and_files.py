@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Two nodes with a web and a file server, set up as docs/web-and-files.md says: what an operator is told when a service
+"""The web and file server of docs/howto/web-and-files.md: what an operator is told when a service
 cannot start leads him out, a cut network costs one node, and one that never comes back is not waited for for ever."""
 
 from __future__ import annotations

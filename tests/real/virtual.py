@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Virtual machines that migrate live between three lab hosts, as docs/virtual-machines.md sets them up.
+"""Virtual machines that migrate live between three lab hosts, as docs/howto/virtual-machines.md sets them up.
 
     python -m tests.real.virtual [FAULT ...]
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A web and a file server on two lab hosts, as docs/web-and-files.md sets them up with crmsh.
+"""A web and a file server on two lab hosts, as docs/howto/web-and-files.md sets them up with crmsh.
 
     python -m tests.real.web_and_files [FAULT ...]
 

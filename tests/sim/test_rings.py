@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The production cores above ccm keep their promises on the second ground, too (docs/ground.md)."""
+"""The production cores above ccm keep their promises on the second ground, too (docs/internals/cluster-layer.md)."""
 
 from __future__ import annotations
 

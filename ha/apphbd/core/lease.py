@@ -7,7 +7,7 @@
      or released)
 
 A lease that has ended may still be renewed: then the node has stopped what it ran, or has found its quorum again,
-before the watchdog ran down. docs/timing.md says what peers may conclude, and when.
+before the watchdog ran down. docs/internals/timing.md says what peers may conclude, and when.
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@ So whatever one survivor has delivered is stable, and all have it, or came with 
 nothing was under way, a change of view takes not one message more for this.
 
 Nothing here is durable. A ccm that starts anew goes on with what is not stable, and so may deliver twice or leave out;
-its modules see their link to it break and transfer their state. docs/ground.md has the whole contract.
+its modules see their link to it break and transfer their state. docs/internals/cluster-layer.md has the whole contract.
 
 Source: the flush protocol of Isis (Birman, Schiper and Stephenson 1991); "virtual synchrony" and "same view delivery"
 as defined by Chockler, Keidar and Vitenberg, "Group communication specifications", 2001.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How large and how deep a CIB may be. docs/limits.md is generated from these constants."""
+"""How large and how deep a CIB may be. docs/reference/limits.md is generated from these constants."""
 
 from __future__ import annotations
 

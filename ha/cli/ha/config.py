@@ -25,7 +25,7 @@ config.add_command(convert)
 def check(prefix: str | None) -> None:
     """Check the node's files and the CIB, and whether their deadlines go together; exit status 78 if there are errors.
 
-    docs/timing.md says why the deadlines have to.
+    docs/internals/timing.md says why the deadlines have to.
     """
     root = Root.choose(prefix)
     findings = list(examine(root))

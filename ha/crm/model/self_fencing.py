@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How long peers have to wait for a node's watchdog; docs/timing.md derives it."""
+"""How long peers have to wait for a node's watchdog; docs/internals/timing.md derives it."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How much later than its peers a node that is cut off may know of it; docs/timing.md."""
+"""How much later than its peers a node that is cut off may know of it; docs/internals/timing.md."""
 
 from __future__ import annotations
 

@@ -8,7 +8,8 @@
                 if its machine says that its port is closed); or deadtime is over, whatever others say
 
 So one observer with a bad link, or one that is busy itself, cuts nobody out before deadtime, and never is anybody given
-less than the least deadtime, in which a heartbeat worker that died or hung is heard again (docs/timing.md). That holds
+less than the least deadtime, in which a heartbeat worker that died or hung is heard again
+(docs/internals/timing.md). That holds
 for a closed port too: a worker that is being replaced has one, and anybody can forge the ICMP that tells of it.
 
 Prior art: suspicion before death, and fewer confirmations for a longer wait, as in SWIM (Das et al. 2002) and

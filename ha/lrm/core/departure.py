@@ -36,7 +36,7 @@ from ha.rmd.msg import ResourcesStopped
 RMD = Local("rmd")
 
 ORDER_TIMER, ORDER_WAIT_MS = "stop order", 1_500
-"""Until the CIB is read: what the grace allows for a worker that hangs (docs/timing.md)."""
+"""Until the CIB is read: what the grace allows for a worker that hangs (docs/internals/timing.md)."""
 
 REFUSAL = "this node leaves the cluster: its resources are being stopped"
 

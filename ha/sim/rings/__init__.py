@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A second ground, in the manner of corosync's closed process groups and votequorum: docs/ground.md and no more.
+"""A second cluster layer in the manner of corosync. It implements docs/internals/cluster-layer.md and no more.
 
 sight        who runs, in which life, and who reaches whom: read from the world, not found out by packets
 membership   rings of nodes that all reach each other: their views, quorum and multicasts

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The two workers that the modules link to. They may be killed and frozen as any: only what is under way is lost.
 
-What a module says that docs/ground.md does not name is a broken invariant.
+What a module says that docs/internals/cluster-layer.md does not name is a broken invariant.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Fences by the target's own watchdog: nobody acts here, one waits until it must have acted (docs/timing.md).
+"""Fences by the target's own watchdog: nobody acts here, one waits until it must have acted (docs/internals/timing.md).
 
     a member ──told to reset itself──► lost ──its wait is over──► fenced
                                          │

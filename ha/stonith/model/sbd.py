@@ -50,5 +50,5 @@ def remedy(device: Device, where: str) -> str:
     disks = ";".join(disks_of(device)) or "DISK"
     return (
         f'on {where}, set SBD_DEVICE="{disks}", {REQUIRED_SETTINGS} in /etc/default/sbd, then run: '
-        "systemctl daemon-reload && systemctl restart heartbeat (docs/sbd.md)"
+        "systemctl daemon-reload && systemctl restart heartbeat (docs/howto/sbd.md)"
     )

@@ -191,7 +191,7 @@ def test_who_leaves_in_order_gives_it_back() -> None:
 
 @given(deadtime_ms=st.integers(50, 60_000), timeout_ms=st.integers(1_000, 600_000), tie_ms=st.integers(0, 60_000))
 def test_the_reset_comes_before_peers_may_start(deadtime_ms: int, timeout_ms: int, tie_ms: int) -> None:
-    """The course of docs/timing.md, at its worst: times after the last packet that peers have heard."""
+    """The course of docs/internals/timing.md, at its worst: times after the last packet that peers have heard."""
     missed = deadtime_ms
     knows = 2 * deadtime_ms + tie_ms + 1_500
     reset = knows + LEASE_MS + timeout_ms

@@ -260,7 +260,7 @@ def test_the_watchdog_that_apphbd_obeys_is_not_called_idle() -> None:
 
 
 def test_the_manual_knows_every_directive_and_whether_it_is_acted_on() -> None:
-    manual = (Path(__file__).parents[3] / "docs" / "ha.cf.md").read_text(encoding="utf-8")
+    manual = (Path(__file__).parents[3] / "docs" / "reference" / "ha.cf.md").read_text(encoding="utf-8")
     acted_on, not_acted_on = manual.split("# authkeys")[0].split("## What is understood")
     for name, directive in DIRECTIVES.items():
         as_word = rf"`{name}\b"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`python -m tests.unit.pe.options_table`: writes docs/options.md from the tables that shells are told, too."""
+"""`python -m tests.unit.pe.options_table` writes docs/reference/options.md from the option tables."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 from ha.cib.language.daemon_options import BASE, CONTROLLER
 from ha.cib.language.options import OPTIONS
 
-DOCUMENT = Path(__file__).resolve().parents[3] / "docs" / "options.md"
+DOCUMENT = Path(__file__).resolve().parents[3] / "docs" / "reference" / "options.md"
 HEAD = """# Cluster options
 
 What `crm_config` in the CIB may set: `crm_attribute --name OPTION --update VALUE`. A value that is not allowed counts
