@@ -11,7 +11,7 @@ HEAD = """# Limits
 
 How much is taken of what comes from outside, and what happens beyond. None of them can be configured. Each stands as a
 constant beside the code that it bounds; this page is made from those by `python -m tests.architecture.limits_table`.
-Who can reach each entrance: [threat-model.md](threat-model.md).
+Who can reach each entrance: [Security](security.md).
 """
 
 DROPPED, CLOSED, REFUSED = "the packet is dropped", "the connection is closed", "refused, with the reason"

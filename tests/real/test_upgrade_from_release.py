@@ -43,6 +43,7 @@ def installation(tmp_path):
         pytest.skip(f"commit {RELEASE} (release 0.1.0) is not in this copy's history")
     (tmp_path / "old").mkdir()
     subprocess.run(["tar", "-x", "-C", tmp_path / "old"], input=archive.stdout, check=True)
+    shutil.copytree(tmp_path / "old/ha/cli/playground", tmp_path / "old/ha/playground")  # where the hub is started from
     installation = Installation(tmp_path)
     installation.switch_to(tmp_path / "old")
     return installation
