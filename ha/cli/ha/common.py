@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The options and the conventions that all verbs of `ha` share."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Iterable
+from typing import Any
+
+import click
+import msgspec
+
+from ha.client.source.durations import DurationError, parse_duration
+from ha.root import Root
+
+DEFAULT_TIMEOUT = "5min"
+
+Command = Callable[..., Any]
+
+
+class Duration(click.ParamType):  # type: ignore[type-arg, unused-ignore]
+    """A length of time such as 30s or 5min, converted to seconds."""
+
+    name = "duration"
+
+    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> float:
+        try:
+            return parse_duration(str(value))
+        except DurationError as error:
+            self.fail(f"{value!r} is {error}", param, ctx)
+
+
+class Mode(msgspec.Struct, frozen=True):
+    """How a changing command was asked to run."""
+
+    dry_run: bool
+    wait: bool
+    timeout_s: float
+
+
+def root_option(command: Command) -> Command:
+    """Add --root. The command receives `root: Root`."""
+
+    @functools.wraps(command)
+    def with_root(*arguments: object, prefix: str | None, **options: object) -> object:
+        return command(*arguments, root=Root.choose(prefix), **options)
+
+    text = "The node's root directory (default: HA_ROOT, else this machine's own)."
+    return click.option("--root", "prefix", metavar="DIR", help=text)(with_root)
+
+
+def output_option(command: Command) -> Command:
+    """Add --output-as. The command receives `as_json: bool`."""
+    return click.option(
+        "--output-as", "as_json", type=click.Choice(["text", "json"]), default="text",
+        callback=lambda _context, _option, value: value == "json", help="Print text for people, or JSON for programs.",
+    )(command)  # fmt: skip
+
+
+def change_options(command: Command) -> Command:
+    """Add --dry-run, --no-wait and --timeout. The command receives `mode: Mode`."""
+
+    @functools.wraps(command)
+    def with_mode(*arguments: object, dry_run: bool, no_wait: bool, timeout: float, **options: object) -> object:
+        return command(*arguments, mode=Mode(dry_run, not no_wait, timeout), **options)
+
+    decorated: Command = with_mode
+    for option in (
+        click.option("--timeout", type=Duration(), default=DEFAULT_TIMEOUT, show_default=True,
+                     help="How long to wait for the outcome."),
+        click.option("--no-wait", is_flag=True, help="Do not wait for the outcome."),
+        click.option("--dry-run", is_flag=True, help="Print the plan and change nothing."),
+    ):  # fmt: skip
+        decorated = option(decorated)
+    return decorated
+
+
+def examples(*commands: str) -> str:
+    """Return a command's `epilog` that shows these command lines unwrapped."""
+    return "\n".join(("\b", "Examples:" if len(commands) > 1 else "Example:", *(f"  {each}" for each in commands)))
+
+
+def key_values(words: Iterable[str]) -> dict[str, str]:
+    """Parse KEY=VALUE arguments. Raises click.UsageError for another form or a repeated key."""
+    pairs: dict[str, str] = {}
+    for word in words:
+        key, equals, value = word.partition("=")
+        if not key or not equals:
+            raise click.UsageError(f"invalid argument {word!r}: expected KEY=VALUE")
+        if key in pairs:
+            raise click.UsageError(f"{key!r} is given twice")
+        pairs[key] = value
+    return pairs

@@ -1,0 +1,181 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Output of the `ha` command: lines, tables, progress and JSON.
+
+On a terminal, output has colour (unless NO_COLOR is set) and wraps at the terminal's width. In a pipe it is plain, and
+each line or row stays one line. Text is never markup, nothing is truncated, and control characters are escaped.
+
+rich is imported only for a terminal, so scripts do not pay for it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+import unicodedata
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, Literal, TextIO
+
+import msgspec
+
+from ha.escaping import printable
+
+if TYPE_CHECKING:
+    from rich.console import Console
+    from rich.text import Text
+
+Style = Literal["plain", "good", "warning", "bad", "dim", "bold"]
+_RICH_STYLES: dict[Style, str] = {
+    "plain": "", "good": "green", "warning": "yellow", "bad": "bold red", "dim": "dim", "bold": "bold",
+}  # fmt: skip
+_GAP = "  "
+_MIN_COLUMN_WIDTH = 8
+"""A table that would need narrower columns is printed as one block for each row."""
+
+
+class Styled(msgspec.Struct, frozen=True):
+    """Text with a meaning that a terminal shows as a colour."""
+
+    text: str
+    style: Style
+
+
+Part = str | Styled
+Cell = Part | Sequence[Part]
+
+
+def line(*parts: Part, indent: int = 0, hang: int = 2, err: bool = False) -> None:
+    """Print the parts as one line. Where a terminal wraps it, the following lines are indented by `hang` more."""
+    stream = sys.stderr if err else sys.stdout
+    if not stream.isatty():
+        print(" " * indent + _plain(parts), file=stream, flush=True)
+        return
+    from rich.text import Text
+
+    console, text = _console(stream), _rich_text(parts)
+    if indent + text.cell_len <= console.width:
+        pieces = [text]
+    else:
+        pieces = list(text.wrap(console, max(console.width - indent - hang, _MIN_COLUMN_WIDTH), overflow="fold"))
+    for number, piece in enumerate(pieces):
+        piece.rstrip()
+        console.print(Text(" " * (indent + (hang if number else 0))) + piece, soft_wrap=True)
+
+
+def heading(text: str) -> None:
+    """Print the title of a section."""
+    line(Styled(text, "bold"))
+
+
+def warn(text: str) -> None:
+    """Print a warning to standard error."""
+    line(Styled("warning: ", "warning"), text, err=True)
+
+
+def table(headers: Sequence[str], rows: Iterable[Sequence[Cell]], *, indent: int = 0) -> None:
+    """Print aligned columns. Empty `headers` print no header row.
+
+    On a terminal that is too narrow, the widest columns wrap.
+    """
+    cells = [list(row) for row in rows]
+    if headers:
+        cells.insert(0, [Styled(header, "bold") for header in headers])
+    if not cells:
+        return
+    texts = [[_plain(cell) for cell in row] for row in cells]
+    widths = [max(map(_width, column)) for column in zip(*texts, strict=True)]
+    if sys.stdout.isatty():
+        _table_on_terminal(cells, widths, indent, has_header=bool(headers))
+        return
+    padded = ((text + " " * (width - _width(text)) for text, width in zip(row, widths, strict=True)) for row in texts)
+    print("\n".join((" " * indent + _GAP.join(row)).rstrip() for row in padded), flush=True)
+
+
+def print_json(value: object) -> None:
+    """Print `value` as indented JSON. It may hold msgspec Structs, enums, sets and tuples."""
+    print(msgspec.json.format(msgspec.json.encode(value), indent=2).decode(), flush=True)
+
+
+@contextlib.contextmanager
+def progress(text: str) -> Iterator[Callable[[str], None]]:
+    """Show a spinner with `text` on standard error, if that is a terminal. Yields a function that replaces the text.
+
+    The spinner disappears at the end of the block. `line` may be called inside the block.
+    """
+    if not sys.stderr.isatty():
+        yield lambda _: None
+        return
+    from rich.live import Live
+    from rich.spinner import Spinner
+
+    spinner = Spinner("line", _rich_text(text))
+    with Live(spinner, console=_console(sys.stderr), transient=True, redirect_stdout=sys.stdout.isatty()):
+        yield lambda new_text: spinner.update(text=_rich_text(new_text))
+
+
+def _table_on_terminal(cells: list[list[Cell]], widths: list[int], indent: int, *, has_header: bool) -> None:
+    from rich.text import Text
+
+    console = _console(sys.stdout)
+    fitted = _fit(widths, console.width - indent - len(_GAP) * (len(widths) - 1))
+    if fitted is None:
+        labels = [f"{_plain(cell)}: " if has_header else "" for cell in cells[0]]
+        for row in cells[has_header:]:
+            for number, (label, cell) in enumerate(zip(labels, row, strict=True)):
+                if _plain(cell):
+                    line(Styled(label, "dim"), *_parts(cell), indent=indent + (2 if number else 0))
+        return
+    lines: list[Text] = []
+    for row in cells:
+        texts = zip(map(_rich_text, row), fitted, strict=True)
+        columns = [
+            [text] if text.cell_len <= width else list(text.wrap(console, width, overflow="fold"))
+            for text, width in texts
+        ]
+        for number in range(max(map(len, columns))):
+            whole = Text(" " * indent)
+            for pieces, width in zip(columns, fitted, strict=True):
+                piece = pieces[number] if number < len(pieces) else Text()
+                whole.append_text(piece).append(" " * (width - piece.cell_len) + _GAP)
+            whole.rstrip()
+            lines.append(whole)
+    console.print(*lines, sep="\n", soft_wrap=True)
+
+
+def _fit(widths: list[int], available: int) -> list[int] | None:
+    """Return the widths with the widest ones reduced to fit, or None if they would become unreadable."""
+    for limit in range(min(max(widths), max(available, _MIN_COLUMN_WIDTH)), 0, -1):
+        if limit < min(_MIN_COLUMN_WIDTH, max(widths)):
+            return None
+        if sum(fitted := [min(width, limit) for width in widths]) <= available:
+            return fitted
+    return widths
+
+
+def _console(stream: TextIO) -> Console:
+    from rich.console import Console
+
+    return Console(file=stream, markup=False, highlight=False, emoji=False)
+
+
+def _parts(cell: Cell) -> Sequence[Part]:
+    return (cell,) if isinstance(cell, str | Styled) else cell
+
+
+def _plain(cell: Cell) -> str:
+    return "".join(printable(part if isinstance(part, str) else part.text) for part in _parts(cell))
+
+
+def _rich_text(cell: Cell) -> Text:
+    from rich.text import Text
+
+    text = Text()
+    for part in _parts(cell):
+        text.append(_plain(part), "" if isinstance(part, str) else _RICH_STYLES[part.style])
+    return text
+
+
+def _width(text: str) -> int:
+    """Return the number of columns that the text takes: East Asian characters take two, combining marks none."""
+    if text.isascii():
+        return len(text)
+    return sum(0 if unicodedata.combining(c) else 2 if unicodedata.east_asian_width(c) in "WF" else 1 for c in text)
