@@ -26,6 +26,8 @@ from typing import Literal, Protocol, TypeAlias
 
 import msgspec
 
+from ha.log_events import LogEvent
+
 Instant: TypeAlias = int
 """Milliseconds of CLOCK_BOOTTIME. Deadlines and leases are reckoned in it and in nothing else."""
 
@@ -237,6 +239,8 @@ class Note(msgspec.Struct, frozen=True):
 
     level: Level
     text: str
+    event: LogEvent | None = None
+    """What programs read of this line; they never parse `text`."""
 
 
 Effect: TypeAlias = Send | Reply | Arm | Disarm | Persist | Keep | Execute | Fence | Tickle | Note

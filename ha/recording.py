@@ -150,9 +150,10 @@ def _object(values: list[Any], depth: int) -> Any:
     if not issubclass(kind, msgspec.Struct):
         raise RecordingError(f"{values[0]} is no Struct")
     names = kind.__struct_fields__
-    if len(items) != len(names):
+    # A recording of an earlier release lacks the fields that were added since; they have defaults.
+    if not len(names) - len(kind.__struct_defaults__) <= len(items) <= len(names):
         raise RecordingError(f"{values[0]} has {len(names)} fields, {len(items)} were recorded")
-    return kind(**dict(zip(names, items, strict=True)))
+    return kind(**dict(zip(names, items, strict=False)))
 
 
 _UNPACKERS = {

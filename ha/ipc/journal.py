@@ -8,9 +8,13 @@ import select
 import socket
 import time
 from collections import deque
+from typing import Any
+
+import msgspec
 
 from ha.ipc import codec
 from ha.ipc.limits import MAX_DATAGRAM_BYTES
+from ha.log_events import LogEvent, fields_of
 from ha.logd.msg import RECORDS_SOCKET, Record
 from ha.machine import Instant, Level
 from ha.root import Root
@@ -19,7 +23,13 @@ MAX_HELD_RECORDS = 2_000
 """Lines kept while logd is away or behind; the oldest are kept, later ones dropped and counted."""
 
 MAX_TEXT_CHARACTERS = 8_000
-assert MAX_TEXT_CHARACTERS * 4 < MAX_DATAGRAM_BYTES
+MAX_EVENT_BYTES = 16_000
+assert MAX_TEXT_CHARACTERS * 4 + MAX_EVENT_BYTES < MAX_DATAGRAM_BYTES
+
+
+def _within_limit(fields: dict[str, Any]) -> dict[str, Any] | None:
+    """Return None for an event that would not fit into a datagram; its sentence is still logged."""
+    return fields if len(msgspec.msgpack.encode(fields)) <= MAX_EVENT_BYTES else None
 
 
 class Journal:
@@ -34,7 +44,7 @@ class Journal:
         self._dropped = 0
         self._alone = "HA_LOG_STDERR" in os.environ
 
-    def write(self, level: Level, text: str, now: Instant) -> None:
+    def write(self, level: Level, text: str, now: Instant, event: LogEvent | None = None) -> None:
         record = Record(
             at_ms=time.time_ns() // 1_000_000,
             boot_ms=now,
@@ -44,6 +54,7 @@ class Journal:
             level=level,
             text=text[:MAX_TEXT_CHARACTERS],
             dropped=self._dropped,
+            event=None if event is None else _within_limit(fields_of(event)),
         )
         if self._alone and level != "debug":
             self._to_stderr(f"{self._node} {self._worker}: {level}: {record.text}\n")

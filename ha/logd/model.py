@@ -7,8 +7,9 @@ Sources: ha.cf(5) and logd.cf of Heartbeat 3.0.6 (logfile, debugfile, logfacilit
 
 from __future__ import annotations
 
+import json
 from datetime import UTC, datetime
-from typing import Literal, TypeAlias
+from typing import Any, Literal, TypeAlias
 
 import msgspec
 from msgspec.structs import replace
@@ -22,6 +23,12 @@ MAX_LINE_CHARACTERS = 8_192
 """A longer text is cut, and says so."""
 
 MAX_NAME_CHARACTERS = 64
+
+MAX_EVENT_CHARACTERS = 24_000
+"""A longer event is left out of its line."""
+
+EVENT_SEPARATOR = "\t"
+"""In the text format, precedes the event as JSON. Tabs in the sentence are escaped, so no text can forge an event."""
 
 Format: TypeAlias = Literal["text", "json"]
 Target: TypeAlias = Literal["log", "debug", "syslog"]
@@ -133,7 +140,20 @@ def text_line(record: Record) -> str:
     """One line, without its end: control characters are shown as escapes."""
     name = printable(record.module)[:MAX_NAME_CHARACTERS]
     node = printable(record.node)[:MAX_NAME_CHARACTERS]
-    return f"{stamp(record.at_ms)} {node} {name}[{record.pid}]: {record.level}: {shortened(printable(record.text))}"
+    line = f"{stamp(record.at_ms)} {node} {name}[{record.pid}]: {record.level}: {shortened(printable(record.text))}"
+    event = _event_json(record.event)
+    return line if event is None else f"{line}{EVENT_SEPARATOR}{event}"
+
+
+def _event_json(event: dict[str, Any] | None) -> str | None:
+    """Return the event as printable ASCII, or None if there is none or JSON cannot hold it within the limit."""
+    if event is None:
+        return None
+    try:
+        text = json.dumps(event, separators=(",", ":"), allow_nan=False)
+    except (TypeError, ValueError, RecursionError):
+        return None
+    return text if len(text) <= MAX_EVENT_CHARACTERS else None
 
 
 def json_line(record: Record) -> str:
@@ -146,6 +166,8 @@ def json_line(record: Record) -> str:
         "text": shortened(record.text),
         "boot_ms": record.boot_ms,
     }
+    if (event := _event_json(record.event)) is not None:
+        fields["event"] = msgspec.Raw(event)
     return msgspec.json.encode(fields).decode("utf-8")
 
 

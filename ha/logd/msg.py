@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import ha.machine
 from ha.machine import Level
 
@@ -29,6 +31,8 @@ class Record(Message, frozen=True, kw_only=True):
     level: Level
     text: str
     dropped: int = 0
+    event: dict[str, Any] | None = None
+    """From `ha.log_events.fields_of`. logd stores it unchecked, because the worker may be of a later release."""
 
 
 class SetLevel(Message, frozen=True, kw_only=True):

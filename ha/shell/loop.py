@@ -30,6 +30,7 @@ from ha.heartbeat.msg import Deliver
 from ha.ipc import codec, ground
 from ha.ipc.journal import Journal
 from ha.ipc.moderation import Moderation, Trouble
+from ha.log_events import LogEvent
 from ha.machine import (
     Arm,
     Client,
@@ -215,8 +216,8 @@ class Loop:
         self._call_serial += 1
         heapq.heappush(self._calls, (deadline, self._call_serial, call))
 
-    def note(self, level: Level, text: str) -> None:
-        self._journal.write(level, text, self.now())
+    def note(self, level: Level, text: str, event: LogEvent | None = None) -> None:
+        self._journal.write(level, text, self.now(), event)
 
     # For the switchboard ---------------------------------------------------------------------------------------------
 
@@ -411,8 +412,8 @@ class Loop:
                     adapter = self._by_request.get(type(request))
                     assert adapter is not None, f"{self.worker} has no adapter for {type(request).__name__}"
                     adapter.execute(operation, request)
-                case Note(level, text):
-                    self.note(level, text)
+                case Note(level, text, event):
+                    self.note(level, text, event)
                 case Tickle():
                     raise AssertionError("only apphbd tickles a watchdog")
                 case _:

@@ -75,7 +75,7 @@ def parse(raw: bytes) -> LogLine | None:
         if match is None:
             return None
         return LogLine(_unix_ms(match["time"]), printable(match["node"]), printable(match["module"]),
-                       int(match["pid"]), match["level"], printable(match["text"]))  # fmt: skip
+                       int(match["pid"]), match["level"], printable(match["text"].partition("\t")[0]))  # fmt: skip
     except (msgspec.DecodeError, ValueError, OverflowError):
         return None
 
