@@ -145,11 +145,20 @@ class GetNodes(Message, frozen=True, kw_only=True):
     """From a program: answer with Nodes."""
 
 
+class LongSilence(ha.machine.Message, frozen=True, kw_only=True, tag="heartbeat.LongSilence"):
+    """A silence of a live peer that came close to the deadtime, and ended `age_ms` ago."""
+
+    silent_ms: int
+    age_ms: int
+    deadtime_ms: int
+
+
 class NodeLine(ha.machine.Message, frozen=True, kw_only=True, tag="heartbeat.NodeLine"):
     node: str
     kind: Literal["normal", "ping"]
     state: NodeState
     links: dict[str, bool]
+    long_silence: LongSilence | None = None
 
 
 class Nodes(Message, frozen=True, kw_only=True):

@@ -16,14 +16,23 @@ from __future__ import annotations
 
 from collections import deque
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from ha.heartbeat.model import Times
+from ha.heartbeat.msg import LongSilence
 from ha.machine import Instant
 
 MAX_LATENESSES = 100
 FENCED_KEEPALIVES = 2
 """So long a node must be silent after its fencing was confirmed."""
+MAX_LONG_SILENCES = 32
+LONG_SILENCE_KEPT_MS = 3_600_000
+"""For how long a silence that came close to the deadtime is reported."""
+
+
+def is_close_to_deadtime(silent_ms: int, times: Times) -> bool:
+    """Return True if a silence used up at least half of the margin between keepalive and deadtime."""
+    return 2 * silent_ms >= times.keepalive_ms + times.deadtime_ms
 
 
 class Silence(Struct):
@@ -39,6 +48,31 @@ class Silence(Struct):
     """The longest silence so far between two packets."""
     fenced: bool = False
     """Its power was cut since it was last heard."""
+    restarted: bool = False
+    """Its heartbeat worker has restarted since it was last heard."""
+    long_silences: deque[tuple[Instant, int]] = field(default_factory=lambda: deque(maxlen=MAX_LONG_SILENCES))
+    """The latest silences that came close to the deadtime: when each ended, and its length in ms."""
+
+    def record(self, silent_ms: int, now: Instant, times: Times, *, is_alive: bool) -> None:
+        """Keep a silence that has just ended, if it came close to the deadtime.
+
+        The silence of a peer that was down or restarted says nothing about pauses of its host or of the network.
+        """
+        if is_alive and not self.restarted and is_close_to_deadtime(silent_ms, times):
+            self.long_silences.append((now, silent_ms))
+        self.restarted = False
+
+    def longest_recent(self, now: Instant, times: Times) -> LongSilence | None:
+        """Return the longest recent silence that is close to the present deadtime, which may have been raised."""
+        recent = [
+            (silent_ms, ended)
+            for ended, silent_ms in self.long_silences
+            if now - ended < LONG_SILENCE_KEPT_MS and is_close_to_deadtime(silent_ms, times)
+        ]
+        if not recent:
+            return None
+        silent_ms, ended = max(recent)
+        return LongSilence(silent_ms=silent_ms, age_ms=now - ended, deadtime_ms=times.deadtime_ms)
 
     def heard(self, now: Instant, times: Times, link: str) -> int:
         """Note a sign of life. Returns the silence that it ended, less what was our own absence."""
