@@ -11,6 +11,8 @@ from ha.ipc.plain import connect, plain
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from ha.cib.msg import Answer, Query, Version
     from ha.crm.msg import GetState, State
     from ha.ipc.client import Connection
@@ -26,8 +28,8 @@ BUSY_TIMEOUT_S = 60
 """How long a worker may be busy with one step on a large CIB."""
 
 
-def await_idle(root: Root, deadline: float) -> bool:
-    """Whether the DC became idle, with the CIB as it is now taken into account, before `deadline` (time.monotonic()).
+def await_idle(root: Root, deadline: float, while_busy: Callable[[], None] | None = None) -> bool:
+    """Return True once the DC is idle and has seen the present CIB, or False at `deadline` (time.monotonic()).
 
     What the cluster did until then is in this node's copy of the CIB. Raises NotConnected when the cluster does not run
     on this node.
@@ -42,6 +44,8 @@ def await_idle(root: Root, deadline: float) -> bool:
                     decided = _number(state.version)
                     if wanted <= decided <= _version_here(cib, timeout_ms):
                         return True
+            if while_busy is not None:
+                while_busy()
             time.sleep(EVERY_S)
     return False
 

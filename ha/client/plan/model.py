@@ -35,8 +35,13 @@ class Step(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_minor(self) -> bool:
-        """It looks, or tells, and changes nothing that runs."""
+        """The step does not change the state of a resource."""
         return self.is_probe or self.operation in {"monitor", "notify", "meta-data", "delete", "cancel"}
+
+    @property
+    def is_interruption(self) -> bool:
+        """The step interrupts a service."""
+        return self.operation in ("stop", "demote", "fence")
 
     def __str__(self) -> str:
         operation = "probe" if self.is_probe else self.operation
@@ -44,17 +49,47 @@ class Step(msgspec.Struct, frozen=True, kw_only=True):
         return f"{operation:<12} {self.resource:<24} {self.node}{every}".rstrip()
 
 
+class Difference(msgspec.Struct, frozen=True):
+    """One object of the configuration that a plan adds, changes or deletes."""
+
+    action: Literal["add", "change", "delete"]
+    kind: str
+    """For example "resource", "group", "option" or "location constraint"."""
+    name: str
+    details: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        return f"{self.action} {self.kind} {self.name}".rstrip()
+
+
 class Plan(msgspec.Struct, frozen=True, kw_only=True):
-    """`patch` is a v2 diff whose source is `revision` (admin_epoch.epoch.num_updates): it fits no other CIB."""
+    """A change of the configuration, and the actions that it causes."""
 
     format: Literal[1] = 1
     revision: str
+    """The version of the CIB that the plan was made for: admin_epoch.epoch.num_updates."""
     patch: str
+    """A v2 diff; empty if the configuration stays as it is."""
     summary: tuple[str, ...]
-    """One line for every resource or node that changes."""
+    """One line for every resource or node that changes its state."""
     steps: tuple[Step, ...]
     rests: bool
-    """Whether the cluster has nothing left to do after the last step; if not, only the first transitions are here."""
+    """The cluster is idle after the last step. If it is not, `steps` has only the first transitions."""
+    differences: tuple[Difference, ...] = ()
+    configuration: str = ""
+    """The digest of the configuration that the plan needs. Without one it needs exactly `revision`."""
+    made_at: int = 0
+    """Unix seconds."""
+
+    @property
+    def deletions(self) -> tuple[Difference, ...]:
+        """The objects that the plan deletes."""
+        return tuple(difference for difference in self.differences if difference.action == "delete")
+
+    @property
+    def interruptions(self) -> tuple[Step, ...]:
+        """The steps that stop or demote a resource, or fence a node."""
+        return tuple(step for step in self.steps if step.is_interruption)
 
     def save(self, path: Path) -> None:
         """Raises PlanError."""
@@ -71,4 +106,4 @@ def load(path: Path) -> Plan:
     except OSError as error:
         raise PlanError(Exit.NO_INPUT, f"{path} cannot be read: {error.strerror}") from error
     except (msgspec.DecodeError, ConfigError) as error:
-        raise PlanError(Exit.DATA_ERROR, f"{path} is no plan of 'ha plan --save': {error}") from error
+        raise PlanError(Exit.DATA_ERROR, f"{path} is not a plan of 'ha plan --save': {error}") from error

@@ -1,0 +1,61 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Plans and their differences as text."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ha.client.plan.model import Difference, Plan, Step
+
+MAX_LISTED = 40
+"""Longer lists are cut unless everything is asked for. Deletions and stops are always listed."""
+_SIGNS = {"add": "+", "change": "~", "delete": "-"}
+
+
+def describe(plan: Plan, *, everything: bool = False) -> Iterator[str]:
+    """Yield the lines that show a plan. `everything` includes probes and monitors, and cuts no list."""
+    if not plan.patch:
+        yield f"Nothing is changed in revision {plan.revision}."
+    else:
+        yield f"Planned for revision {plan.revision} of the CIB."
+    if plan.differences:
+        yield ""
+        yield from describe_differences(plan.differences, everything=everything)
+    if plan.summary and not plan.configuration:
+        yield ""
+        yield from (f"  {line}" for line in plan.summary)
+    yield ""
+    at_once = [step for step in plan.steps if step.transition == 1]
+    yield from _listed(at_once, "The cluster would do, in this order, or at the same time where it can:", everything)
+    if not at_once:
+        yield "The cluster would do nothing."
+    later = [step for step in plan.steps if step.transition > 1]
+    yield from _listed(later, "And when it looks again (an event, or cluster-recheck-interval):", everything)
+    if not plan.rests:
+        yield "The cluster would not become idle after this: see 'crm_simulate -SL' and 'ha explain'."
+
+
+def describe_differences(differences: Sequence[Difference], *, everything: bool = True) -> Iterator[str]:
+    """Yield one line for each object, marked +, ~ or -, and its details below it."""
+    shown = [each for at, each in enumerate(differences) if everything or at < MAX_LISTED or each.action == "delete"]
+    for difference in shown:
+        head = f"  {_SIGNS[difference.action]} {difference.kind} {difference.name}"
+        if difference.kind.endswith(("option", "default")):
+            yield f"{head}: {', '.join(difference.details)}"
+        else:
+            yield head
+            yield from (f"      {detail}" for detail in difference.details)
+    if left := len(differences) - len(shown):
+        yield f"  and {left} more additions and changes ('ha plan --all' lists them)"
+
+
+def _listed(steps: list[Step], title: str, everything: bool) -> Iterator[str]:
+    major = [step for step in steps if everything or not step.is_minor]
+    shown = [(n, step) for n, step in enumerate(major, 1) if everything or n <= MAX_LISTED or step.is_interruption]
+    if steps:
+        yield title
+    yield from (f"  {number:>3}. {step}" for number, step in shown)
+    if left := len(major) - len(shown):
+        yield f"       {left} more actions, none of them a stop"
+    if minor := len(steps) - len(major):
+        yield f"       {minor} probes, monitors and the like ('ha plan --all' lists them)"

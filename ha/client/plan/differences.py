@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The difference between two configurations in an operator's words: resources, constraints and options, not XML."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from lxml import etree
+from lxml.etree import _Element as Element
+
+from ha.cib.model.diff import same
+from ha.cib.model.document import attributes_of
+from ha.cib.model.edit import PASSING_ATTRIBUTES
+from ha.client.plan.model import Difference
+
+RESOURCE_KINDS = {
+    "primitive": "resource", "group": "group", "clone": "clone", "master": "clone", "bundle": "bundle",
+    "template": "template",
+}  # fmt: skip
+_KINDS = {
+    **RESOURCE_KINDS, "rsc_location": "location constraint", "rsc_colocation": "colocation constraint",
+    "rsc_order": "order constraint", "rsc_ticket": "ticket constraint", "fencing-level": "fencing level",
+    "acl_role": "ACL role", "acl_target": "ACL user", "acl_group": "ACL group",
+}  # fmt: skip
+_PAIR_SECTIONS = {"crm_config": "option", "rsc_defaults": "resource default", "op_defaults": "operation default"}
+_LABELS = {"instance_attributes": "", "meta_attributes": "meta", "operations": "", "attributes": ""}
+_WORDS = {"rsc": "resource", "with-rsc": "with", "with-rsc-role": "with-role", "rsc-role": "role"}
+_CONFIDENTIAL = re.compile(r"passw(or)?d$|secret|token|community$", re.IGNORECASE)
+
+
+class _Object(NamedTuple):
+    kind: str
+    name: str
+    element: Element
+
+
+def differences(before: Element, after: Element) -> tuple[Difference, ...]:
+    """Return what turns the configuration of one <cib> into that of another."""
+    found = list(_of_root(before, after))
+    old_sections, new_sections = _sections(before), _sections(after)
+    for tag in {**new_sections, **old_sections}:
+        old, new = old_sections.get(tag, etree.Element(tag)), new_sections.get(tag, etree.Element(tag))
+        if etree.tostring(old, with_tail=False) == etree.tostring(new, with_tail=False):
+            continue
+        described = list(_of_pairs(old, new) if tag in _PAIR_SECTIONS else _of_objects(old, new))
+        if not described and not same(old, new):
+            described = [Difference("change", "section", tag, ("only ids, comments or the order differ",))]
+        found += described
+    return tuple(found)
+
+
+def _sections(cib: Element) -> dict[str, Element]:
+    return {str(section.tag): section for section in cib.iterfind("configuration/*")}
+
+
+def _of_root(before: Element, after: Element) -> Iterator[Difference]:
+    old, new = ({k: v for k, v in attributes_of(cib).items() if k not in PASSING_ATTRIBUTES} for cib in (before, after))
+    if old != new:
+        yield Difference("change", "CIB", "attributes", tuple(_changed_settings(old, new)))
+
+
+def _of_pairs(old: Element, new: Element) -> Iterator[Difference]:
+    kind = _PAIR_SECTIONS[str(old.tag)]
+    was, now = (_numbered(pair for each in section for pair in _settings(each, "")) for section in (old, new))
+    for name in {**now, **was}:
+        if name not in was:
+            yield Difference("add", kind, name, (_shown(name, now[name]),))
+        elif name not in now:
+            yield Difference("delete", kind, name, (f"was {_shown(name, was[name])}",))
+        elif was[name] != now[name]:
+            yield Difference("change", kind, name, (f"{_shown(name, was[name])} -> {_shown(name, now[name])}",))
+
+
+def _of_objects(old: Element, new: Element) -> Iterator[Difference]:
+    was, now = ({(each.element.tag, each.name): each for each in _objects(section)} for section in (old, new))
+    for key, (kind, name, element) in now.items():
+        if key not in was:
+            yield Difference("add", kind, name, tuple(_line(*pair) for pair in _settings_of(element).items()))
+        elif etree.tostring(was[key].element, with_tail=False) != etree.tostring(element, with_tail=False):
+            details = tuple(_changed_settings(_settings_of(was[key].element), _settings_of(element)))
+            if details:
+                yield Difference("change", kind, name, details)
+    yield from (Difference("delete", gone.kind, gone.name) for key, gone in was.items() if key not in now)
+
+
+def _objects(parent: Element) -> Iterator[_Object]:
+    """Yield the objects of a section, and the resources within resources."""
+    for element in parent.iterchildren(etree.Element):
+        tag = str(element.tag)
+        if parent.tag in RESOURCE_KINDS and tag not in RESOURCE_KINDS:
+            continue
+        is_device = tag == "primitive" and element.get("class") == "stonith"
+        kind = "fence device" if is_device else _KINDS.get(tag, tag)
+        yield _Object(kind, element.get("uname") or element.get("id", ""), element)
+        if tag in RESOURCE_KINDS:
+            yield from _objects(element)
+
+
+def _settings_of(element: Element) -> dict[str, str]:
+    """Return everything that an object says, by a label that does not depend on ids."""
+    pairs = list(_settings(element, ""))
+    if members := [child.get("id", "") for child in element if child.tag in RESOURCE_KINDS]:
+        pairs.insert(0, ("members", ", ".join(members)))
+    return _numbered(pairs)
+
+
+def _settings(element: Element, label: str) -> Iterator[tuple[str, str]]:
+    if not isinstance(element.tag, str):
+        return
+    own = attributes_of(element)
+    if element.tag == "nvpair" and "name" in own:
+        yield f"{label} {own['name']}".lstrip(), own.get("value", "")
+        return
+    if element.tag in ("resource_ref", "obj_ref", "role"):
+        yield label, own.get("id", "")
+    own.pop("id", None)
+    own.pop("uname", None)
+    if element.tag in ("primitive", "template") and "type" in own:
+        yield "agent", ":".join(own.pop(part) for part in ("class", "provider", "type") if part in own)
+    if element.tag == "op":
+        label = " ".join(own.pop(part) for part in ("name", "role") if part in own)
+        yield label, ", ".join(f"{name} {value}" for name, value in sorted(own.items()))
+    else:
+        yield from ((f"{label} {_WORDS.get(name, name)}".lstrip(), value) for name, value in own.items())
+    for child in element.iterchildren(etree.Element):
+        if child.tag not in RESOURCE_KINDS:
+            word = "" if child.tag == "nvpair" else _LABELS.get(str(child.tag), str(child.tag).replace("_", " "))
+            yield from _settings(child, f"{label} {word}".strip())
+
+
+def _numbered(pairs: Iterable[tuple[str, str]]) -> dict[str, str]:
+    """Return the pairs as a mapping, in which a repeated label gets a number."""
+    counts: dict[str, int] = {}
+    found = {}
+    for label, value in pairs:
+        count = counts[label] = counts.get(label, 0) + 1
+        found[label if count == 1 else f"{label} ({count})"] = value
+    return found
+
+
+def _changed_settings(old: dict[str, str], new: dict[str, str]) -> Iterator[str]:
+    for name in {**new, **old}:
+        if old.get(name) != new.get(name):
+            was, now = (_shown(name, side[name]) if name in side else "(not set)" for side in (old, new))
+            yield f"{name}: {was} -> {now}"
+
+
+def _line(name: str, value: str) -> str:
+    return f"{name}: {_shown(name, value)}"
+
+
+def _shown(name: str, value: str) -> str:
+    """Return a value for a terminal or a log, which are no place for passwords."""
+    if value == "lrm://":
+        return "(secret)"
+    return "(hidden)" if _CONFIDENTIAL.search(name.partition(" (")[0]) else value or '""'
