@@ -36,6 +36,8 @@ class InvalidValue(NamedTuple):
     name: str
     value: str
     expected: str
+    element: str = ""
+    """The id of that element, or the tag of a section."""
 
     def __str__(self) -> str:
         shown = self.value if len(self.value) <= MAX_SHOWN_CHARACTERS else self.value[:MAX_SHOWN_CHARACTERS] + "..."
@@ -52,7 +54,14 @@ def invalid_values(cib: Element) -> list[InvalidValue]:
     return list(dict.fromkeys(found))
 
 
-def _cluster_option_types() -> dict[str, ValueType]:
+def invalid_configuration_values(configuration: Element) -> list[InvalidValue]:
+    """Return the invalid values of a `<configuration>` element, in document order."""
+    checker = _Checker(configuration)
+    return list(dict.fromkeys(each for section in configuration.findall("*") for each in checker.check(section)))
+
+
+def cluster_option_types() -> dict[str, ValueType]:
+    """Return the type of each cluster option that is not free text, under each of its names."""
     found: dict[str, ValueType] = {}
     for option in OPTIONS.values():
         kind = types.one_of(*option.allows.words) if isinstance(option.allows, OneOf) else _BY_UNIT.get(option.unit)
@@ -80,7 +89,7 @@ class _Checker:
             place = f"{element.tag} {label}" if label else element.tag
             attribute_types = _attribute_types(element)
             for name, value in element.items():
-                yield from _check(place, name, value, attribute_types.get(name))
+                yield from _check(element, place, name, value, attribute_types.get(name))
             yield from self.check_sets(element, place)
 
     def check_sets(self, holder: Element, place: str) -> Iterator[InvalidValue]:
@@ -91,7 +100,7 @@ class _Checker:
             type_of = self._pair_types(holder, child.tag)
             for name, value in pairs(attribute_set, self._resolve):
                 if value.lower() != "#default":
-                    yield from _check(place, name, value, type_of(name))
+                    yield from _check(holder, place, name, value, type_of(name))
 
     def _pair_types(self, holder: Element, set_tag: str) -> Callable[[str], ValueType | None]:
         """Return the function that gives the type of a name in such a set, or None for free text."""
@@ -101,7 +110,7 @@ class _Checker:
             return self._node_attribute_type
         table: Mapping[str, ValueType] = {}
         if set_tag == "cluster_property_set":
-            table = _cluster_option_types()
+            table = cluster_option_types()
         elif set_tag == "instance_attributes":
             table = self._parameter_types(holder)
         elif holder.tag in ("op", "op_defaults"):
@@ -136,6 +145,6 @@ def _attribute_types(element: Element) -> Mapping[str, ValueType]:
     return {"score": types.SCORE, **types.XML_ATTRIBUTES.get(element.tag, {})}
 
 
-def _check(place: str, name: str, value: str, value_type: ValueType | None) -> Iterator[InvalidValue]:
+def _check(holder: Element, place: str, name: str, value: str, value_type: ValueType | None) -> Iterator[InvalidValue]:
     if value_type is not None and not value_type.accepts(value):
-        yield InvalidValue(place, name, value, value_type.expected)
+        yield InvalidValue(place, name, value, value_type.expected, holder.get("id") or holder.tag)

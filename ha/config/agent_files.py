@@ -1,0 +1,163 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The I/O adapter of the agent catalog: finds this node's agents and asks them for their metadata.
+
+It needs no running cluster. systemd units are found by their files, so it needs no D-Bus either.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from ha.config.agent_metadata import Agent, AgentError
+from ha.root import Root
+from ha.runner.places import AgentPlaces, agent_environment, find, list_agents, list_providers
+
+METADATA_TIMEOUT_S = 30
+MAX_SCRIPT_BYTES = 2_000_000
+UNIT_DIRECTORIES = (
+    "/etc/systemd/system", "/run/systemd/system", "/run/systemd/transient", "/run/systemd/generator.early",
+    "/run/systemd/generator", "/run/systemd/generator.late", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system",
+    "/lib/systemd/system",
+)  # fmt: skip
+
+
+class AgentFiles:
+    """The agents that are installed on the node with this root."""
+
+    def __init__(self, root: Root) -> None:
+        self._root = root
+        self._places = AgentPlaces.choose(root)
+
+    def installed(self, agent_class: str) -> list[Agent]:
+        """Return the installed agents of one class, sorted."""
+        from ha.stonith.io.plugins import list_external
+
+        places = self._places
+        match agent_class:
+            case "ocf":
+                providers = list_providers(places.ocf)
+                return [Agent("ocf", each, name) for each in providers for name in list_agents(places.ocf, each)]
+            case "stonith":
+                names = list_agents(places.fence, prefix="fence_") + list_external(self._root)
+            case "systemd":
+                names = self._units()
+            case "service":
+                names = sorted({*self._units(), *list_agents(places.lsb)})
+            case _:
+                names = list_agents(self._directories(agent_class))
+        return [Agent(agent_class, "", name) for name in names]
+
+    def has(self, agent: Agent) -> bool:
+        """Return True if the agent is installed."""
+        if self.path(agent) is not None:
+            return True
+        if agent.agent_class in ("systemd", "service"):
+            return self._has_unit(agent.type)
+        return agent.agent_class == "stonith" and self._has_plugin(agent.type)
+
+    def path(self, agent: Agent) -> Path | None:
+        """Return the agent's executable. None if it is missing, a systemd unit or a Linux-HA plug-in."""
+        return find(self._directories(agent.agent_class), agent.type, agent.provider)
+
+    def script(self, agent: Agent) -> str:
+        """Return the text of the agent's executable, or "" if it has none. Raises AgentError."""
+        path = self.path(agent)
+        if path is None:
+            return ""
+        try:
+            with path.open("rb") as stream:
+                return stream.read(MAX_SCRIPT_BYTES).decode(errors="replace")
+        except OSError as error:
+            raise AgentError(f"cannot read {path}: {error.strerror}") from error
+
+    def metadata_xml(self, agent: Agent) -> str:
+        """Return the agent's metadata; for classes without any, what lrmd generates. Raises AgentError."""
+        path = self.path(agent)
+        if path is not None and agent.agent_class == "ocf":
+            return self._output([str(path), "meta-data"])
+        if path is not None and agent.agent_class == "stonith":
+            return self._output([str(path)], stdin="action=metadata\n")
+        if not self.has(agent):
+            raise AgentError(f"agent {agent} is not installed on this node")
+        return self._generated_metadata(agent)
+
+    def _generated_metadata(self, agent: Agent) -> str:
+        from ha.lrm.model.metadata import heartbeat_metadata, lsb_metadata
+        from ha.lrm.model.units import unit_metadata
+
+        if agent.agent_class == "stonith":
+            return self._plugin_metadata(agent.type)
+        if agent.agent_class == "heartbeat":
+            return heartbeat_metadata(agent.type) + "\n"
+        if agent.agent_class == "systemd" or self.path(agent) is None:
+            return unit_metadata(agent.type) + "\n"
+        return lsb_metadata(agent.type, self.script(agent)) + "\n"
+
+    def _directories(self, agent_class: str) -> tuple[Path, ...]:
+        places = self._places
+        by_class = {
+            "ocf": places.ocf, "stonith": places.fence, "lsb": places.lsb, "service": places.lsb,
+            "heartbeat": places.heartbeat,
+        }  # fmt: skip
+        return by_class.get(agent_class, ())
+
+    def _output(self, command: Sequence[str], stdin: str = "", environment: Mapping[str, str] | None = None) -> str:
+        import subprocess
+
+        try:
+            done = subprocess.run(
+                command, input=stdin, env=environment or self._environment(), encoding="utf-8", errors="replace",
+                capture_output=True, timeout=METADATA_TIMEOUT_S, check=False,
+            )  # fmt: skip
+        except OSError as error:
+            raise AgentError(f"cannot run {command[0]}: {error.strerror}") from error
+        except subprocess.TimeoutExpired as error:
+            raise AgentError(f"{command[0]} printed no metadata within {METADATA_TIMEOUT_S} s") from error
+        if done.returncode:
+            last_line = "".join(f": {line}" for line in done.stderr.strip().splitlines()[-1:])
+            raise AgentError(f"{command[0]} printed no metadata (exit status {done.returncode}){last_line}")
+        return done.stdout
+
+    def _environment(self) -> dict[str, str]:
+        return {**agent_environment(self._root, self._root.node_name()), "OCF_ROOT": "/usr/lib/ocf"}
+
+    # systemd units ---------------------------------------------------------------------------------------------------
+
+    def _unit_directories(self) -> list[Path]:
+        return list(dict.fromkeys(path for each in UNIT_DIRECTORIES for path in (self._root.path(each), Path(each))))
+
+    def _units(self) -> list[str]:
+        from ha.lrm.model.units import LISTED_SUFFIXES, resource_name
+
+        names = {path.name for directory in self._unit_directories() for path in directory.glob("*.*")}
+        return sorted(resource_name(name) for name in names if name.endswith(LISTED_SUFFIXES))
+
+    def _has_unit(self, name: str) -> bool:
+        from ha.lrm.model.units import unit_name
+
+        try:
+            unit = unit_name(name)
+        except ValueError:
+            return False
+        template = re.sub(r"@.*\.", "@.", unit)
+        return any((each / file).exists() for each in self._unit_directories() for file in (unit, template))
+
+    # Linux-HA plug-ins -----------------------------------------------------------------------------------------------
+
+    def _has_plugin(self, name: str) -> bool:
+        from ha.stonith.io.plugins import find_plugin
+
+        plugin = find_plugin(self._root, name)
+        if plugin is None or plugin.external:
+            return plugin is not None
+        try:
+            return name in self._output([str(plugin.path), "-L"]).split()
+        except AgentError:
+            return True  # reading its metadata then reports why the command fails
+
+    def _plugin_metadata(self, name: str) -> str:
+        from ha.stonith.io.plugins import STONITH, plugin_environment
+
+        return self._output([STONITH, "-t", name, "-m"], environment=plugin_environment(self._environment(), {}))

@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Finds the mistakes in a configuration that the CIB's schema allows: unknown names, missing parameters, bad values.
+
+It is a function of the configuration and the agent catalog, and does no I/O itself.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from msgspec.structs import replace
+
+from ha.cib.language.element import Element
+from ha.config.agents import Catalog
+from ha.config.validation.attributes import meta_findings, option_findings, value_findings
+from ha.config.validation.finding import Finding, Kind
+from ha.config.validation.names import node_findings, resource_findings
+from ha.config.validation.parameters import agent_findings
+from ha.config.validation.tree import Tree
+
+__all__ = ["Finding", "Kind", "validate"]
+
+DEPENDS_ON_THE_CLUSTER = frozenset({"agent", "parameter", "missing-parameter", "meta", "option", "node"})
+"""Kinds of findings that may be wrong for a file that belongs to another cluster."""
+
+
+def validate(
+    configuration: Element,
+    catalog: Catalog,
+    before: Element | None = None,
+    *,
+    nodes: Iterable[str] = (),
+    offline: bool = False,
+) -> list[Finding]:
+    """Return the findings for a `<configuration>` element.
+
+    A mistake that the configuration `before` has too is only a warning, and is marked `existing`. `nodes` names cluster
+    nodes that the CIB does not list yet. `offline` is for a CIB file: only unknown resources and bad values are errors.
+    """
+    nodes = tuple(nodes)
+    findings = list(_findings(configuration, catalog, nodes, before))
+    existing: set[tuple[str, ...]] = set()
+    if findings and before is not None:
+        existing = {each.identity for each in _findings(before, catalog, nodes, None)}
+    weighed = []
+    for finding in findings:
+        if finding.identity in existing:
+            weighed.append(replace(finding, severity="warning", existing=True))
+        elif offline and finding.kind in DEPENDS_ON_THE_CLUSTER:
+            weighed.append(replace(finding, severity="warning"))
+        else:
+            weighed.append(finding)
+    return list(dict.fromkeys(weighed))
+
+
+def _findings(
+    configuration: Element, catalog: Catalog, nodes: tuple[str, ...], before: Element | None
+) -> Iterator[Finding]:
+    tree = Tree(configuration)
+    catalog.load(agent for each in tree.primitives if (agent := tree.agent_of(each)) is not None)
+    yield from option_findings(tree)
+    yield from agent_findings(tree, catalog)
+    yield from meta_findings(tree, catalog)
+    yield from value_findings(tree)
+    yield from resource_findings(tree)
+    yield from node_findings(tree, nodes, before)

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Checks the names and values that the cluster itself reads: options, meta attributes, durations and scores.
+
+Operators and other tools may invent options and meta attributes. An unknown name is therefore an error only if it is
+very like a known one, and a warning otherwise.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from ha.cib.language import value_types as types
+from ha.cib.language.element import Element, within
+from ha.cib.language.invalid_values import InvalidValue, invalid_configuration_values
+from ha.config.agents import AgentError, Catalog
+from ha.config.cluster_options import KNOWN_NAMES
+from ha.config.spelling import VERY_SIMILAR, nearest
+from ha.config.validation.finding import Finding, Kind
+from ha.config.validation.tree import RESOURCE_TAGS, Pair, Tree, label
+from ha.lrm.model.limits import LIMITS, LimitError, read_limits
+
+META = "meta_attributes"
+META_WORDS = {
+    "target-role": ("Started", "Stopped", "Promoted", "Unpromoted", "Master", "Slave"),
+    "multiple-active": ("block", "stop_only", "stop_start", "stop_unexpected"),
+    "requires": ("nothing", "quorum", "fencing", "unfencing"),
+}
+RESOURCE_META = frozenset({
+    *types.RESOURCE_META, *META_WORDS, *LIMITS, "container", "container-attribute-target", "description", "external-ip",
+    "provides", "remote-addr", "remote-node", "restart-type",
+})  # fmt: skip
+OPERATION_META = frozenset({*types.OPERATION, *LIMITS, "description", "on-fail", "requires", "role", "OCF_CHECK_LEVEL"})
+ALERT_META = frozenset({*types.ALERT_META, "timestamp-format"})
+_KNOWN_META = {
+    **dict.fromkeys((*RESOURCE_TAGS, "rsc_defaults"), RESOURCE_META),
+    **dict.fromkeys(("op", "op_defaults"), OPERATION_META),
+    **dict.fromkeys(("alert", "recipient"), ALERT_META),
+}
+
+
+def option_findings(tree: Tree) -> Iterator[Finding]:
+    """Yield the unknown cluster options."""
+    for section in tree.configuration.findall("crm_config"):
+        for pair in tree.pairs(section, "cluster_property_set"):
+            if pair.name not in KNOWN_NAMES and not tree.is_used_elsewhere(pair):
+                yield _unknown("option", section, pair, f"unknown cluster option {pair.name!r}", KNOWN_NAMES)
+
+
+def meta_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
+    """Yield the meta attributes that neither the cluster nor the resource's agent reads."""
+    for holder in within(tree.configuration, *_KNOWN_META):
+        known = _KNOWN_META[holder.tag]
+        for pair in tree.pairs(holder, META):
+            if pair.name in known or tree.is_used_elsewhere(pair) or _agent_reads(pair.name, holder, tree, catalog):
+                continue
+            yield _unknown("meta", holder, pair, f"{_place(holder)}: unknown meta attribute {pair.name!r}", known)
+
+
+def value_findings(tree: Tree) -> Iterator[Finding]:
+    """Yield the values that cannot be read as their type."""
+    for invalid in invalid_configuration_values(tree.configuration):
+        words = invalid.expected.removeprefix("one of ").split(", ") if invalid.expected.startswith("one of ") else []
+        yield _invalid(invalid, words)
+    for holder in within(tree.configuration, *RESOURCE_TAGS, "rsc_defaults"):
+        for pair in tree.pairs(holder, META):
+            if pair.value.lower() not in ("default", "#default"):
+                yield from _meta_value_findings(holder, pair)
+
+
+def _meta_value_findings(holder: Element, pair: Pair) -> Iterator[Finding]:
+    words = META_WORDS.get(pair.name, ())
+    if words and pair.value.lower() not in map(str.lower, words):
+        expected = f"one of {', '.join(words)}"
+        yield _invalid(InvalidValue(_place(holder), pair.name, pair.value, expected, label(holder)), words)
+    if pair.name in LIMITS:
+        try:
+            read_limits({pair.name: pair.value})
+        except LimitError as error:
+            yield Finding("error", "value", label(holder), pair.name, f"{_place(holder)}: {error}", value=pair.value)
+
+
+def _invalid(invalid: InvalidValue, words: Collection[str]) -> Finding:
+    suggestion = nearest(invalid.value, words)
+    return Finding("error", "value", invalid.element, invalid.name, str(invalid), suggestion, value=invalid.value)
+
+
+def _unknown(kind: Kind, holder: Element, pair: Pair, text: str, known: Collection[str]) -> Finding:
+    is_typo = bool(nearest(pair.name, known, VERY_SIMILAR))
+    suggestion = nearest(pair.name, known)
+    return Finding("error" if is_typo else "warning", kind, label(holder), pair.name, text, suggestion, "", pair.id)
+
+
+def _agent_reads(name: str, holder: Element, tree: Tree, catalog: Catalog) -> bool:
+    """Return True if an agent that gets this meta attribute mentions it, and it is not one of ours with `_` for `-`."""
+    if name.replace("_", "-") in _KNOWN_META[holder.tag]:
+        return False
+    users = list(holder.iter("primitive")) or tree.primitives
+    for agent in {agent for each in users if (agent := tree.agent_of(each)) is not None}:
+        try:
+            if name.replace("-", "_") in catalog.metadata(agent).meta_attributes:
+                return True
+        except AgentError:
+            continue  # `agent_findings` reports it
+    return False
+
+
+def _place(holder: Element) -> str:
+    if holder.tag in RESOURCE_TAGS:
+        return f"resource {label(holder)}"
+    names = {"op": "operation", "rsc_defaults": "resource defaults", "op_defaults": "operation defaults"}
+    return f"{names.get(holder.tag, holder.tag)} {holder.get('id', '')}".strip()

@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Checks that the agent of each primitive is installed, knows every parameter, and gets the required ones."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ha.cib.language.daemon_options import DEVICE
+from ha.cib.language.element import Element
+from ha.cib.language.value_types import FENCE_ACTIONS, FENCE_DEVICE
+from ha.config.agents import Agent, AgentError, Catalog, Metadata
+from ha.config.spelling import VERY_SIMILAR, nearest
+from ha.config.validation.finding import Finding, Severity
+from ha.config.validation.tree import REMOTE, Pair, Tree, label
+from ha.stonith.model.device import FENCE_LEGACY, FENCE_WATCHDOG, NOT_OPTIONS, PORT
+
+EVERY_AGENT = frozenset({"trace_ra", "trace_file", "trace_dir", "OCF_CHECK_LEVEL"})
+"""Read by the shell library of the OCF agents, whose metadata does not list them."""
+EVERY_FENCE_DEVICE = frozenset({
+    *(parameter.name for parameter in DEVICE), *FENCE_DEVICE, *(f"pcmk_{action}_action" for action in FENCE_ACTIONS),
+    *NOT_OPTIONS, "nodename", "priority",
+})  # fmt: skip
+SET_BY_STONITHD = frozenset({"action", "nodename", *PORT})
+BUILT_IN = (REMOTE, Agent("stonith", "", FENCE_WATCHDOG))
+"""The cluster does their work itself, so they need not be installed."""
+PARAMETERS = "instance_attributes"
+
+
+def agent_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
+    """Yield the findings about agents and their parameters."""
+    parents = {label(child): parent for parent in tree.resources for child in parent if child.tag in _MEMBERS}
+    for primitive in tree.primitives:
+        agent = tree.agent_of(primitive)
+        if agent is None or agent in BUILT_IN:
+            continue
+        ancestors = list(_ancestors(primitive, parents))
+        if not catalog.has(agent):
+            if not any(each.tag == "bundle" for each in ancestors):  # there, the container has the agent
+                yield _missing_agent(tree.definition_of(primitive), agent, catalog)
+            continue
+        try:
+            metadata = catalog.metadata(agent)
+        except AgentError as error:
+            text = f"resource {label(primitive)}: its parameters were not checked: {error}"
+            yield Finding("warning", "metadata", label(primitive), "type", text, value=str(agent))
+            continue
+        yield from _unknown_parameters(tree, primitive, agent, metadata)
+        given = [*tree.inherited_pairs(primitive, PARAMETERS)]
+        for holder in (*ancestors, *primitive.iter("op"), *tree.definition_of(primitive).iter("op")):
+            given += tree.pairs(holder, PARAMETERS)
+        yield from _missing_parameters(label(primitive), agent, metadata, {pair.name: pair.value for pair in given})
+
+
+_MEMBERS = ("primitive", "group")
+
+
+def _ancestors(resource: Element, parents: dict[str, Element]) -> Iterator[Element]:
+    """Yield the group, and the clone or bundle, whose parameters the resource inherits."""
+    parent = parents.get(label(resource))
+    if parent is not None:
+        yield parent
+        if parent.tag == "group" and (outer := parents.get(label(parent))) is not None:
+            yield outer
+
+
+def _missing_agent(definition: Element, agent: Agent, catalog: Catalog) -> Finding:
+    text = f"resource {label(definition)}: agent {agent} is not installed on this node"
+    return Finding("error", "agent", label(definition), "type", text, catalog.nearest(agent), value=str(agent))
+
+
+def _unknown_parameters(tree: Tree, primitive: Element, agent: Agent, metadata: Metadata) -> Iterator[Finding]:
+    if agent.type == FENCE_LEGACY or agent.agent_class == "heartbeat":
+        return  # they pass any parameter on
+    common = EVERY_FENCE_DEVICE if agent.agent_class == "stonith" else frozenset()
+    known = {parameter.name for parameter in metadata.parameters} | common
+    current = {parameter.name for parameter in metadata.parameters if not parameter.deprecated} | common
+    for holder in dict.fromkeys((primitive, tree.definition_of(primitive))):
+        for pair in tree.pairs(holder, PARAMETERS):
+            if pair.name not in known and not tree.is_used_elsewhere(pair):
+                yield _unknown_parameter(label(holder), pair, agent, metadata, current)
+
+
+def _unknown_parameter(resource: str, pair: Pair, agent: Agent, metadata: Metadata, current: set[str]) -> Finding:
+    severity: Severity = "warning"
+    suggestion = ""
+    if pair.name in EVERY_AGENT or pair.name in metadata.undeclared_parameters:
+        text = f"the metadata of {agent} does not list the parameter {pair.name!r}; it is passed on unchecked"
+    else:
+        text = f"{agent} has no parameter {pair.name!r}"
+        is_cluster_parameter = pair.name.startswith(("pcmk_", "CRM_meta_"))
+        suggestion = nearest(pair.name, current, VERY_SIMILAR) if is_cluster_parameter else nearest(pair.name, current)
+        # stonithd passes the target's outlet as `port` even to an agent that does not declare it.
+        is_outlet = agent.agent_class == "stonith" and pair.name in PORT
+        is_plugin = agent.agent_class == "stonith" and not agent.type.startswith("fence_")
+        if not is_outlet and (suggestion or not (is_cluster_parameter or is_plugin)):
+            severity = "error"
+    return Finding(
+        severity, "parameter", resource, pair.name, f"resource {resource}: {text}", suggestion, source_id=pair.id
+    )
+
+
+def _missing_parameters(resource: str, agent: Agent, metadata: Metadata, given: dict[str, str]) -> Iterator[Finding]:
+    names = {name for name, value in given.items() if value}
+    if agent.agent_class == "stonith":
+        names |= {*SET_BY_STONITHD, given.get("pcmk_host_argument", "")}
+    for parameter in metadata.parameters:
+        is_needed = parameter.required and not parameter.default and not parameter.deprecated
+        if is_needed and names.isdisjoint((parameter.name, *parameter.old_names)):
+            summary = f" ({parameter.summary.rstrip('.')})" if parameter.summary else ""
+            text = f"resource {resource}: {agent} requires the parameter {parameter.name!r}{summary}"
+            # cluster-glue marks every parameter of a plug-in as required.
+            is_plugin = agent.agent_class == "stonith" and not agent.type.startswith("fence_")
+            yield Finding("warning" if is_plugin else "error", "missing-parameter", resource, parameter.name, text)
