@@ -59,11 +59,11 @@ CIB = """\
 
 
 @pytest.fixture(autouse=True)
-def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def cib(tmp_path: Path, short_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     path = tmp_path / "cib.xml"
     path.write_text(CIB)
     monkeypatch.setenv("CIB_file", str(path))
-    monkeypatch.setenv("HA_ROOT", str(tmp_path))
+    monkeypatch.setenv("HA_ROOT", str(short_path))
     return path
 
 
