@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
 from ha.cli.render.result import add_version
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
 from ha.escaping import printable
 
@@ -50,7 +51,6 @@ def main(argv: Sequence[str] | None = None) -> int:
         return Exit.USAGE
     if not options.operation:
         options.interval = None
-    from ha.client.source.cib import SourceError
     from ha.root import Root, RootError
 
     try:
@@ -59,7 +59,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         if options.command == "query":
             return query(root, node, options)
         return forget(root, node, options)
-    except SourceError as error:
+    except ClientError as error:
         _warn(str(error))
         print(f"Error performing operation: {words(error.code)}", file=sys.stderr)
         return error.code
@@ -112,10 +112,16 @@ def _fail_counts(root: Root, node: str) -> dict[str, int]:
 
 
 def forget(root: Root, node: str, options: argparse.Namespace) -> int:
-    from ha.cli.compat import crm_resource
+    from ha.client.editing import failures
+    from ha.client.editing.editor import Editor
+    from ha.client.source.cib import open_cib
+    from ha.client.source.durations import DurationError, parse_duration
 
-    call = ["--cleanup", "--resource", options.resource, "--node", node]
-    for name in ("operation", "interval", "root"):
-        if value := getattr(options, name):
-            call += [f"--{name}", value]
-    return crm_resource.main(call)
+    try:
+        interval_ms = int(parse_duration(options.interval or "0") * 1000)
+    except DurationError as error:
+        raise ClientError(Exit.INVALID_PARAMETER, f"--interval: {error}") from error
+    editor = Editor(open_cib(root, PROGRAM))
+    failures.forget(root, editor, options.resource, node, operation=options.operation or "", interval_ms=interval_ms)
+    print(printable(f"Cleaned up {options.resource} on {node}"), file=sys.stderr)
+    return Exit.OK

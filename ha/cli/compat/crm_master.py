@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_master`: an agent's promotion score of its resource on this node. A front for crm_attribute --promotion."""
+"""`crm_master`: an agent's promotion score of its resource on this node."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import os
 import sys
 from collections.abc import Sequence
 
+from ha.cli.compat.attribute_request import run_on_attribute
 from ha.cli.compat.tool_options import ToolParser, exit_code_of
 from ha.cli.render.result import add_version
 from ha.client.exit_codes import Exit
@@ -32,7 +33,7 @@ def parser() -> argparse.ArgumentParser:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Return crm_attribute's exit code, or 1 for bad usage, as Pacemaker's script does."""
+    """Return the same exit codes as crm_attribute, or 1 for bad usage, as Pacemaker's script does."""
     try:
         options = parser().parse_args(argv)
     except SystemExit as ended:
@@ -43,11 +44,4 @@ def main(argv: Sequence[str] | None = None) -> int:
             f"{PROGRAM}: name the resource with --resource (agents have it in OCF_RESOURCE_INSTANCE)", file=sys.stderr
         )
         return Exit.ERROR
-    from ha.cli.compat import crm_attribute
-
-    call = [f"--name=master-{resource}", f"--lifetime={options.lifetime}"]
-    call += [f"--{name}={value}" for name in ("node", "root", "id") if (value := getattr(options, name))]
-    if options.quiet:
-        call.append("--quiet")
-    call.append(f"--update={options.operand}" if options.command == "update" else f"--{options.command or 'query'}")
-    return crm_attribute.main(call, program=PROGRAM)
+    return run_on_attribute(PROGRAM, options, f"master-{resource}", options.lifetime, options.command or "query")

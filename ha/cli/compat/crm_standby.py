@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_standby`: take a node out of service and back. A front for crm_attribute."""
+"""`crm_standby`: take a node out of service and back."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import contextlib
 import io
 from collections.abc import Sequence
 
+from ha.cli.compat.attribute_request import run_on_attribute
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
 from ha.cli.render.result import add_version
 from ha.client.exit_codes import Exit
@@ -38,24 +39,22 @@ def main(argv: Sequence[str] | None = None) -> int:
     except SystemExit as ended:
         return exit_code_of(ended)
     if options.command == "update":
-        return _call(options, options.lifetime or "forever", f"--update={options.operand}")
+        return _call(options, options.lifetime or "forever", "update")
     if options.command == "delete":
         if options.lifetime:
-            return _call(options, options.lifetime, "--delete")
-        return _call(options, "forever", "--delete") or _call(options, "reboot", "--delete")
+            return _call(options, options.lifetime, "delete")
+        return _call(options, "forever", "delete") or _call(options, "reboot", "delete")
     lifetime = options.lifetime or ("reboot" if _lacks_permanent_value(options) else "forever")
-    return _call(options, lifetime, "--query", "--default=off")
+    return _call(options, lifetime, "query", default="off")
 
 
 def _lacks_permanent_value(options: argparse.Namespace) -> bool:
     """Any other failure of this query is reported by the query that follows."""
     with contextlib.redirect_stderr(io.StringIO()):
-        return _call(options, "forever", "--query", "--output-as=none") == Exit.NO_SUCH_OBJECT
+        return _call(options, "forever", "query", output_as="none") == Exit.NO_SUCH_OBJECT
 
 
-def _call(options: argparse.Namespace, lifetime: str, *command: str) -> int:
-    from ha.cli.compat import crm_attribute
-
-    passed = [f"--{name}={value}" for name in ("root", "node", "id") if (value := getattr(options, name))]
-    quiet = ["--quiet"] if options.quiet else []
-    return crm_attribute.main(["--name=standby", f"--lifetime={lifetime}", *passed, *quiet, *command], program=PROGRAM)
+def _call(
+    options: argparse.Namespace, lifetime: str, command: str, *, default: str | None = None, output_as: str = "text"
+) -> int:
+    return run_on_attribute(PROGRAM, options, "standby", lifetime, command, default=default, output_as=output_as)

@@ -11,6 +11,8 @@ from ha.client.source.nodes import find_node, query_elements
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from ha.cib.msg import Operation
     from ha.client.source.cib import CibSource
 
@@ -76,6 +78,20 @@ class Pairs:
             if name in (None, pair.name) and set_id in (None, pair.set_id) and pair_id in (None, pair.id)
         ]
 
+    def set(
+        self, name: str | None, value: str, set_id: str | None = None, pair_id: str | None = None, *,
+        found: Sequence[Pair] | None = None,
+    ) -> None:  # fmt: skip
+        """Update the one pair that matches, or create it. `found` is the result of `find`, if the caller has it."""
+        found = self.find(name, set_id, pair_id) if found is None else found
+        if len(found) > 1:
+            text = f"{name} is set several times ({listed(found)}); choose one with crm_attribute --id"
+            raise SourceError(Exit.MULTIPLE, text)
+        if found:
+            self.update(found[0], value)
+        else:
+            self.create(name or str(pair_id), value, set_id, pair_id)
+
     def create(self, name: str, value: str, set_id: str | None = None, pair_id: str | None = None) -> None:
         set_id = set_id or self._default_set
         self.update(Pair(set_id, pair_id or self._unused_id(derive_id(set_id, name)), name, ""), value)
@@ -102,6 +118,11 @@ class Pairs:
         written = self._cib.write(operation, scope=scope, xml=xml, xpath=xpath, allow_create=operation == "modify")
         if written.outcome != "committed":
             raise SourceError(written.rc or Exit.ERROR, f"the change was {written.outcome}: {written.reason}")
+
+
+def listed(pairs: Sequence[Pair]) -> str:
+    """Return the ids and values of pairs, for a message."""
+    return ", ".join(f"id={pair.id} value={pair.value}" for pair in pairs)
 
 
 def _literal(text: str) -> str:

@@ -9,8 +9,7 @@ import pytest
 from lxml import etree
 
 from ha.cli.compat import crm_resource
-from ha.cli.compat.crm_resource.orders import Cleanup, Done
-from ha.cli.compat.crm_resource.session import Session
+from ha.client.editing import failures
 from tests.unit.cli.contract import CIB
 
 AGENT = """#!/bin/sh
@@ -95,12 +94,7 @@ def test_a_group_or_clone_is_cleaned_up_member_by_member(
 ) -> None:
     """They have no history of their own."""
     asked = []
-
-    def ask(session: Session, worker: str, request: Cleanup) -> Done:
-        asked.append(request.resource_id)
-        return Done(request_id=request.request_id, rc=0)
-
-    monkeypatch.setattr(Session, "ask", ask)
+    monkeypatch.setattr(failures, "send", lambda root, request: asked.append(request.resource_id))
     file.write_text(
         CIB.replace(
             "<resources>",

@@ -106,12 +106,12 @@ def test_a_terminal_that_closes_leaves_nothing_stopped(cluster: FileCluster, end
     assert orders_left(cluster.file) == []
 
 
-@pytest.mark.parametrize(("line", "write"), [("-r db", "set_value"), ("-r web-clone --node n1", "constraints.write")])
+@pytest.mark.parametrize(("line", "write"), [("-r db", "values.Values.set"), ("-r web-clone --node n1", "moves.ban")])
 def test_what_is_being_written_when_the_terminal_closes_is_taken_back(
     cluster: FileCluster, monkeypatch: pytest.MonkeyPatch, line: str, write: str
 ) -> None:
-    whole = f"ha.cli.compat.crm_resource.restart.{write}"
-    written = resolve_name(whole.replace("restart.", "restart:"))
+    whole = f"ha.client.editing.{write}"
+    written = resolve_name(whole)
 
     def interrupted(*arguments: object, **more: object) -> None:
         written(*arguments, **more)

@@ -14,8 +14,8 @@ from ha import __version__
 from ha.cli.compat.crm_resource.session import OrderError, Session, tell
 from ha.cli.render.help import Help, Parser
 from ha.cli.render.result import emit
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
-from ha.client.source.cib import SourceError
 from ha.escaping import printable
 
 Order = Callable[[Session], int]
@@ -247,7 +247,7 @@ def _run(options: argparse.Namespace, request: list[str]) -> int:
         order: Order = getattr(import_module(f"ha.cli.compat.crm_resource.{module}"), function)
         code = order(session)
         return emit(options, request, []) if options.output_as == "xml" and name in SILENT else code
-    except (OrderError, SourceError) as error:
+    except ClientError as error:
         code, text = error.code, str(error)
     except RootError as error:
         code, text = Exit.DATA_ERROR, str(error)

@@ -5,22 +5,14 @@ from __future__ import annotations
 
 import time
 
-from ha.cib.language.node_names import node_key
 from ha.cib.language.xml_text import quoteattr
 from ha.cli.compat.crm_resource.session import OrderError, Session
+from ha.client.editing import failures
 from ha.client.exit_codes import Exit
 from ha.client.idle import await_idle
 from ha.client.source.cib import chosen_file
 from ha.client.source.durations import DurationError, parse_duration
 from ha.ipc.client import NotConnected
-from ha.ipc.plain import plain
-from ha.pe.view import primitives
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.crm.msg import Cleanup, Done, FailResource
-else:
-    Cleanup, Done, FailResource = plain("crm", "Cleanup", "Done", "FailResource")
 
 DEFAULT_WAIT_S = 3600.0
 
@@ -43,43 +35,23 @@ def delete(session: Session) -> int:
     if not options.resource_type:
         raise OrderError(Exit.NO_SUCH_OBJECT, "--delete needs --resource-type (primitive, group, clone ...)")
     if not options.resource_type.isalnum():
-        raise OrderError(Exit.USAGE, f"{options.resource_type!r} is no kind of resource")
-    session.write("delete", f"<{options.resource_type} id={quoteattr(options.resource)}/>", scope="resources")
+        raise OrderError(
+            Exit.USAGE, f"invalid --resource-type {options.resource_type!r}: expected primitive, group ..."
+        )
+    session.editor.write("delete", f"<{options.resource_type} id={quoteattr(options.resource)}/>", scope="resources")
     return Exit.OK
 
 
 def _forget(session: Session, *, only_failed: bool) -> int:
     options = session.options
-    node = _daemon_name(session) if options.node else ""
-    for resource_id in _with_history(session) if options.resource else [""]:
-        request = Cleanup(
-            request_id=session.new_request_id(),
-            resource_id=resource_id,
-            node=node,
-            operation=options.operation or "",
-            interval_ms=int(_seconds(options.interval or "0") * 1000),
-            only_failed=only_failed,
-        )
-        _expect_done(session, request)
+    failures.forget(
+        session.root, session.editor, options.resource, options.node, operation=options.operation or "",
+        interval_ms=int(_seconds(options.interval or "0") * 1000), only_failed=only_failed, alone=options.force,
+    )  # fmt: skip
     where = f" on {options.node}" if options.node else ""
     verb = "Cleaned up" if only_failed else "Refreshed"
     session.inform(f"{verb} {options.resource or 'all resources'}{where}", err=True)
     return Exit.OK
-
-
-def _daemon_name(session: Session) -> str:
-    """Return --node as the daemons spell it."""
-    return node_key(session.require_node(session.options.node))
-
-
-def _with_history(session: Session) -> list[str]:
-    """Return the primitives to clean up: without --force, all of the group or clone that --resource belongs to."""
-    resource = session.resource()
-    if not session.options.force and ":" not in session.options.resource:
-        resource = resource.top
-    if not resource.children:
-        return [session.options.resource]
-    return list(dict.fromkeys(str(each.xml.get("id")) for each in primitives([resource])))
 
 
 def fail(session: Session) -> int:
@@ -87,21 +59,8 @@ def fail(session: Session) -> int:
     session.resource()
     if not session.options.node:
         raise OrderError(Exit.USAGE, "--fail needs --node")
-    request = FailResource(
-        request_id=session.new_request_id(),
-        resource_id=session.options.resource,
-        node=_daemon_name(session),
-    )
-    _expect_done(session, request)
+    failures.inject_failure(session.root, session.editor, session.options.resource, session.options.node)
     return Exit.OK
-
-
-def _expect_done(session: Session, request: Cleanup | FailResource) -> None:
-    answer = session.ask("crmd", request)
-    if not isinstance(answer, Done):
-        raise OrderError(Exit.PROTOCOL, f"the crmd answered {type(answer).__name__}")
-    if answer.rc:
-        raise OrderError(answer.rc, answer.reason)
 
 
 def wait(session: Session) -> int:
@@ -112,7 +71,7 @@ def wait(session: Session) -> int:
 
 def settle(session: Session) -> None:
     if (file := chosen_file()) is not None:
-        raise OrderError(Exit.UNIMPLEMENTED, f"{file} is no running cluster: there is nothing to wait for")
+        raise OrderError(Exit.UNIMPLEMENTED, f"waiting needs a running cluster, but the CIB is the file {file}")
     timeout_s = _seconds(session.options.timeout) if session.options.timeout else DEFAULT_WAIT_S
     deadline = time.monotonic() + timeout_s
     try:
@@ -120,7 +79,7 @@ def settle(session: Session) -> None:
     except NotConnected as error:
         raise OrderError(Exit.NOT_CONNECTED, str(error)) from error
     if not idle:
-        raise OrderError(Exit.TIMEOUT, f"the cluster was still busy after {timeout_s:g} s; 'ha status' tells with what")
+        raise OrderError(Exit.TIMEOUT, f"the cluster was still busy after {timeout_s:g} s; see ha status")
 
 
 def _seconds(text: str) -> float:

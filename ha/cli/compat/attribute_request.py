@@ -1,0 +1,155 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A query, update or deletion of an attribute, with the output that crm_attribute, crm_master and crm_standby share.
+
+Attributes of lifetime `reboot` belong to attrd; all others are written into the CIB.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import re
+import sys
+from collections.abc import Sequence
+
+from ha.cli.compat.tool_options import for_terminal
+from ha.cli.render.result import emit
+from ha.client.editing.transient import set_transient
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit, words
+from ha.client.source.cib import SourceError, chosen_file, open_cib
+from ha.client.source.nodes import target_node
+from ha.client.source.pairs import NODE_SECTIONS, SECTIONS, Pair, Pairs, listed
+from ha.escaping import printable
+from ha.root import Root, RootError
+
+LIFETIMES = {"reboot": "status", "forever": "nodes"}
+
+
+def section_of(word: str) -> str:
+    """Return the section that a lifetime or a section's name means. Raises argparse.ArgumentTypeError."""
+    section = LIFETIMES.get(word.lower(), word.lower())
+    if section not in SECTIONS:
+        raise argparse.ArgumentTypeError(f"invalid value {word!r}: expected {', '.join([*LIFETIMES, *SECTIONS])}")
+    return section
+
+
+def run_on_attribute(
+    program: str, given: argparse.Namespace, name: str, lifetime: str, command: str, *, default: str | None = None,
+    output_as: str = "text",
+) -> int:  # fmt: skip
+    """Like `run`, for a tool about one attribute, whose options are --root, --node, --id, --quiet and a value."""
+    try:
+        section = section_of(lifetime)
+    except argparse.ArgumentTypeError as error:
+        print(printable(f"{program}: --lifetime: {error}"), file=sys.stderr)
+        return Exit.USAGE
+    options = argparse.Namespace(
+        request=[program], root=given.root or None, node=given.node or None, id=given.id, quiet=given.quiet, name=name,
+        type=section, command=command, operand=given.operand if command == "update" else None, default=default,
+        output_as=output_as, output_to="-", set_name=None, pattern=None, promotion=None, utilization=False,
+    )  # fmt: skip
+    return run(options)
+
+
+def run(options: argparse.Namespace) -> int:
+    """Carry out what crm_attribute's options ask for, print the result, and return the exit code."""
+    try:
+        _complete(options)
+        return _carry_out(Root.choose(options.root), options)
+    except ClientError as error:
+        code, text = error.code, str(error)
+    except RootError as error:
+        code, text = Exit.USAGE, str(error)
+    code = emit(options, options.request, [], code=code, errors=[text])
+    if options.output_as == "text" and code != Exit.USAGE:
+        print(f"Error performing operation: {words(code)}", file=sys.stderr)
+    return code
+
+
+def _complete(options: argparse.Namespace) -> None:
+    """Fill in the command, the name and the section that the options imply. Raises SourceError for bad usage."""
+    options.command = options.command or "query"
+    options.name, options.set_name, options.id = options.name or None, options.set_name or None, options.id or None
+    if options.promotion is not None:
+        resource = options.promotion or os.environ.get("OCF_RESOURCE_INSTANCE")
+        if not resource:
+            raise SourceError(Exit.USAGE, "--promotion needs a resource (or OCF_RESOURCE_INSTANCE)")
+        options.name, options.type = f"master-{resource}", options.type or "status"
+    if options.pattern is not None:
+        try:
+            options.pattern = re.compile(_as_python_regex(options.pattern))
+        except re.error as error:
+            raise SourceError(Exit.USAGE, f"invalid --pattern {options.pattern!r}: {error}") from error
+        options.name = options.id = None
+        if options.command != "query":
+            options.type = options.type or ("status" if options.node else None)
+            if options.type != "status":
+                raise SourceError(Exit.USAGE, "--pattern changes transient attributes only: add --lifetime reboot")
+    elif options.command != "query" and not options.name and not options.id:
+        raise SourceError(Exit.USAGE, "name the attribute with --name")
+    options.type = options.type or ("nodes" if options.node or options.name == "standby" else "crm_config")
+
+
+def _as_python_regex(pattern: str) -> str:
+    """Translate the character classes of POSIX, which Python would read as plain characters."""
+    classes = {"alpha": "A-Za-z", "digit": "0-9", "alnum": "A-Za-z0-9", "upper": "A-Z", "lower": "a-z",
+               "xdigit": "0-9A-Fa-f", "space": r"\s", "blank": r" \t", "punct": r"!-/:-@\[-`{-~"}  # fmt: skip
+    return re.sub(r"\[:(\w+):\]", lambda match: classes.get(match[1], match[0]), pattern)
+
+
+def _carry_out(root: Root, options: argparse.Namespace) -> int:
+    node = (target_node(options.node) or root.node_name()) if options.type in NODE_SECTIONS else ""
+    if options.command != "query" and options.type == "status" and chosen_file() is None:
+        if options.name is None and options.pattern is None:
+            raise SourceError(Exit.USAGE, "attrd knows transient attributes by name only: use --name, not --id")
+        value = options.operand if options.command == "update" else None
+        name = options.name if options.pattern is None else options.pattern
+        set_transient(root, node, name, value, set_id=options.set_name or "", program="crm_attribute")
+        return emit(options, options.request, [])
+    pairs = Pairs(open_cib(root, options.request[0]), options.type, node, utilization=options.utilization)
+    found = pairs.find(options.name, options.set_name, options.id)
+    if options.pattern is not None:
+        found = [pair for pair in found if options.pattern.search(pair.name)]
+    if options.command == "query":
+        return _print(found, node, options)
+    if options.command == "delete":
+        return _delete(pairs, found, options)
+    _update(pairs, found, options)
+    return emit(options, options.request, [])
+
+
+def _print(found: Sequence[Pair], node: str, options: argparse.Namespace) -> int:
+    values = [(pair.name, pair.value) for pair in found]
+    more = {"scope": options.type, **({"id": options.id} if options.id else {})}
+    if not values:
+        if options.default is None or options.pattern is not None:
+            wanted = options.pattern.pattern if options.pattern else options.name or options.id
+            where = f"{options.type} of {node}" if node else options.type
+            raise SourceError(Exit.NO_SUCH_OBJECT, f"no attribute {f'{wanted!r} ' if wanted else ''}in {where}")
+        values = [(options.name or "", options.default)]
+        more |= {"host": node} if node else {}
+    start = f"scope={options.type} {f'id={options.id}' if options.id else ''}"
+    lines = [value if options.quiet else for_terminal(f"{start} name={name} value={value}") for name, value in values]
+    items = [("attribute", {"name": name, "value": value, **more}) for name, value in values]
+    return emit(options, options.request, lines if options.output_as == "text" else [], items)
+
+
+def _update(pairs: Pairs, found: Sequence[Pair], options: argparse.Namespace) -> None:
+    if options.pattern is None:
+        pairs.set(options.name, options.operand, options.set_name, options.id, found=found)
+        return
+    for pair in found:
+        pairs.update(pair, options.operand)
+
+
+def _delete(pairs: Pairs, found: Sequence[Pair], options: argparse.Namespace) -> int:
+    """Delete the first match of a name, or every match of a pattern. No match is not an error."""
+    deleted = found if options.pattern is not None else found[:1]
+    for pair in deleted:
+        pairs.delete(pair)
+    if left := found[len(deleted) :]:
+        print(printable(f"{options.request[0]}: {options.name} is still set: {listed(left)}"), file=sys.stderr)
+    kind = "attribute" if options.type in NODE_SECTIONS else "option"
+    lines = [printable(f"Deleted {options.type} {kind}: id={pair.id} name={pair.name}") for pair in deleted]
+    return emit(options, options.request, lines if options.output_as == "text" and not options.quiet else [])

@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A CIB source together with the scheduler's view of it."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable, Iterator
+from functools import cached_property
+from itertools import chain, count
+
+from ha.cib.language.ids import derive_id
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.names import unknown_name
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ha.cib.language.element import Element
+    from ha.cib.msg import Operation
+    from ha.client.source.cib import CibSource
+    from ha.pe.model.cluster import Cluster
+    from ha.pe.model.resource import Resource
+
+
+class Editor:
+    """Looks up resources and nodes, and writes changes. All methods raise ClientError.
+
+    `cluster` is read once. It shows the editor's own writes only after `reload`.
+    """
+
+    def __init__(self, cib: CibSource) -> None:
+        self.cib = cib
+        self._given: bytes | None = None
+
+    @cached_property
+    def cluster(self) -> Cluster:
+        from ha.pe.model.document import CibError
+        from ha.pe.view import view_of
+
+        try:
+            return view_of(self._given or self.cib.read(), int(time.time()))
+        except CibError as error:
+            raise ClientError(Exit.DATA_ERROR, str(error)) from error
+
+    def reload(self, cib: bytes | None = None) -> Editor:
+        """Read the CIB again when it is next needed, or use the given one. Returns the editor."""
+        self.__dict__.pop("cluster", None)
+        self._given = cib
+        return self
+
+    def resource(self, name: str) -> Resource:
+        """Return the resource of this name. For a cloned resource, that is its first instance."""
+        found = self.cluster.find(name) or next(
+            (each for each in _all(self.cluster.resources) if each.xml_id == name), None
+        )
+        if found is None:
+            raise unknown_name("resource", name, (each.xml_id for each in _all(self.cluster.resources)))
+        return found
+
+    def whole_resource(self, name: str) -> Resource:
+        """Like `resource`, but refuse a single instance of a clone, such as `db:0`: no constraint can name one."""
+        resource = self.resource(name)
+        if ":" in name and resource.top.is_clone:
+            raise ClientError(Exit.INVALID_PARAMETER, f"{name} is an instance of a clone: name {resource.top.id}")
+        return resource
+
+    def node(self, name: str) -> str:
+        """Return the node's name as the CIB spells it."""
+        node = self.cluster.node(name)
+        if node is None:
+            raise unknown_name("node", name, (each.name for each in self.cluster.nodes))
+        return node.name
+
+    def unused_id(self, *parts: str) -> str:
+        """Derive a valid id that the configuration does not have yet: different names can derive the same one."""
+        configuration = self.cluster.document.root.find("configuration")
+        used = set(_ids(configuration)) if configuration is not None else set()
+        base = derive_id(*parts)
+        candidates = chain([base], (f"{base}-{number}" for number in count(1)))
+        return next(each for each in candidates if each not in used)
+
+    def write(self, operation: Operation, xml: str, *, scope: str = "", xpath: str = "") -> None:
+        """Change the CIB. A "modify" creates what is missing."""
+        written = self.cib.write(operation, scope=scope, xpath=xpath, xml=xml, allow_create=operation == "modify")
+        if written.outcome != "committed":
+            raise ClientError(written.rc or Exit.ERROR, f"the change was {written.outcome}: {written.reason}")
+
+
+def _ids(element: Element) -> Iterator[str | None]:
+    yield element.get("id")
+    for child in element:
+        yield from _ids(child)
+
+
+def _all(resources: Iterable[Resource]) -> Iterator[Resource]:
+    for resource in resources:
+        yield resource
+        yield from _all(resource.children)

@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Cleanup: make the cluster forget failures or history, and probe again."""
+
+from __future__ import annotations
+
+import time
+
+from ha.cib.language.node_names import node_key
+from ha.client.editing.editor import Editor
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.source.cib import chosen_file
+from ha.ipc.client import NotConnected, TimedOut
+from ha.ipc.plain import connect, plain
+from ha.pe.view import primitives
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ha.crm.msg import Cleanup, Done, FailResource
+    from ha.root import Root
+else:
+    Cleanup, Done, FailResource = plain("crm", "Cleanup", "Done", "FailResource")
+
+PROGRAM = "crm_resource"
+ASK_TIMEOUT_MS = 30_000
+
+
+def affected(editor: Editor, name: str, *, alone: bool = False) -> list[str]:
+    """Return the primitives that a cleanup of `name` covers: all of its group or clone, unless `alone` is set."""
+    resource = editor.resource(name)
+    if not alone and ":" not in name:
+        resource = resource.top
+    if not resource.children:
+        return [name]
+    return list(dict.fromkeys(each.xml_id for each in primitives([resource])))
+
+
+def forget(
+    root: Root, editor: Editor, name: str | None, node: str | None, *, operation: str = "", interval_ms: int = 0,
+    only_failed: bool = True, alone: bool = False,
+) -> None:  # fmt: skip
+    """Forget the failures, or all history, of a resource (None: all) on a node (None: all). Raises ClientError."""
+    where = node_key(editor.node(node)) if node else ""
+    for resource_id in affected(editor, name, alone=alone) if name else [""]:
+        request = Cleanup(
+            request_id=_request_id(), resource_id=resource_id, node=where, operation=operation,
+            interval_ms=interval_ms, only_failed=only_failed,
+        )  # fmt: skip
+        send(root, request)
+
+
+def inject_failure(root: Root, editor: Editor, name: str, node: str) -> None:
+    """Make the cluster treat the resource as failed on the node. Raises ClientError."""
+    send(root, FailResource(request_id=_request_id(), resource_id=name, node=node_key(editor.node(node))))
+
+
+def send(root: Root, request: Cleanup | FailResource) -> None:
+    """Send a request to crmd. Raises ClientError unless it was carried out."""
+    if (file := chosen_file()) is not None:
+        raise ClientError(Exit.UNIMPLEMENTED, f"this needs a running cluster, but the CIB is the file {file}")
+    try:
+        with connect(root, "crmd", PROGRAM) as crmd:
+            answer = crmd.ask(request, ASK_TIMEOUT_MS)
+    except NotConnected as error:
+        raise ClientError(Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED, str(error)) from error
+    if not isinstance(answer, Done):
+        raise ClientError(Exit.PROTOCOL, f"crmd answered {type(answer).__name__}")
+    if answer.rc:
+        raise ClientError(answer.rc, answer.reason)
+
+
+def _request_id() -> str:
+    return f"{PROGRAM}-{time.time_ns():x}"
