@@ -4,17 +4,25 @@
 from __future__ import annotations
 
 import contextlib
+from types import SimpleNamespace
 
 import pytest
 
 from ha.cli.compat import attrd_updater, crm_attribute
+from ha.client.editing import transient
 
 
 def test_attrd_gets_the_node_in_lower_case(monkeypatch: pytest.MonkeyPatch) -> None:
     assert attrd_updater.parser().parse_args(["-n", "x", "-U", "1", "-N", "Alpha"]).node == "alpha"
     nodes: list[str] = []
     monkeypatch.delenv("CIB_file", raising=False)
-    monkeypatch.setattr(crm_attribute, "connect", lambda *arguments: contextlib.nullcontext())
-    monkeypatch.setattr(crm_attribute, "_change_transient", lambda attrd, node, options: nodes.append(node))
+    attrd = SimpleNamespace(new_request_id=lambda: "1")
+
+    def change(link, request, timeout_ms):
+        nodes.append(request.node)
+        return transient.Updated(rc=0)
+
+    monkeypatch.setattr(transient, "connect", lambda *arguments: contextlib.nullcontext(attrd))
+    monkeypatch.setattr(transient, "change", change)
     assert crm_attribute.main(["-N", "Alpha", "-l", "reboot", "-n", "x", "-v", "1"]) == 0
     assert nodes == ["alpha"]

@@ -35,9 +35,7 @@ def delete(session: Session) -> int:
     if not options.resource_type:
         raise OrderError(Exit.NO_SUCH_OBJECT, "--delete needs --resource-type (primitive, group, clone ...)")
     if not options.resource_type.isalnum():
-        raise OrderError(
-            Exit.USAGE, f"invalid --resource-type {options.resource_type!r}: expected primitive, group ..."
-        )
+        raise OrderError(Exit.USAGE, f"invalid --resource-type {options.resource_type!r}; try primitive or group")
     session.editor.write("delete", f"<{options.resource_type} id={quoteattr(options.resource)}/>", scope="resources")
     return Exit.OK
 

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a command of crm_resource works with: its options, the CIB and the workers."""
+"""What a command of crm_resource works with: its options and the CIB."""
 
 from __future__ import annotations
 
-import time
 from argparse import Namespace
 from functools import cached_property
 
@@ -12,17 +11,14 @@ from ha.client.editing.editor import Editor
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import CibSource, SourceError, open_cib
-from ha.ipc.plain import connect
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from ha.machine import Message
     from ha.pe.model.cluster import Cluster
     from ha.pe.model.resource import Resource
     from ha.root import Root
 
 PROGRAM = "crm_resource"
-ASK_TIMEOUT_MS = 30_000
 
 
 class OrderError(ClientError):
@@ -71,21 +67,6 @@ class Session:
     def require_node(self, name: str) -> str:
         """Return the node's name as the CIB spells it. Raises ClientError."""
         return self.editor.node(name)
-
-    def ask(self, worker: str, request: Message, timeout_ms: int = ASK_TIMEOUT_MS) -> Message:
-        """Send a request to a worker of this node, and return the answer. Raises OrderError."""
-        from ha.ipc.client import NotConnected, TimedOut
-
-        try:
-            with connect(self.root, worker, PROGRAM) as link:
-                return link.ask(request, timeout_ms)
-        except TimedOut as error:
-            raise OrderError(Exit.TIMEOUT, str(error)) from error
-        except NotConnected as error:
-            raise OrderError(Exit.NOT_CONNECTED, str(error)) from error
-
-    def new_request_id(self) -> str:
-        return f"{PROGRAM}-{time.time_ns():x}"
 
 
 def tell(text: str) -> None:
