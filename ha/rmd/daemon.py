@@ -30,6 +30,7 @@ from ha.rmd.io.directories import KEPT_STANZAS, DirectoryError, keep_stanzas, pr
 from ha.rmd.io.loop import STOP_ASKED, RootSupervisor
 from ha.rmd.io.mode import haresources_mode
 from ha.rmd.io.options import CLIENT_CONFIGURATION, CONFIGURATION, RootOptions, write_configuration
+from ha.rmd.io.pacemaker import running_pacemaker
 from ha.rmd.io.pidfile import AlreadyRunning, PidFile
 from ha.rmd.io.stopping import TAKEOVER_WAIT_MS, running_rmd, stop_and_wait
 from ha.rmd.io.systemd import Systemd
@@ -122,6 +123,13 @@ def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
         pid_file = root.run_dir / "rmd.pid"
         if (running := pidfile.holder(pid_file)) is not None:
             return _adopt(systemd, AlreadyRunning(pid_file, running))
+    if takeover is None and former is None and (pacemaker := _competing_pacemaker(root)) is not None:
+        print(
+            f"rmd: not starting: Pacemaker is running on this machine (pid {pacemaker}), and both would manage the "
+            "same services. Follow docs/howto/from-pacemaker.md, or stop it with its services: "
+            "systemctl disable --now pacemaker corosync", file=sys.stderr,
+        )  # fmt: skip
+        return EXIT_CONFIG  # systemd does not retry, so the node does not start unasked once Pacemaker has stopped
     node = root.node_name(anew=takeover is None and former is None)
     try:
         prepare(root, takeover=takeover is not None)
@@ -161,6 +169,13 @@ def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
     if running is not None:
         raise AlreadyRunning(lock.path, running)
     return _detach(root, node, settings, systemd, configuration, lock)
+
+
+def _competing_pacemaker(root: Root) -> int | None:
+    """Return the pid of a Pacemaker that forbids a start. A node with its own root directory does not compete."""
+    if root.prefix or pidfile.holder(root.run_dir / "rmd.pid") is not None:
+        return None
+    return running_pacemaker()
 
 
 def _is_refused(root: Root, *, has_watchdog: bool) -> bool:

@@ -137,7 +137,8 @@ def _below(command: click.Command, context: click.Context) -> Iterator[tuple[str
     for name in command.list_commands(context):
         found = command.get_command(context, name)
         assert found is not None, name
-        yield name, found, click.Context(found, info_name=name, parent=context)
+        if not found.hidden:
+            yield name, found, click.Context(found, info_name=name, parent=context)
 
 
 def _flowing(text: str) -> str:
