@@ -21,7 +21,7 @@ FALSE_WORDS = frozenset({"false", "off", "no", "n", "0"})
 
 def refuse_large(text: str, source: str) -> None:
     if len(text) > MAX_CONFIG_BYTES:
-        raise ConfigError(f"{source}: larger than {MAX_CONFIG_BYTES} bytes; this is not a configuration file of ours")
+        raise ConfigError(f"{source}: too large for a configuration file: the limit is {MAX_CONFIG_BYTES} bytes")
 
 
 class Directive(Struct, frozen=True):
@@ -54,19 +54,19 @@ def boolean(directive: Directive) -> bool:
         return True
     if word in FALSE_WORDS:
         return False
-    raise ConfigError(f"{directive.where}: {directive.name} is yes or no, not {directive.value!r}")
+    raise ConfigError(f"{directive.where}: invalid {directive.name} {directive.value!r}: expected yes or no")
 
 
 def milliseconds(directive: Directive, low: int, high: int) -> int:
     if not directive.value.isascii() or not directive.value.isdigit() or not low <= int(directive.value) <= high:
         raise ConfigError(
-            f"{directive.where}: {directive.name} is a number of milliseconds from {low} to {high}, "
-            f"not {directive.value!r}"
+            f"{directive.where}: invalid {directive.name} {directive.value!r}: expected milliseconds from {low} to "
+            f"{high}"
         )
     return int(directive.value)
 
 
 def absolute_path(directive: Directive) -> str:
     if not directive.value.startswith("/") or "\0" in directive.value:
-        raise ConfigError(f"{directive.where}: {directive.name} is an absolute path, not {directive.value!r}")
+        raise ConfigError(f"{directive.where}: invalid {directive.name} {directive.value!r}: expected an absolute path")
     return directive.value

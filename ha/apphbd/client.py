@@ -40,7 +40,7 @@ class Refused(Exception):
     """apphbd does not watch this program as asked; `error` is the errno, the text says what it means."""
 
     def __init__(self, request: AppRequest, error: int) -> None:
-        super().__init__(f"apphbd refuses {type(request).__name__}: {os.strerror(error)}")
+        super().__init__(f"apphbd rejected {type(request).__name__}: {os.strerror(error)}")
         self.error = error
 
 
@@ -149,7 +149,7 @@ class Application:
                 self._ask(request)
         except OSError as error:
             self._hang_up()
-            raise NotConnected(f"no apphbd at {self._path}: {error.strerror or error}") from error
+            raise NotConnected(f"cannot connect to apphbd at {self._path}: {error.strerror or error}") from error
         except BaseException:
             self._hang_up()
             raise
@@ -162,7 +162,7 @@ class Application:
 
     def _ask(self, request: AppRequest) -> None:
         if self._link is None:
-            raise NotConnected("apphbd was lost, and has not been found again")
+            raise NotConnected("the connection to apphbd is lost")
         try:
             data = encode(request)
         except ValueError as error:
@@ -182,7 +182,7 @@ class Application:
         while len(answer) < ANSWER_BYTES:
             data = link.recv(ANSWER_BYTES - len(answer))
             if not data:
-                raise ConnectionResetError("it hung up")
+                raise ConnectionResetError("connection closed")
             answer += data
         return answer
 

@@ -41,7 +41,7 @@ def main(root: Root) -> int:
         return EXIT_CONFIG
     except ProcessLookupError as error:
         # rmd died while it started us: what apphbd exists for has happened already.
-        raise Succession("it died while it started apphbd", short_lives() + 1) from error
+        raise Succession("it died while starting apphbd", short_lives() + 1) from error
     try:
         watchdog = Watchdog(settings, fakes_allowed=allows_fakes(root)) if settings.watchdog_device else None
     except WatchdogError as error:
@@ -74,7 +74,10 @@ def main(root: Root) -> int:
         for concern in driver.concerns(settings, watchdog.driver):
             loop.note("warning", f"{concern.what}; {concern.remedy}")
         if reasons := watchdog.boot_reasons():
-            loop.note("warning", f"watchdog {watchdog.device} on the machine's last reset: {', '.join(reasons)}")
+            loop.note(
+                "warning",
+                f"watchdog {watchdog.device} reports the cause of the machine's last reset: {', '.join(reasons)}",
+            )
     loop.begin()
     for warning in lock_memory() if settings.realtime else []:
         loop.note("info", warning)
@@ -108,7 +111,7 @@ def former_failure(root: Root) -> ClientEvent | None:
     try:
         return failure_file.load(root)
     except failure_file.FailureFileError as error:
-        print(f"passed over: {error}", file=sys.stderr)
+        print(f"ignoring the record of a failed application: {error}", file=sys.stderr)
         return None
 
 
@@ -122,7 +125,7 @@ def choose_settings(root: Root, pair: str) -> Settings:
         settings = _unshared_settings(root)
         check_device(former.settings, settings)
     except ConfigError as error:
-        return replace(former.settings, warnings=(f"the settings of the former apphbd hold: {error}",))
+        return replace(former.settings, warnings=(f"keeping the settings of the previous apphbd: {error}",))
     return settings
 
 
@@ -136,7 +139,7 @@ def check_device(former: Settings, new: Settings) -> None:
     """A device runs on from one apphbd to the next. Raises ConfigError when that one would not pet it."""
     if former.watchdog_device not in ("", new.watchdog_device):
         raise ConfigError(
-            f"watchdog {former.watchdog_device} runs and is configured no more: left alone it would reset the machine; "
+            f"watchdog {former.watchdog_device} is running but no longer configured, and would reset the machine: "
             "stop the node and start it instead"
         )
 

@@ -82,7 +82,7 @@ class Relay:
             say()
         except (NotConnected, Refused) as error:
             if not self._has_warned:
-                self._warn(f"not watched until apphbd is back: {error}")
+                self._warn(f"not monitored until apphbd is back: {error}")
             self._has_warned = True
         else:
             self._has_warned = False

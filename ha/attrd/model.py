@@ -35,13 +35,15 @@ def check(node: str, name: str, value: str | None, set_id: str = "") -> None:
     """Raises BadAttribute unless all are fit for the CIB."""
     for what, text in (("node name", node), ("attribute name", name), ("set id", set_id or "-")):
         if not _NAME.fullmatch(text) or _NOT_XML.search(text):
-            raise BadAttribute(f"{text[:NAME_LIMIT]!r} is no {what}: no blanks, quotes, <, > or &")
+            raise BadAttribute(
+                f"invalid {what} {text[:NAME_LIMIT]!r}: expected a name without spaces, quotes, <, > or &"
+            )
         if len(text) > NAME_LIMIT:
-            raise BadAttribute(f"a {what} of {len(text)} characters, the limit is {NAME_LIMIT}")
+            raise BadAttribute(f"the {what} has {len(text)} characters; the limit is {NAME_LIMIT}")
     if value is not None and len(value) > VALUE_LIMIT:
-        raise BadAttribute(f"a value of {len(value)} characters, the limit is {VALUE_LIMIT}")
+        raise BadAttribute(f"the value has {len(value)} characters; the limit is {VALUE_LIMIT}")
     if value is not None and _NOT_XML.search(value):
-        raise BadAttribute(f"the value of {name} has a character that XML cannot carry")
+        raise BadAttribute(f"the value of {name} contains a character that XML does not allow")
 
 
 def expand(name: str, value: str | None, present: str | None) -> str | None:
@@ -126,9 +128,9 @@ def read_state(xml: str) -> tuple[str, dict[str, tuple[str, str]]]:
     try:
         state = parse_own(xml)
     except etree.XMLSyntaxError as error:
-        raise ValueError(f"no XML: {error}") from error
+        raise ValueError(f"invalid XML: {error}") from error
     if state.tag != "node_state" or not state.get("id"):
-        raise ValueError(f"a <{state.tag}> instead of a node_state with an id")
+        raise ValueError(f"invalid element <{state.tag}>: expected a node_state with an id")
     pairs = {}
     for place in state.iterfind("transient_attributes/instance_attributes"):
         for pair in place.iterfind("nvpair"):

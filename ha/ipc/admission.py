@@ -15,16 +15,16 @@ MAX_NAME_LENGTH = 64
 def refusal(message: Message, peer: Peer, listener: str) -> str:
     """Why the peer is not let in to `listener`; empty when it is. `message` is a Hello then."""
     if not isinstance(message, Hello):
-        return f"it began with {type(message).__name__}, not Hello"
+        return f"invalid first message {type(message).__name__}: expected Hello"
     if message.protocol != PROTOCOL:
         name = message.name[:MAX_NAME_LENGTH]
-        return f"{name!r} speaks protocol {message.protocol}, this is {PROTOCOL}: restart the older one"
+        return f"{name!r} uses protocol {message.protocol}, but this daemon uses {PROTOCOL}: restart the older one"
     if not 0 < len(message.name) <= MAX_NAME_LENGTH or not message.name.isprintable():
-        return "its name is empty, overlong or unprintable"
+        return "its name is empty, too long or unprintable"
     if message.kind == "worker":
         return _of_worker(message.name, peer, listener)
     if listener not in PROGRAMS_MAY_DIAL:
-        return f"{listener} does not answer programs"
+        return f"{listener} does not accept client connections"
     if not credentials.trusted_as_program(peer):
         return f"uid {peer.uid} is neither root nor in group {credentials.CLUSTER_GROUP}"
     return ""
@@ -32,7 +32,7 @@ def refusal(message: Message, peer: Peer, listener: str) -> str:
 
 def _of_worker(name: str, peer: Peer, listener: str) -> str:
     if not credentials.trusted_as_worker(peer):
-        return f"uid {peer.uid} may not be a worker"
+        return f"uid {peer.uid} may not connect as a worker"
     if not allowed(name, listener):
-        return f"{name} may not link to {listener}"
+        return f"{name} may not connect to {listener}"
     return ""

@@ -82,9 +82,11 @@ class Connection:
         self.send(dialect.hello(program))
         reply = self.receive(welcome_timeout_ms)
         if isinstance(reply, dialect.refused):
-            raise NotConnected(f"{worker} refuses: {reply.reason}")
+            raise NotConnected(f"{worker} rejected the connection: {reply.reason}")
         if not isinstance(reply, dialect.welcome):
-            raise NotConnected(f"{worker} answered {type(reply).__name__} to Hello: is it another version?")
+            raise NotConnected(
+                f"unexpected reply {type(reply).__name__} from {worker}: it may belong to another release"
+            )
         self.node = reply.node
 
     @classmethod
@@ -130,10 +132,12 @@ class Connection:
             stream.close()
             if ONLY_ASKS in os.environ:
                 raise NotConnected(f"the {worker} of the running cluster is not available under 'ha plan'") from error
-            raise NotConnected(f"no permission to speak to {worker} ({path}): be root or in group haclient") from error
+            raise NotConnected(
+                f"no permission to connect to {worker} ({path}): run as root or as a member of group haclient"
+            ) from error
         except OSError as error:
             stream.close()
-            raise NotConnected(f"{worker} cannot be reached at {path}: {error}") from error
+            raise NotConnected(f"cannot connect to {worker} at {path}: {error}") from error
         except NotConnected:
             stream.close()
             raise
@@ -162,14 +166,15 @@ class Connection:
         """Raises NotConnected."""
         if ONLY_ASKS in os.environ and not type(message).__name__.startswith(QUESTIONS):
             raise NotConnected(
-                f"the {self.worker} of the running cluster would do this at once: it is no change of a copy"
+                f"this command cannot be planned: it does not edit the CIB, and {self.worker} of the running cluster "
+                "would execute it immediately"
             )
         try:
             self._socket.sendall(frame(self._dialect.encode(message), MAX_FRAME_BYTES))
         except FrameError:
             raise
         except OSError as error:
-            raise Gone(f"{self.worker} hung up: {error}") from error
+            raise Gone(f"{self.worker} closed the connection: {error}") from error
 
     def receive(self, timeout_ms: int) -> Message:
         """The next message. Raises TimedOut, or NotConnected when the worker hung up or spoke nonsense."""
@@ -181,10 +186,10 @@ class Connection:
             try:
                 data = self._socket.recv(CLIENT_READ_BYTES)
                 if not data:
-                    raise Gone(f"{self.worker} hung up")
+                    raise Gone(f"{self.worker} closed the connection")
                 self._arrived.extend(self._dialect.decode(body) for body in self._reader.feed(data))
             except OSError as error:
-                raise Gone(f"{self.worker} hung up: {error}") from error
+                raise Gone(f"{self.worker} closed the connection: {error}") from error
             except (FrameError, ValueError) as error:
                 raise NotConnected(f"{self.worker}: {error}") from error
         return self._arrived.popleft()

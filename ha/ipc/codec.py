@@ -65,7 +65,7 @@ def decode(data: bytes | bytearray | memoryview) -> Message:
     try:
         message = _decoder.decode(data)
     except (msgspec.DecodeError, RecursionError, UnicodeDecodeError) as error:
-        raise CodecError(f"not a message: {error}") from error
+        raise CodecError(f"invalid message: {error}") from error
     assert isinstance(message, Message), type(message)
     return message
 

@@ -17,7 +17,7 @@ class FrameError(ValueError):
 def frame(body: bytes, limit: int) -> bytes:
     """The bytes to send for one message."""
     if len(body) > limit:
-        raise FrameError(f"a message of {len(body)} bytes is over the link's limit of {limit}")
+        raise FrameError(f"a message of {len(body)} bytes exceeds the limit of {limit}")
     assert body, "an empty frame says nothing"
     return HEADER.pack(len(body)) + body
 
@@ -37,7 +37,7 @@ class FrameReader:
         while len(self._buffer) - start >= HEADER.size:
             (length,) = HEADER.unpack_from(self._buffer, start)
             if length > self.limit:
-                raise FrameError(f"a frame of {length} bytes is over the link's limit of {self.limit}")
+                raise FrameError(f"a frame of {length} bytes exceeds the limit of {self.limit}")
             if length == 0:
                 raise FrameError("an empty frame")
             end = start + HEADER.size + length

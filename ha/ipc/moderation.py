@@ -37,7 +37,7 @@ class Moderation:
         if now < self._until or left_out <= 0:
             return ""
         self._lines = 0
-        return f"{left_out} more lines in {self._period_ms // 1000} s are left out: {self._subject}"
+        return f"suppressed {left_out} more log lines in {self._period_ms // 1000} s: {self._subject}"
 
 
 class Trouble:

@@ -75,7 +75,7 @@ class PlainDialect:
             fields = vars(found)
             tag = str(fields.pop("t"))
         except (LookupError, struct.error, RecursionError, TypeError) as error:
-            raise ValueError(f"not a message: {error}") from error
+            raise ValueError(f"invalid message: {error}") from error
         if end != len(data):
             raise ValueError(f"{len(data) - end} bytes follow the message")
         return _kind(tag)(**fields)  # type: ignore[return-value]
@@ -107,7 +107,7 @@ def pack(value: object) -> bytes:
         case Plain():
             fields = {"t": value.tag, **vars(value)} if value.tag else vars(value)
             return struct.pack(">BI", 0xDF, len(fields)) + b"".join(pack(name) + pack(fields[name]) for name in fields)
-    raise TypeError(f"{type(value).__name__} has no place in a plain message")
+    raise TypeError(f"cannot encode {type(value).__name__} in a plain message")
 
 
 _CONSTANTS = {0xC0: None, 0xC2: False, 0xC3: True}
@@ -139,11 +139,11 @@ def _unpack(data: bytes, at: int) -> tuple[Any, int]:
         (size,) = struct.unpack_from(form, data, at)
         at += struct.calcsize(form)
     else:
-        raise ValueError(f"byte {first:#x} begins nothing that messages have")
+        raise ValueError(f"invalid type byte {first:#x}")
     if kind in ("text", "bytes"):
         piece = data[at : at + size]
         if len(piece) < size:
-            raise ValueError("the message ends too early")
+            raise ValueError("the message is truncated")
         return (piece.decode() if kind == "text" else piece), at + size
     return _unpack_many(kind, size, data, at)
 

@@ -64,7 +64,7 @@ class MessageStream(ABC):
     def send(self, message: Message) -> None:
         body = codec.encode(message)
         if len(body) > MAX_FRAME_BYTES:
-            self.close(f"a message of {len(body)} bytes is over the limit of {MAX_FRAME_BYTES}")
+            self.close(f"a message of {len(body)} bytes exceeds the limit of {MAX_FRAME_BYTES}")
             return
         self.send_frame(frame(body, MAX_FRAME_BYTES))
 
@@ -72,7 +72,7 @@ class MessageStream(ABC):
         if self.closed:
             return
         if self._out_bytes + len(data) > self.max_queued:
-            self.close(f"it does not read: {self._out_bytes} bytes wait for it")
+            self.close(f"the peer is not reading; {self._out_bytes} bytes are queued")
             return
         self._out.append(memoryview(data))
         self._out_bytes += len(data)

@@ -171,7 +171,7 @@ def _join(cgroup: str) -> None:
         finally:
             os.close(descriptor)
     except OSError as error:
-        os.write(2, f"the control group {cgroup} cannot be joined: {error.strerror}\n".encode())
+        os.write(2, f"cannot join the control group {cgroup}: {error.strerror}\n".encode())
 
 
 def call(job: Job) -> End:

@@ -160,7 +160,7 @@ class Runners:
                 self._look_again(job_id, strikes - 1)
                 return
             self._server.kill()
-            raise ChildProcessError(f"the fork server of the runners is stuck: no runner for {job_id}")
+            raise ChildProcessError(f"cannot start a runner for {job_id}: the fork server is not responding")
 
         self._watcher.call_at(self._watcher.now() + FORK_PATIENCE_MS, look)
 

@@ -72,7 +72,7 @@ class Spool:
         assert JOB_ID.fullmatch(job.id), job.id
         data = msgspec.msgpack.encode(job)
         if len(data) > MAX_JOB_BYTES:
-            raise SpoolError(f"job {job.id}: {len(data)} bytes are more than {MAX_JOB_BYTES}")
+            raise SpoolError(f"job {job.id}: {len(data)} bytes exceed the limit of {MAX_JOB_BYTES}")
         self._write(self._path(job.id, "job"), data)
 
     def read_job(self, job_id: str) -> Job:
@@ -134,7 +134,7 @@ class Spool:
             path.unlink(missing_ok=True)
             return
         if len(data) > MAX_RECORD_BYTES:
-            raise SpoolError(f"record {name}: {len(data)} bytes are more than {MAX_RECORD_BYTES}")
+            raise SpoolError(f"record {name}: {len(data)} bytes exceed the limit of {MAX_RECORD_BYTES}")
         self._write(path, msgspec.msgpack.encode((name, data)))
 
     def records(self) -> tuple[dict[str, bytes], list[str]]:

@@ -97,7 +97,7 @@ class Engine:
         elif isinstance(event, Fired):
             self._timed_out(event.timer)
         elif isinstance(event, Lost) and event.peer == CRMD:
-            self._forget("the crmd is gone; it decides anew when it is back")
+            self._forget("crmd has exited; it will run the scheduler again after its restart")
         else:
             assert isinstance(event, (Started, Wall, Connected, Lost, Stopping)), f"unexpected {event!r}"
         return self.out
@@ -110,7 +110,7 @@ class Engine:
         try:
             graph = parse_graph(order.graph)
         except GraphError as error:
-            self.out.append(Note("error", f"transition {order.transition_id} is refused: {error}"))
+            self.out.append(Note("error", f"rejecting transition {order.transition_id}: {error}"))
             self._say_done(order.transition_id, "failed", reason=str(error))
             return
         self.run = _prepare(order, graph)
@@ -127,10 +127,12 @@ class Engine:
         done = cast(ActionDone, message)
         run = self.run
         if run is None or done.transition_id != run.order.transition_id:
-            self.out.append(Note("debug", f"late result of {done.transition_id}/{done.action_id} is ignored"))
+            self.out.append(
+                Note("debug", f"ignoring the late result of action {done.action_id} of transition {done.transition_id}")
+            )
             return
         if run.progress.get(done.action_id) != "running":
-            self.out.append(Note("debug", f"action {done.action_id} is not running; its result is ignored"))
+            self.out.append(Note("debug", f"ignoring the result of action {done.action_id}, which is not running"))
             return
         self._finish(run, run.graph.actions[done.action_id], done.ok, done.reason)
         self._advance()
@@ -139,7 +141,7 @@ class Engine:
         wish = cast(AbortTransition, message)
         run = self.run
         if run is None or wish.transition_id != run.order.transition_id:
-            self._say_done(wish.transition_id, "stopped", reason="no such transition runs")
+            self._say_done(wish.transition_id, "stopped", reason="the transition is not running")
             return
         if run.abort_priority is None or wish.priority > run.abort_priority:
             run.abort_priority = wish.priority
@@ -266,7 +268,7 @@ class Engine:
             outcome = "failed"
         if outcome == "failed" and not run.failed:
             first = run.graph.actions[left[0]]
-            run.reason = f"action {first.id} ({first.operation_key}) waits for what will never come"
+            run.reason = f"action {first.id} ({first.operation_key}) depends on actions that can never run"
             self.out.append(Note("error", f"transition {run.order.transition_id}: {run.reason}"))
         self.run = None
         self._say_done(run.order.transition_id, outcome, done, len(left), run.reason)
@@ -298,7 +300,7 @@ class Engine:
         if run is None:
             return
         self._disarm(run)
-        self.out.append(Note("notice", f"transition {run.order.transition_id} is dropped: {why}"))
+        self.out.append(Note("notice", f"discarding transition {run.order.transition_id}: {why}"))
         self.run = None
 
     def _disarm(self, run: Run) -> None:

@@ -126,7 +126,7 @@ def _parse_synapse(element: etree._Element, actions: dict[int, Action]) -> Synap
 
 def _parse_action(element: etree._Element) -> Action:
     if element.tag not in KINDS:
-        raise GraphError(f"line {element.sourceline}: <{element.tag}> is no action")
+        raise GraphError(f"line {element.sourceline}: invalid action element <{element.tag}>")
     get = _texts(element)
     task = get.get("operation", "")
     if not task:
@@ -199,7 +199,7 @@ def _number(value: str, element: etree._Element, name: str) -> int:
     if value == "INFINITY":
         return scores.INFINITY
     if _NUMBER.fullmatch(value) is None:
-        raise GraphError(f"line {element.sourceline}: {name}={value!r} of <{element.tag}> is no number")
+        raise GraphError(f"line {element.sourceline}: invalid {name} {value!r} in <{element.tag}>: expected an integer")
     return int(value)
 
 

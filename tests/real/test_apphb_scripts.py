@@ -144,7 +144,7 @@ def test_the_boot_flag_resets_the_node_and_is_for_root_alone(node: Node) -> None
     with apphb(node, "run", "backup", *LONG, "--boot", "false") as process:
         _, said = process.communicate(timeout=20)
     if os.geteuid() == 0:
-        wait_for(lambda: f"reset of this node: {NAME}" in node.log(), "the node is reset")
+        wait_for(lambda: f"resetting this node: {NAME}" in node.log(), "the node is reset")
     else:
         assert (process.returncode, said) == (4, b"ha apphb: only root may ask for --boot\n")
 

@@ -108,7 +108,7 @@ def test_a_node_that_gives_a_worker_up_stops_its_resources_before_its_peers_star
     kill_until_given_up(c, node, worker)
     given_up_s = time.time()
     wait_for(lambda: holder(c.layout.root(node).run_dir / "rmd.pid") is None, f"rmd of {node} has ended")
-    assert "every resource is stopped: the node leaves the cluster" in log_of(c, node)
+    assert "all resources are stopped; this node is leaving the cluster" in log_of(c, node)
     wait_for(lambda: c.where("second"), "the group runs elsewhere", GRACE_S + 30)
     events = c.events()[before:]
     stops = [("second", "stop"), ("second", "stopped"), ("first", "stop"), ("first", "stopped")]
@@ -133,6 +133,6 @@ def test_a_stanza_can_have_the_resources_stopped_without_the_crmd(c: TestCluster
     before = len(c.events())
     kill_until_given_up(c, node, "stonithd")
     wait_for(lambda: holder(c.layout.root(node).run_dir / "rmd.pid") is None, f"rmd of {node} has ended")
-    assert "stonithd is given up: the lrmd stops every resource of this node" in log_of(c, node)
-    assert "asked the crmd to leave" not in log_of(c, node)
+    assert "stonithd is no longer restarted; asking lrmd to stop all resources on this node" in log_of(c, node)
+    assert "asked crmd to leave" not in log_of(c, node)
     assert [event.resource for event in c.events()[before:] if event.action == "stopped"] == ["second", "first"]

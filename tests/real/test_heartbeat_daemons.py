@@ -118,7 +118,7 @@ def test_the_kernel_tells_of_a_killed_heartbeat(short_path: Path) -> None:
         nodes[1].kill()
         wait_for(lambda: nodes[0].state_of("n2") == "dead", "n2 is dead for n1")
         told = CliRunner().invoke(main, ["membership", "why", "n2", "--root", nodes[0].root.prefix])
-        assert "its port is closed, first said" in told.output
+        assert "port unreachable since" in told.output
 
 
 def test_a_frozen_node_accuses_nobody_when_it_wakes(pair: list[HeartbeatNode]) -> None:
@@ -126,13 +126,13 @@ def test_a_frozen_node_accuses_nobody_when_it_wakes(pair: list[HeartbeatNode]) -
     wait_for(lambda: pair[0].state_of("n2") == "dead", "n2 is dead for n1")
     pair[1].signal(signal.SIGCONT)
     all_active(pair)
-    wait_for(lambda: "our own loop was away for" in pair[1].said(), "n2 knows that it was away")
+    wait_for(lambda: "heartbeat was stalled for" in pair[1].said(), "n2 knows that it was away")
     assert "dead: silent" not in pair[1].said()
 
 
 def test_a_node_that_leaves_says_goodbye(pair: list[HeartbeatNode]) -> None:
     assert pair[1].stop() == 0
-    wait_for(lambda: "active => left: it said goodbye" in pair[0].said(), "n1 hears the goodbye")
+    wait_for(lambda: "active => left: it shut down cleanly" in pair[0].said(), "n1 hears the goodbye")
 
 
 def test_cl_status(pair: list[HeartbeatNode], capsys: pytest.CaptureFixture[str]) -> None:
@@ -179,16 +179,18 @@ def test_the_key_is_changed_without_an_interruption(pair: list[HeartbeatNode], n
         return all(says in node.said() for node in pair)
 
     for lines, says in (
-        (["auth 1", old, new], "keys 1, 2 are accepted, key 1 signs"),
-        (["auth 2", old, new], "keys 1, 2 are accepted, key 2 signs"),
-        (["auth 2", new], "keys 2 are accepted, key 2 signs"),
+        (["auth 1", old, new], "accepting keys 1, 2, signing with key 1"),
+        (["auth 2", old, new], "accepting keys 1, 2, signing with key 2"),
+        (["auth 2", new], "accepting keys 2, signing with key 2"),
     ):
         for node in pair:
             node.root.authkeys.write_text("\n".join(lines) + "\n")
         wait_for(lambda: both_say(says), f"both say: {says}")  # noqa: B023 (called at once)
     assert [there.next_delivery().body for _ in range(sent)] == [b"%d" % number for number in range(sent)]
     all_active(pair)
-    assert not any(words in node.said() for node in pair for words in ("=> dead", "bad packet", "begun anew"))
+    assert not any(
+        words in node.said() for node in pair for words in ("=> dead", "bad packet", "resetting the connection")
+    )
     here.close()
     there.close()
 
@@ -335,13 +337,13 @@ def test_sighup_applies_what_can_change_and_names_what_cannot(pair: list[Heartbe
     changed = text.replace("keepalive 100ms", "keepalive 50ms")
     path.write_text(f"{changed}bcast lo\n")
     node.signal(signal.SIGHUP)
-    wait_for(lambda: "ha.cf was read again: keepalive 50 ms" in node.said(), "the times are applied")
-    assert "in force only after a restart of heartbeat: media" in node.said()
+    wait_for(lambda: "reloaded ha.cf: keepalive 50 ms" in node.said(), "the times are applied")
+    assert "take effect only after a restart of heartbeat: media" in node.said()
     with ApiClient(node.root) as heartbeat:
         assert heartbeat.signon.text("keepalive") == f"{50:x}"
     path.write_text("keepalive never\n")
     node.signal(signal.SIGHUP)
-    wait_for(lambda: "the configuration that we have stays in force" in node.said(), "a broken file is refused")
+    wait_for(lambda: "keeping the current configuration" in node.said(), "a broken file is refused")
     path.write_text(changed.replace("deadtime 600ms", "deadtime 9"))
     node.signal(signal.SIGHUP)
     wait_for(lambda: "heartbeat: deadtime" in node.said(), "the crmd waits for as long as the old one says")
@@ -364,7 +366,7 @@ def test_a_medium_that_cannot_be_opened_is_tried_again(short_path: Path) -> None
     ("name", "text", "says"),
     [
         ("ha.cf", "node n1 n2\nbcast lo\nkeepalive 1s\n", "ha.cf:3: keepalive: '1s' is no time"),
-        ("ha.cf", "node other\nbcast lo\n", "'n1' and no node line names it"),
+        ("ha.cf", "node other\nbcast lo\n", "'n1', is not in any node line"),
         ("authkeys", "auth 1\n", "auth names key 1"),
     ],
 )

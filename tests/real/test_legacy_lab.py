@@ -137,7 +137,7 @@ def test_each_restarts_under_the_eyes_of_the_other(pair: MixedPair) -> None:
     pair.both_active()
     pair.kill_old()
     pair.start_old()
-    wait_for(lambda: "its Heartbeat 3.0.6 was started anew" in pair.we_say(), "ours notices it", legacy_lab.PATIENCE_S)
+    wait_for(lambda: "its Heartbeat 3.0.6 restarted" in pair.we_say(), "ours notices it", legacy_lab.PATIENCE_S)
     pair.both_active()
 
 

@@ -177,4 +177,4 @@ def test_json_lines_and_other_files_by_ha_cf() -> None:
 def test_a_mistake_in_logd_cf_is_named() -> None:
     with Node(LOGD, files={"logd.cf": "logfile relative\n"}) as node:
         node.start_without_waiting()
-        wait_for(lambda: "logd.cf:1: logfile is an absolute path" in node.log("logd"), "logd says what is wrong")
+        wait_for(lambda: "logd.cf:1: invalid logfile" in node.log("logd"), "logd says what is wrong")

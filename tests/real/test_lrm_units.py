@@ -168,7 +168,7 @@ def test_answers_of_the_wrong_form(node: LrmNode, manager: Manager) -> None:
     manager.instead["LoadUnit"] = lambda message: new_method_return(message, "s", ("no path",))
     result = node.run("start", "web", "systemd")
     assert (result.rc, result.status) == (1, "error")
-    assert "no object of the bus" in result.exit_reason
+    assert "invalid D-Bus object path" in result.exit_reason
     manager.instead = {"Get": lambda message: new_method_return(message, "u", (7,))}
     assert node.run("monitor", "web", "systemd").status == "error"
     manager.instead.clear()
@@ -181,9 +181,9 @@ def test_a_bus_that_dies_meanwhile(
     manager.instead["StartUnit"] = lambda message: (daemon[1].kill(), new_method_return(message))[1]
     result = node.run("start", "web", "systemd")
     assert (result.rc, result.status) == (1, "error")
-    assert "hung up" in result.exit_reason
+    assert "closed the connection" in result.exit_reason
     result = node.run("monitor", "web", "systemd")
-    assert (result.rc, "cannot be reached" in result.exit_reason) == (1, True)
+    assert (result.rc, "cannot connect" in result.exit_reason) == (1, True)
 
 
 GARBAGE = {

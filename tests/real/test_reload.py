@@ -76,7 +76,7 @@ def await_new_workers(c: TestCluster, node: str, former: dict[str, int]) -> None
 
 
 def silence_of(c: TestCluster, node: str) -> list[str]:
-    return re.findall(r"heartbeat was away for (\d+) ms", (c.layout.root(node).log_dir / "rmd.log").read_text())
+    return re.findall(r"heartbeat was down for (\d+) ms", (c.layout.root(node).log_dir / "rmd.log").read_text())
 
 
 def test_nobody_notices_a_reload_of_the_service_s_node_nor_of_the_leader(c: TestCluster) -> None:
@@ -91,7 +91,7 @@ def test_nobody_notices_a_reload_of_the_service_s_node_nor_of_the_leader(c: Test
             assert rmd(c, node, "--reload", path=path) == (0, "")
         await_new_workers(c, node, former)
         witness.nothing_has_moved()
-        print(f"{node}: heartbeat was away for {silence_of(c, node)[-1]} ms")
+        print(f"{node}: heartbeat was down for {silence_of(c, node)[-1]} ms")
 
 
 def test_nodes_are_upgraded_in_place_one_by_one(c: TestCluster, installation: Installation) -> None:
@@ -104,7 +104,7 @@ def test_nodes_are_upgraded_in_place_one_by_one(c: TestCluster, installation: In
         assert rmd(c, node, "--reload", path=str(installation.current)) == (0, "")
         await_new_workers(c, node, former)
         witness.nothing_has_moved()
-        print(f"{node}: heartbeat was away for {silence_of(c, node)[-1]} ms")
+        print(f"{node}: heartbeat was down for {silence_of(c, node)[-1]} ms")
 
     def all_are_new() -> bool:
         options = ("-G", "-q", "-t", "crm_config", "-n", "dc-version")
@@ -131,7 +131,9 @@ def test_a_release_that_cannot_be_loaded_costs_nothing(c: TestCluster, installat
             make_unusable(newer)
         former = c.workers(node)
         os.kill(former["rmd"], signal.SIGHUP)
-        wait_for(lambda refusals=refusals: log.read_text().count("no reload") == refusals, "rmd finds it out by itself")
+        wait_for(
+            lambda refusals=refusals: log.read_text().count("cannot reload") == refusals, "rmd finds it out by itself"
+        )
         witness.nothing_has_moved(but_rmd_of=node if refusals > 1 else "")
         os.kill(former["rmd"], signal.SIGKILL)  # the old image, kept in apphbd, goes on
         await_new_workers(c, node, former)

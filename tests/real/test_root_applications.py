@@ -283,7 +283,7 @@ def test_a_failure_that_has_ended_the_node_does_not_end_it_at_each_start() -> No
             wait_for(lambda: kept.exists() and json.loads(kept.read_text())[0]["reset"], "it is kept")
         assert node.process is not None and node.process.wait(20) == 75
         node.start()
-        assert node.log().count("reset of this node") == 1
+        assert node.log().count("resetting this node") == 1
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root may ask for a reset")
@@ -308,12 +308,12 @@ def test_a_failure_that_must_reset_the_node_outlives_either_of_the_pair_and_not_
         elif end == "apphbd dies":
             os.kill(apphbd, signal.SIGKILL)
             os.kill(rmd, signal.SIGCONT)
-        wait_for(lambda: "reset of this node: vital/one" in node.log(), "the node is reset")
+        wait_for(lambda: "resetting this node: vital/one" in node.log(), "the node is reset")
         wait_for(lambda: node.rmd_pid is None, "rmd has ended")
         node.power_off()
         node.start()
         assert "vital/one" not in watched(node)
-        assert node.log().count("reset of this node") == 1
+        assert node.log().count("resetting this node") == 1
 
 
 def test_a_hang_is_told_to_rmd_also_when_applications_have_filled_its_channel() -> None:

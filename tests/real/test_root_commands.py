@@ -90,7 +90,7 @@ def test_a_broken_stanza_is_refused_by_update_and_changes_nothing() -> None:
         one = node.pid("one")
         node.add_stanza("two", {**BEATING, "environment": 'HA_RESTARTS="often"'})
         answer = node.supervisorctl("update")
-        assert "HA_RESTARTS is restarts/seconds" in answer
+        assert "invalid HA_RESTARTS" in answer
         assert "two.conf" in answer
         assert node.pid("one") == one
 
@@ -134,7 +134,7 @@ def test_it_detaches_when_the_workers_are_ready_and_is_stopped_by_command() -> N
 @pytest.mark.parametrize(
     ("name", "text", "mistake"),
     [
-        ("rmd.cf", "reset hard\n", "rmd.cf:1: reset is one of"),
+        ("rmd.cf", "reset hard\n", "rmd.cf:1: invalid reset"),
         ("apphbd.cf", "nonsense\n", "apphbd.cf:1: 'nonsense' is no directive"),
         ("supervisor.d/900-bad.conf", "[program:bad]\n", "does not specify a command in section 'program:bad'"),
         ("supervisor.d/900-bad.conf", "no section\n", "no section headers"),
@@ -203,7 +203,7 @@ def test_a_mistake_made_under_a_running_node_costs_it_nothing(name: str) -> None
         (node.root.config_dir / name).write_text(MISTAKES[name])
         assert node.run("--check").returncode == 78
         os.kill(former, signal.SIGHUP)
-        wait_for(lambda: "no reload, the node goes on as it is: " in node.log(), f"it is refused:\n{node.log()}")
+        wait_for(lambda: "cannot reload; the node continues unchanged: " in node.log(), f"it is refused:\n{node.log()}")
         assert (node.rmd_pid, node.pid("one")) == (former, one)
         os.kill(former, signal.SIGKILL)
         wait_for(lambda: node.rmd_pid not in {None, former}, "apphbd has become the new rmd")
@@ -231,7 +231,7 @@ def test_a_stop_goes_on_although_rmd_dies_meanwhile() -> None:
         former = node.rmd_pid
         assert former is not None
         stopping = subprocess.Popen(node.command("--stop"), env=node.environment)
-        asked = "asked the crmd to leave the cluster"
+        asked = "asked crmd to leave the cluster"
         wait_for(lambda: asked in node.log(), "the stop has begun")
         os.kill(former, signal.SIGKILL)
         wait_for(lambda: node.rmd_pid not in {None, former}, "apphbd has become the new rmd")
@@ -247,7 +247,7 @@ def test_a_root_that_cannot_be_used_is_named() -> None:
         node.root.path("/run").write_text("a file where a directory should be")
         done = node.run()
         assert done.returncode == 1
-        assert f"{node.root.run_dir} cannot be made or used" in done.stderr
+        assert f"{node.root.run_dir} cannot be created or used" in done.stderr
         node.root.path("/run").unlink()
 
 
@@ -275,7 +275,7 @@ def test_workers_are_started_and_stopped_by_message_as_often_as_one_likes() -> N
                 ("pengine", "STOPPED"),
             ]
             assert answer.workers[1].pid == node.pid("one")
-        assert "asks for unknown, which is in no stanza" in node.log()
+        assert "for unknown, which no stanza defines" in node.log()
 
 
 def test_the_crmd_leaves_the_cluster_before_anyone_is_stopped() -> None:
@@ -291,7 +291,7 @@ def test_the_crmd_leaves_the_cluster_before_anyone_is_stopped() -> None:
         wait_for(lambda: node.log("crmd").count("asked to leave") == 2, "the new crmd is asked too")
         node.root.path("/may-leave").touch()
         assert node.process.wait(20) == 0
-        assert "the crmd has left the cluster" in node.log()
+        assert "crmd has left the cluster" in node.log()
 
 
 def test_a_crmd_that_does_not_leave_is_waited_for_only_so_long() -> None:
@@ -301,7 +301,7 @@ def test_a_crmd_that_does_not_leave_is_waited_for_only_so_long() -> None:
         wait_for(lambda: node.pid("crmd") and node.state("crmd") == "RUNNING", "the crmd runs")
         node.process.send_signal(signal.SIGTERM)
         assert node.process.wait(20) == 0
-        assert "the crmd did not leave within 200 ms" in node.log()
+        assert "crmd did not leave the cluster within 200 ms" in node.log()
 
 
 def test_reset_without_leave_to_reset_ends_everything() -> None:
@@ -313,7 +313,7 @@ def test_reset_without_leave_to_reset_ends_everything() -> None:
         with Connection.open(node.root, "rmd", program="test") as connection:
             connection.send(ResetNode(reason="the lease is lost"))
             assert node.process.wait(20) == 75
-        assert "reset of this node: the lease is lost (rmd.cf: reset none)" in node.log()
+        assert "resetting this node: the lease is lost (rmd.cf: reset none)" in node.log()
         wait_for(lambda: not any(map(alive, everyone)), "every worker has ended")
 
 
@@ -419,7 +419,7 @@ def test_an_unknown_request_is_answered_by_nothing_but_a_line(caplog: pytest.Log
     with Node({"one": BEATING}).start() as node, Connection.open(node.root, "rmd", program="test") as rmd:
         message: Message = LeaveCluster()
         rmd.send(message)
-        wait_for(lambda: "said LeaveCluster, which rmd does not serve" in node.log(), "it is logged")
+        wait_for(lambda: "ignoring unexpected message LeaveCluster" in node.log(), "it is logged")
         assert isinstance(rmd.ask(GetWorkers(), 5000), Workers)
 
 
@@ -468,7 +468,7 @@ def test_a_worker_whose_log_cannot_be_opened_runs_without() -> None:
         node.add_stanza("one", {**BEATING, "stdout_logfile": str(node.root.config_dir)})
         node.start()
         assert node.state("one") == "RUNNING"
-        assert "one is started without its log: Is a directory" in node.log()
+        assert "starting one without its log: Is a directory" in node.log()
         before = len(os.listdir(f"/proc/{node.rmd_pid}/fd"))
         for _ in range(4):
             former = node.pid("one")

@@ -63,7 +63,7 @@ def test_a_broken_configuration_is_said_to_init() -> None:
     with Node({"one": BEATING}, rmd_cf="reset hard\n") as node:
         started = init(node, "start")
         assert started.returncode == 6
-        assert "reset is one of" in started.stderr
+        assert "invalid reset" in started.stderr
 
 
 def test_an_unknown_action_and_a_missing_program() -> None:

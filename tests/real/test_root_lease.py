@@ -59,8 +59,8 @@ def everything_logged(node: Node) -> str:
 
 
 def await_end_of(node: Node, device: Path, until: Instant) -> int:
-    """Until the lease has run out, and apphbd has said so. Returns the pets until then."""
-    wait_for(lambda: now() > until and "lease has run out" in everything_logged(node), "the lease runs out")
+    """Until the lease has expired, and apphbd has said so. Returns the pets until then."""
+    wait_for(lambda: now() > until and "lease has expired" in everything_logged(node), "the lease runs out")
     return pets(device)
 
 
@@ -108,5 +108,5 @@ def test_a_watchdog_that_does_not_act_has_rmd_for_its_second_line() -> None:
         crmd.send(RenewLease(until=now() + 100))
         assert node.process is not None
         assert node.process.wait(30) == 75
-        assert "the watchdog has not acted" in node.log()
+        assert "the watchdog did not fire" in node.log()
         crmd.close()

@@ -58,7 +58,7 @@ def test_a_service_is_ready_when_it_says_so_shown_with_its_status_and_replaced_w
         os.kill(pid, signal.SIGSTOP)
         node.await_replacement("player", pid)
         assert f"player (pid {pid}): no WATCHDOG=1 for" in node.log()
-        assert f"player (pid {pid}) is hung: no beat for" in node.log()
+        assert f"player (pid {pid}) is hung: no heartbeat for" in node.log()
 
 
 def test_one_that_is_not_ready_in_time_or_says_that_it_hangs_is_replaced() -> None:
@@ -81,7 +81,7 @@ def test_who_says_that_it_stops_is_watched_no_more() -> None:
         pid, other = node.pid("done"), node.pid("mute")
         node.await_replacement("mute", other)
         assert node.pid("done") == pid
-        assert f"done (pid {pid}): it says that it stops, and is watched no more" in node.log()
+        assert f"done (pid {pid}) reports that it is stopping; no longer monitoring it" in node.log()
 
 
 def test_one_that_is_told_to_stop_has_its_own_time_for_it() -> None:
@@ -116,7 +116,7 @@ def test_a_child_speaks_only_where_the_stanza_lets_it() -> None:
     with Node(stanzas).start() as node:
         assert client(node, "open")["status"] == "by a child"
         assert client(node, "closed")["status"] == "serving 7 players"
-        assert "may not speak for it (HA_NOTIFY main)" in node.log("apphbd")
+        assert "may not send notifications for it (HA_NOTIFY main)" in node.log("apphbd")
         assert b"NOTIFY_SOCKET" not in Path(f"/proc/{node.pid('untold')}/environ").read_bytes()
         assert {path.name for path in node.root.path(PLACE).iterdir()} == {"closed", "open"}
 

@@ -176,7 +176,7 @@ def test_the_device_is_given_the_configured_times_and_its_boot_status_is_reporte
     configured = "watchdog_device /dev/null\nwatchdog_timeout_ms 15000\nwatchdog_pretimeout_ms 5000\n"
     stanzas = {"apphbd": {"command": "tests.real.workers:apphbd_after_a_reset"}}
     with Node(stanzas, files={"apphbd.cf": configured}, environment={"HA_WATCHDOG": "/dev/null"}).start() as node:
-        reported = "warning: watchdog /dev/null on the machine's last reset: a watchdog had reset it"
+        reported = "warning: watchdog /dev/null reports the cause of the machine's last reset: watchdog reset"
         wait_for(lambda: reported in node.log("apphbd"), "the boot status is reported")
         wait_for(lambda: "driver: timeout 15 s\ndriver: pre-timeout 5 s\n" in node.log("apphbd"), "both times are set")
 
@@ -322,7 +322,7 @@ def test_no_reload_leaves_a_running_watchdog_without_pets(tmp_path: Path) -> Non
         assert rmd is not None
         (node.root.config_dir / "apphbd.cf").write_text("")
         os.kill(rmd, signal.SIGHUP)
-        wait_for(lambda: "no reload" in node.log() or not alive(apphbd), "the reload is refused, or done")
+        wait_for(lambda: "cannot reload" in node.log() or not alive(apphbd), "the reload is refused, or done")
         assert alive(apphbd) or device.read_bytes().endswith(b"V")
         assert node.run("--stop").returncode == 0
         assert device.read_bytes().endswith(b"V")

@@ -99,7 +99,7 @@ def test_the_hung_is_killed_and_its_script_runs_as_its_user_with_nothing_of_rmds
         assert "the script was run" in node.log("recovery")
         label = f"player/one (pid {application.pid})"
         assert f"{label}: NOHB: " in node.log()
-        wait_for(lambda: f"{label}, which is no worker of rmd: HUP" in node.log(), "the killed one has hung up")
+        wait_for(lambda: f"application {label}: HUP" in node.log(), "the killed one has hung up")
         with start_application(node) as second:
             second.kill()
             wait_for((out / f"said.{second.pid}").exists, "a hang-up is recovered too; the killed one's was not")
@@ -115,7 +115,7 @@ def test_a_script_that_fails_is_told_and_the_next_run_waits() -> None:
             assert alive(first.pid), "kill = no"
             wait_for(lambda: "/player failed: exit status 3: see " in node.log(), f"it is told:\n{node.log()}")
             first.kill()
-        wait_for(lambda: "its recovery waits for" in node.log(), f"throttled:\n{node.log()}")
+        wait_for(lambda: "delaying its recovery by" in node.log(), f"throttled:\n{node.log()}")
         wait_for(lambda: node.log().count("/player failed: exit status 3") == 2, "and run then")
 
 
@@ -135,7 +135,7 @@ def test_a_mistake_in_the_file_is_told_with_its_line_before_anything_is_started(
         (node.root.config_dir / "recoverymgrd.conf").write_text("# one\nnobody /x/player { APPHB_HUP }\n")
         done = node.run("--foreground")
         assert done.returncode == 78
-        assert "recoverymgrd.conf:2: USER:GROUP is expected, not 'nobody'" in done.stderr
+        assert "recoverymgrd.conf:2: expected USER:GROUP, found 'nobody'" in done.stderr
 
 
 def test_a_mistake_made_under_a_running_node_ends_neither_a_reload_nor_a_takeover() -> None:
@@ -151,4 +151,4 @@ def test_a_mistake_made_under_a_running_node_ends_neither_a_reload_nor_a_takeove
         os.kill(former, signal.SIGKILL)
         wait_for(lambda: node.rmd_pid not in {None, former}, "apphbd has become the new rmd")
         wait_for(node.is_ready, "the node is back")
-        assert "no application is recovered: " in node.log()
+        assert "recovery of applications is disabled: " in node.log()

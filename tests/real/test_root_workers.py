@@ -58,7 +58,7 @@ def test_a_frozen_worker_is_killed_and_replaced_with_evidence() -> None:
         os.kill(former, signal.SIGSTOP)
         node.await_replacement("one", former)
         assert not alive(former)
-        assert f"one (pid {former}) is hung: no beat for" in node.log()
+        assert f"one (pid {former}) is hung: no heartbeat for" in node.log()
         assert "state T (stopped)" in node.log()
 
 
@@ -102,7 +102,7 @@ def test_a_worker_that_never_beats_is_replaced_at_its_start_deadline() -> None:
         node.start_without_waiting()
         first = wait_for(lambda: node.pid("one"), "the silent one is started")
         wait_for(lambda: node.pid("one") not in (0, first), "it is replaced")
-        assert f"one (pid {first}) is hung: no beat for 20" in node.log()
+        assert f"one (pid {first}) is hung: no heartbeat for 20" in node.log()
         assert node.state("two") == "RUNNING"
 
 
@@ -117,7 +117,7 @@ def test_a_worker_that_was_ready_once_is_missed_soon_when_it_hangs_in_its_next_s
         wait_for(lambda: silence.read_text() == str(third), "its successor is silent too")
         silence.unlink()
         node.await_replacement("one", third)
-        silences = [int(ms) for ms in re.findall(r"one \(pid \d+\) is hung: no beat for (\d+) ms", node.log())]
+        silences = [int(ms) for ms in re.findall(r"one \(pid \d+\) is hung: no heartbeat for (\d+) ms", node.log())]
         assert 600 <= silences[0] < 10_000
         assert 1_200 <= silences[1] < 10_000
 
@@ -129,7 +129,7 @@ def test_dependants_are_started_anew_after_the_worker_that_died() -> None:
         os.kill(before["one"], signal.SIGKILL)
         one, two = (node.await_replacement(name, before[name]) for name in ("one", "two"))
         assert node.pid("three") == before["three"]
-        assert "two is started anew with one (HA_RESTART_WITH)" in node.log()
+        assert "restarting two together with one (HA_RESTART_WITH)" in node.log()
         assert node.log().index(f"one (pid {one}) ready") < node.log().index(f"spawned: 'two' with pid {two}")
         os.kill(two, signal.SIGKILL)
         node.await_replacement("two", two)
@@ -140,7 +140,7 @@ def test_a_dependant_of_nobody_is_refused() -> None:
     with Node({"one": {**BEATING, "environment": 'HA_RESTART_WITH="absent"'}}) as node:
         done = node.run("--foreground")
         assert done.returncode == 78
-        assert "one: HA_RESTART_WITH names absent, which is in no stanza" in done.stderr
+        assert "one: HA_RESTART_WITH names absent, which no stanza defines" in done.stderr
 
 
 def test_a_crash_loop_slows_down_and_shows_its_trace() -> None:
@@ -161,7 +161,7 @@ def test_too_many_restarts_make_the_node_leave() -> None:
         node.start_without_waiting()
         assert node.process is not None
         assert node.process.wait(20) == 75
-        assert "one was restarted more than 2 times in 60 s: this node leaves the cluster" in node.log()
+        assert "one was restarted more than 2 times in 60 s; this node is leaving the cluster" in node.log()
         assert "stopped: two (exit status 0)" in node.log()
 
 
@@ -174,7 +174,7 @@ def test_a_worker_that_may_be_kept_is_restarted_for_ever() -> None:
         node.add_stanza("one", crashing)
         node.start_without_waiting()
         wait_for(lambda: node.log().count("exited: one") >= 5, "it has crashed five times")
-        assert "it is still restarted (HA_ESCALATION keep)" in node.log()
+        assert "continuing to restart it (HA_ESCALATION keep)" in node.log()
 
 
 def test_a_worker_that_cannot_be_loaded_is_named_and_nothing_else_suffers() -> None:
@@ -250,7 +250,7 @@ def test_a_worker_that_dies_too_often_has_the_node_reset_where_its_stanza_says_s
         trigger = node.root.path("/proc/sysrq-trigger")
         trigger.parent.mkdir()
         assert node.run("--foreground").returncode == 75
-        assert "reset of this node: one was restarted more than 2 times in 60 s" in node.log()
+        assert "resetting this node: one was restarted more than 2 times in 60 s" in node.log()
         assert trigger.read_text() == "b"
         assert "two stops" not in node.log("two")
 

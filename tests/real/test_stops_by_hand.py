@@ -31,9 +31,9 @@ def test_a_vital_worker_is_started_again_and_only_a_stop_without_a_start_is_warn
         former = node.pid("two")
         assert node.supervisorctl("stop", "two", "other") == "two: stopped\nother: stopped\n"
         node.await_replacement("two", former)
-        assert "started again after a stop by hand: rmd --stop" in node.supervisorctl("status", "two")
-        wait_for(lambda: "CRIT two was stopped by hand" in node.log(), "it is warned of")
-        assert node.log().count("stopped by hand") == 1
+        assert "restarted after a manual stop. To stop the node, run rmd --stop" in node.supervisorctl("status", "two")
+        wait_for(lambda: "CRIT two was stopped manually" in node.log(), "it is warned of")
+        assert node.log().count("stopped manually") == 1
         assert node.state("other") == "STOPPED"
         assert node.supervisorctl("start", "one") == "one: ERROR (already started)\n"
 
@@ -58,7 +58,7 @@ def test_update_leaves_the_stanza_of_a_vital_worker_to_a_reload(changed: bool) -
         node.remove_stanza("one")
         if changed:
             node.add_stanza("one", {**VITAL, "stopwaitsecs": "7"})
-        assert "one is vital (HA_VITAL): rmd --reload" in node.supervisorctl("update")
+        assert "one is vital (HA_VITAL): apply its stanza with rmd --reload" in node.supervisorctl("update")
         assert node.pid("one") == former
 
 

@@ -179,7 +179,7 @@ def test_an_old_node_takes_the_lead_from_a_new_dc_unless_the_cib_is_too_new_for_
     installation.switch_to(installation.folder / "old")
     boot_anew(c, old)
     assert leader(c, old) != old
-    assert re.search(r"cib\[\d+\]: error: the CIB is of a later release .*pacemaker-9\.0", log_of(c, old))
+    assert re.search(r"cib\[\d+\]: error: the CIB was written by a later release .*pacemaker-9\.0", log_of(c, old))
     assert c.events()[events:] == []  # nobody touched the service
 
     for node in set(c.layout.nodes) - {old}:

@@ -46,6 +46,7 @@ from ha.apphbd.msg import (
     ShuttingDown,
     Watchdog,
 )
+from ha.log_events import NodeResetting, WorkerFailed
 from ha.machine import (
     Arm,
     Client,
@@ -134,7 +135,12 @@ class Apphbd:
                 for client, report, silent_ms in self._applications.heard(program, message, now, effects):
                     self._report(client, report, silent_ms, effects)
             case Received(sender=Client() as program, message=message):
-                effects.append(Note("warning", f"{program.program} may not say {type(message).__name__} to apphbd"))
+                effects.append(
+                    Note(
+                        "warning",
+                        f"ignoring {type(message).__name__} from {program.program}: clients may not send it to apphbd",
+                    )
+                )
             case Received(message=Goodbye() as goodbye):
                 self._goodbye(goodbye, now, effects)
             case Received(message=Notice() as notice):
@@ -159,7 +165,7 @@ class Apphbd:
                 for client, report, silent_ms in self._applications.ended(operation, now):
                     self._report(client, report, silent_ms, effects)
             case Finished(outcome=outcome):
-                text = f"rmd could not be replaced: {outcome}; the watchdog is petted no more"
+                text = f"cannot replace rmd: {outcome}; apphbd no longer feeds the watchdog"
                 effects.append(Note("critical", text))
                 self._doomed, self._replacing = True, False
                 self._arm("replace", now + REPLACE_RETRY_MS, effects)
@@ -176,7 +182,7 @@ class Apphbd:
         if self._shutting_down:
             effects.append(Execute("keep", KeepRegistrations(())))  # what is stopped with the node is no failure
         if self._watchdog_interval_ms is not None and self._lease.in_force:
-            text = "resources may be active, and the cluster's lease was not given back: the watchdog runs on"
+            text = "leaving the watchdog running: resources may be active, and crmd has not released its watchdog lease"
             effects += [Note("critical", text), Execute("end", End())]
 
     def _obey(self, message: Message, now: Instant, effects: list[Effect]) -> None:
@@ -193,7 +199,7 @@ class Apphbd:
             case Lease():
                 self._leased(message, now, effects)
             case _:
-                effects.append(Note("error", f"rmd said {type(message).__name__}, which apphbd does not know"))
+                effects.append(Note("error", f"ignoring unexpected message {type(message).__name__} from rmd"))
 
     # Clients ---------------------------------------------------------------------------------------------------------
 
@@ -209,7 +215,7 @@ class Apphbd:
                 effects.append(Send(RMD, armed))
         if self._failure is not None:
             label = f"{self._failure.module} (pid {self._failure.pid})"
-            effects.append(Note("critical", f"{label} failed under a former apphbd: the node's reset is still due"))
+            effects.append(Note("critical", f"{label} failed before apphbd restarted; this node must still be reset"))
             if self._rmd_pid is not None:
                 effects.append(Send(RMD, self._failure))
         effects.append(Execute("registrations", LoadRegistrations()))
@@ -254,7 +260,12 @@ class Apphbd:
     def _refuse(self, beat: Beat, effects: list[Effect]) -> None:
         self._refused += 1
         if self._refused == 1:
-            effects.append(Note("error", f"{beat.module} (pid {beat.pid}) is not watched: {MAX_CLIENTS} clients are"))
+            effects.append(
+                Note(
+                    "error",
+                    f"cannot monitor {beat.module} (pid {beat.pid}): the limit of {MAX_CLIENTS} clients is reached",
+                )
+            )
 
     def _goodbye(self, goodbye: Goodbye, now: Instant, effects: list[Effect]) -> None:
         client = self._clients.get((goodbye.module, goodbye.pid))
@@ -290,7 +301,13 @@ class Apphbd:
     def _become_hung(self, client: Watched, now: Instant, effects: list[Effect]) -> None:
         client.state = "hung"
         silent_ms = now - client.since
-        effects.append(Note("warning", f"{client.label}: no heartbeat for {silent_ms} ms: hung"))
+        effects.append(
+            Note(
+                "warning",
+                f"{client.label} is hung: no heartbeat for {silent_ms} ms",
+                WorkerFailed(client.module, client.pid),
+            )
+        )
         if self._is_rmd(client):
             self._replace_rmd(f"no heartbeat for {silent_ms} ms", now, effects)
         else:
@@ -318,7 +335,13 @@ class Apphbd:
             effects.append(Send(RMD, message))
         if reset:
             self._doomed = True
-            effects.append(Note("critical", f"{client.label} has failed, and asked for a reset of the node then"))
+            effects.append(
+                Note(
+                    "critical",
+                    f"{client.label} has failed; resetting this node, as it requested for that case",
+                    NodeResetting(),
+                )
+            )
         effects += [Reply(subscriber, message) for subscriber in self._applications.subscribers]
 
     def _lines(self, now: Instant) -> Clients:
@@ -354,12 +377,14 @@ class Apphbd:
             case "registrations":
                 effects.append(Execute("keep", self._applications.kept()))
             case "replace":
-                self._replace_rmd("it could not be replaced before", now, effects)
+                self._replace_rmd("the previous attempt to replace it failed", now, effects)
             case _:
                 raise AssertionError(timer)
 
     def _grant_everyone(self, now: Instant, late_ms: int, effects: list[Effect]) -> None:
-        effects.append(Note("notice", f"apphbd itself was held up for {late_ms} ms: nobody's silence counts so far"))
+        effects.append(
+            Note("notice", f"apphbd was stalled for {late_ms} ms; extending the heartbeat deadlines of its clients")
+        )
         for client in self._clients.values():
             if client.state != "hung":
                 client.since = now
@@ -417,7 +442,13 @@ class Apphbd:
             return  # it has died, or beats again
         if self._starvation.excuses(rmd.pid, usage, rmd.deadline_ms, now):
             silent_ms = now - self._rmd_missed_since
-            effects.append(Note("warning", f"{rmd.label}: no heartbeat for {silent_ms} ms: it waits for a processor"))
+            effects.append(
+                Note(
+                    "warning",
+                    f"{rmd.label}: no heartbeat for {silent_ms} ms, but it is waiting for CPU time; "
+                    "extending its deadline",
+                )
+            )
         else:
             rmd.since = self._rmd_missed_since
             self._become_hung(rmd, now, effects)
@@ -457,7 +488,13 @@ class Apphbd:
         if self._lease.fired(now, effects):
             until = self._lease.until
             assert until is not None
-            effects.append(Note("critical", "self-fencing: the watchdog has not reset this node: rmd is told to"))
+            effects.append(
+                Note(
+                    "critical",
+                    "self-fencing: the lease has expired but the watchdog did not fire; asking rmd to reset this node",
+                    NodeResetting(),
+                )
+            )
             if self._rmd_pid is not None:
                 effects.append(Send(RMD, LeaseLapsed(late_ms=now - until)))
         self._arm_lease(now, effects)
@@ -472,7 +509,9 @@ class Apphbd:
         assert self._rmd_pid is not None
         self._forget(("rmd", self._rmd_pid))
         if self._shutting_down:
-            effects.append(Note("critical", "rmd died while it stopped the node: apphbd ends, the watchdog runs on"))
+            effects.append(
+                Note("critical", "rmd died while stopping this node; apphbd exits and leaves the watchdog running")
+            )
             effects.append(Execute("end", End(self._program_pids())))
         else:
             self._replace_rmd("it died", now, effects)
@@ -487,14 +526,23 @@ class Apphbd:
         self._replacing = True
         short_lives = self._short_lives + 1 if now - self._started < SHORT_LIFE_MS else 0
         if short_lives > MAX_SHORT_LIVES:
-            text = f"rmd (pid {self._rmd_pid}): {reason}, like {self._short_lives} before it: apphbd starts no more"
+            text = (
+                f"rmd (pid {self._rmd_pid}): {reason}; apphbd stops replacing it after {self._short_lives} earlier "
+                "failures in a row"
+            )
             effects.append(Note("critical", text))
             effects.append(Execute("end", End(self._program_pids())))
             return
         # Applications are no children of rmd: they outlive it, and nobody waits for their end.
         children = (client for client in self._clients.values() if client.expected and client.kind != "application")
         workers = tuple(client.pid for client in children if not self._is_rmd(client))
-        effects.append(Note("critical", f"rmd (pid {self._rmd_pid}): {reason}: apphbd replaces it"))
+        effects.append(
+            Note(
+                "critical",
+                f"rmd (pid {self._rmd_pid}): {reason}; apphbd replaces it",
+                WorkerFailed("rmd", self._rmd_pid),
+            )
+        )
         if self._applications.changed:
             effects.append(Execute("keep", self._applications.kept()))
         request = ReplaceRmd(self._rmd_pid, workers, reason, short_lives, self._program_pids())

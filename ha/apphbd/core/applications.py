@@ -34,7 +34,7 @@ MAX_NAME_LENGTH = 255
 FIRST_INTERVAL_MS = 600_000
 """Until the application says otherwise. Source: Heartbeat 3.0.6."""
 
-ADOPTED = "its connection ended with a former apphbd: only its end is seen until it registers again"
+ADOPTED = "apphbd has restarted: only the exit of this application is detected until it registers again"
 
 Report = tuple[Watched, EventName, int]
 """Who, what, and after which silence in milliseconds."""
@@ -116,7 +116,12 @@ class Applications:
             return errno.EINVAL
         same_user = sum(other.uid == program.uid for other in self._by_program)
         if len(self._by_program) >= MAX_APPLICATIONS or (program.uid and same_user >= MAX_PER_USER):
-            effects.append(Note("warning", f"{request.name} (pid {request.pid}) is not watched: too many are"))
+            effects.append(
+                Note(
+                    "warning",
+                    f"cannot monitor {request.name} (pid {request.pid}): too many applications are registered",
+                )
+            )
             return errno.ENOSPC
         module = f"{request.name}/{request.instance}"
         key = (module, program.pid)
@@ -130,7 +135,7 @@ class Applications:
         client.registered = request
         client.interval_ms = FIRST_INTERVAL_MS
         self._clients[key] = self._by_program[program] = client
-        effects.append(Note("info", f"{client.label} of uid {program.uid} is watched"))
+        effects.append(Note("info", f"monitoring {client.label} of uid {program.uid}"))
         return 0
 
     def _forget(self, program: Client, client: Watched) -> None:
@@ -152,7 +157,12 @@ class Applications:
             effects.append(Execute(f"life {one.pid} {key[0]}", AwaitEnd(one.pid, one.begun)))
         if registrations:
             self.changed = True
-            effects.append(Note("info", f"{len(registrations)} applications of a former apphbd: watched for their end"))
+            effects.append(
+                Note(
+                    "info",
+                    f"took over {len(registrations)} applications from the previous apphbd; monitoring them for exit",
+                )
+            )
 
     def ended(self, operation: str, now: Instant) -> list[Report]:
         """The process of an application of a former apphbd. One that has registered again hangs up by itself."""

@@ -13,6 +13,7 @@ before the watchdog ran down. docs/internals/timing.md says what peers may concl
 from __future__ import annotations
 
 from ha.apphbd.msg import LEASE_MS, Lease
+from ha.log_events import NodeResetting
 from ha.machine import Effect, Instant, Note
 
 
@@ -38,7 +39,7 @@ class LeaseWatch:
         was_ended = not self.allows(now)
         self.until = None if lease.until is None else min(lease.until, now + LEASE_MS)
         if was_ended and self._said_ended and self.allows(now):
-            effects.append(Note("notice", "the cluster's lease is renewed: the watchdog is petted again"))
+            effects.append(Note("notice", "the watchdog lease is renewed; feeding the watchdog again"))
         if self.allows(now):
             self._said_ended = False
 
@@ -56,8 +57,10 @@ class LeaseWatch:
             self._said_ended = True
             effects.append(
                 Note(
-                    "critical", "self-fencing: no quorum, resources are active, or the crmd is silent: the cluster's "
-                    f"lease has run out, and the watchdog resets this node within {self.timeout_ms} ms of its last pet",
+                    "critical",
+"self-fencing: the watchdog lease has expired, because resources are active without quorum or "
+f"crmd is not responding; the watchdog will reset this node within {self.timeout_ms} ms of its "
+"last keepalive", NodeResetting(),
                 )
             )  # fmt: skip
         self.lapsed = now >= self.until + self.timeout_ms

@@ -89,5 +89,5 @@ class Programs:
         if client.state == "hung":
             return []
         client.state = "hung"
-        effects.append(Note("warning", f"{client.label}: says itself that it hangs (WATCHDOG=trigger)"))
+        effects.append(Note("warning", f"{client.label} reports that it is hung (WATCHDOG=trigger)"))
         return [(client, "NOHB", silent_ms)]

@@ -89,7 +89,7 @@ class ApplicationSocket:
         """Requests of each user in this period."""
         self._period_end: Instant = 0
         self._resting: list[Connection] = []
-        self._complaints = Moderation("refusals on the classic apphb socket")
+        self._complaints = Moderation("rejected requests on the apphb socket")
         # Any user's application may have itself watched; what one user may take is bounded by the core.
         self._listener = Listener(root.path(SOCKET), host, self._take_in, BACKLOG, MODE_FOR_EVERYBODY)
 
@@ -141,12 +141,14 @@ class ApplicationSocket:
 
     def _take_in(self, stream: socket.socket) -> None:
         if len(self._connections) >= MAX_CONNECTIONS:
-            self.complain(f"more than {MAX_CONNECTIONS} connections: a new one is refused")
+            self.complain(f"rejecting a connection: the limit of {MAX_CONNECTIONS} is reached")
             stream.close()
             return
         peer = credentials.peer_of(stream)
         if peer.uid and sum(known.uid == peer.uid for known in self._connections) >= MAX_CONNECTIONS_PER_USER:
-            self.complain(f"more than {MAX_CONNECTIONS_PER_USER} connections of uid {peer.uid}: a new one is refused")
+            self.complain(
+                f"rejecting a connection from uid {peer.uid}: its limit of {MAX_CONNECTIONS_PER_USER} is reached"
+            )
             stream.close()
             return
         self._serial -= 1

@@ -60,13 +60,13 @@ class Beats:
             if refusal:
                 self._refusals += 1
                 if self._refusals <= MAX_REFUSALS_NOTED:
-                    self._note(f"a beat is refused: {refusal}")
+                    self._note(f"rejecting a heartbeat: {refusal}")
 
     def _take(self, data: memoryview, ancillary: list[tuple[int, int, bytes]], flags: int) -> str:
         """Returns why the datagram is refused, "" when it was taken."""
         peer = sender_of(ancillary)
         if peer is None or flags & socket.MSG_TRUNC:
-            return "longer than a datagram may be" if peer else "without credentials"
+            return "the datagram is too long" if peer else "without credentials"
         try:
             message = codec.decode(data)
         except codec.CodecError as error:
@@ -74,11 +74,11 @@ class Beats:
         if not isinstance(message, Beat | Goodbye):
             return f"pid {peer.pid} sent {type(message).__name__}"
         if message.pid != peer.pid:
-            return f"pid {peer.pid} speaks for pid {message.pid}"
+            return f"pid {peer.pid} claims to be pid {message.pid}"
         if isinstance(message, Beat) and not 0 < message.warntime_ms <= message.deadline_ms:
             times = f"warntime {message.warntime_ms}, deadline {message.deadline_ms} ms"
             return f"{message.module} (pid {peer.pid}): {times}"
         if message.module == "rmd":
-            return f"pid {peer.pid} gives itself out as rmd"
+            return f"pid {peer.pid} claims to be rmd"
         self._heard(message)
         return ""

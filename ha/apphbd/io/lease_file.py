@@ -41,5 +41,5 @@ def load(root: Root) -> Instant | None:
     except OSError as error:
         raise LeaseFileError(f"{path(root)}: {error.strerror}") from error
     if len(words) != 2 or not words[1].isdigit() or len(words[1]) > 18:
-        raise LeaseFileError(f"{path(root)}: this is no lease of ours")
+        raise LeaseFileError(f"{path(root)}: invalid watchdog lease file")
     return int(words[1]) if words[0] == kernel_boot_id() else None

@@ -61,7 +61,7 @@ class Peer(MessageStream):
         self.door.gone(self, reason)
 
     def misspoke(self, text: str) -> None:
-        self.door.complain(f"link closed: {text}")
+        self.door.complain(f"connection closed: {text}")
 
 
 class Door:
@@ -75,7 +75,7 @@ class Door:
         self._strangers: dict[Peer, None] = {}
         self._peers: dict[Local | Client, Peer] = {}
         self._serial = 0
-        self._complaints = Moderation("links refused or closed, requests not served")
+        self._complaints = Moderation("rejected connections and requests")
         self._listener = Listener(root.socket(name), host, self._take_in, BACKLOG)
 
     def close(self) -> None:
@@ -96,11 +96,11 @@ class Door:
     def _take_in(self, stream: socket.socket) -> None:
         if len(self._strangers) + len(self._peers) >= MAX_PEERS:
             stream.close()
-            self.complain(f"more than {MAX_PEERS} connections: a new one is refused")
+            self.complain(f"rejecting a connection: the limit of {MAX_PEERS} is reached")
             return
         self._strangers[Peer(self, stream)] = None
         if len(self._strangers) > MAX_STRANGERS:
-            next(iter(self._strangers)).close("it said no Hello")
+            next(iter(self._strangers)).close("the client did not identify itself")
 
     def arrived(self, peer: Peer, message: Message) -> None:
         if peer.address is not None:
@@ -108,7 +108,7 @@ class Door:
             return
         reason = refusal(message, credentials.peer_of(peer.stream), self.name)
         if reason:
-            self.complain(f"a link is refused: {reason}")
+            self.complain(f"rejecting a connection: {reason}")
             peer.send(Refused(reason=reason))
             peer.close()
             return
@@ -123,7 +123,7 @@ class Door:
             address = Local(hello.name)
             former = self._peers.get(address)
             if former is not None:
-                former.close("replaced by a new link")
+                former.close("replaced by a new connection")
         else:
             self._serial += 1
             who = credentials.peer_of(peer.stream)
@@ -141,7 +141,7 @@ class Door:
             del self._peers[peer.address]
             self.host.unlinked(peer.address)
         if reason:
-            self.complain(f"link closed: {reason}")
+            self.complain(f"connection closed: {reason}")
 
     def complain(self, text: str) -> None:
         """A peer's misbehaviour, for the log; of a flood the first few, and then how many there were."""

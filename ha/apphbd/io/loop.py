@@ -32,6 +32,7 @@ from ha.apphbd.model.starvation import ReadUsage
 from ha.apphbd.msg import Beat, ClientEvent, Expect, Gone, Goodbye, Notice, Promised
 from ha.ipc.codec import CodecError
 from ha.ipc.journal import Journal
+from ha.log_events import LogEvent
 from ha.machine import (
     Arm,
     Client,
@@ -146,8 +147,8 @@ class Loop:
     def note_link(self, text: str) -> None:
         self.note("info", text)
 
-    def note(self, level: Level, text: str) -> None:
-        self._journal.write(level, text, boot_time_ms())
+    def note(self, level: Level, text: str, event: LogEvent | None = None) -> None:
+        self._journal.write(level, text, boot_time_ms(), event)
         if level not in {"debug", "info"}:
             to_stderr(f"{level}: {text}\n")
 
@@ -264,8 +265,8 @@ class Loop:
                     self._door.send(to, message)
             case Tickle():
                 self._pet()
-            case Note(level, text):
-                self.note(level, text)
+            case Note(level, text, event):
+                self.note(level, text, event)
             case Execute(operation, LoadRegistrations()):
                 self.finished(operation, self._registrations.load())
             case Execute(operation, ReadUsage(pid)):
@@ -293,7 +294,7 @@ class Loop:
         if len(self._unsent) < (MAX_UNSENT // 2 if is_foreign else MAX_UNSENT):
             self._unsent.append(message)
         else:
-            self._door.complain(f"rmd does not take {type(message).__name__}")
+            self._door.complain(f"dropping {type(message).__name__}: rmd is not reading its messages")
         self._send_to_rmd()
 
     def _send_to_rmd(self) -> None:
@@ -304,7 +305,10 @@ class Loop:
         try:
             failure_file.keep(self.root, failure)
         except OSError as error:
-            self.note("error", f"a successor would not know that the node is to be reset: {error}")
+            self.note(
+                "error",
+                f"cannot record that this node must be reset, so a restart of apphbd would cancel the reset: {error}",
+            )
 
     def _pet(self) -> None:
         assert self._watchdog is not None
@@ -312,7 +316,10 @@ class Loop:
             self._watchdog.pet()
         except OSError as error:
             # Without a pet the kernel resets the node: there is nothing left to do but to say so.
-            self.note("critical", f"watchdog {self._watchdog.device} cannot be petted: {error.strerror}")
+            self.note(
+                "critical",
+                f"cannot feed watchdog {self._watchdog.device}: {error.strerror}; it will reset this machine",
+            )
 
     def _replace_rmd(self, operation: str, request: ReplaceRmd) -> None:
         try:
@@ -361,7 +368,7 @@ class Loop:
             # Its end follows as the end of its process; until then there is nothing to hear.
             self.unwatch(self._rmd.channel.fileno())
         except CodecError as error:
-            self.note("error", f"rmd's channel: {error}")
+            self.note("error", f"invalid message from rmd: {error}")
 
     def _rmd_ended(self) -> None:
         assert self._rmd is not None

@@ -55,7 +55,7 @@ class Line:
         self._main_pid = program.main_pid
         self._access = program.access
         self._host = host
-        self._complaints = Moderation(f"notices of {program.module} that are refused")
+        self._complaints = Moderation(f"rejected notifications of {program.module}")
 
     def read(self) -> None:
         """Takes what is there, up to MAX_NOTICES_PER_TURN.
@@ -77,7 +77,7 @@ class Line:
         if sender is None:
             return "without credentials"
         if not self._may_speak(sender.pid):
-            return f"pid {sender.pid} may not speak for it (HA_NOTIFY {self._access})"
+            return f"pid {sender.pid} may not send notifications for it (HA_NOTIFY {self._access})"
         if flags & socket.MSG_TRUNC:
             return f"longer than {MAX_NOTICE_BYTES} bytes"
         try:
@@ -88,7 +88,7 @@ class Line:
             self._complain(text)
         if notice.main_pid is not None:
             if not descends(notice.main_pid, self.pid):
-                return f"MAINPID {notice.main_pid} is no process of it"
+                return f"MAINPID {notice.main_pid} is not one of its processes"
             self._main_pid = notice.main_pid
         self._host.noticed(notice)
         return ""
@@ -101,7 +101,7 @@ class Line:
         if left_out := self._complaints.summary(now):
             self._host.note("warning", left_out)
         if self._complaints.admits(now):
-            self._host.note("warning", f"{self.module} (pid {self.pid}): a notice is refused: {text}")
+            self._host.note("warning", f"{self.module} (pid {self.pid}): rejecting a notification: {text}")
 
 
 class Notices:

@@ -40,7 +40,7 @@ def take_priority(priority: int) -> list[str]:
     try:
         os.sched_setscheduler(0, os.SCHED_RR | os.SCHED_RESET_ON_FORK, os.sched_param(priority))
     except PermissionError:
-        return ["no right to real-time priority (RLIMIT_RTPRIO, CAP_SYS_NICE): under load we may be late"]
+        return ["no permission for real-time priority (RLIMIT_RTPRIO, CAP_SYS_NICE): heartbeats may be late under load"]
     return []
 
 
@@ -48,7 +48,7 @@ def lock_memory() -> list[str]:
     """Only where no limit can make a later allocation fail. Returns what could not be had, as sentences.
 
     It takes 3 ms: a worker that is missed lets the others hear of it first."""
-    refused = "no right to lock memory (RLIMIT_MEMLOCK, CAP_IPC_LOCK): if the node swaps we may be late"
+    refused = "no permission to lock memory (RLIMIT_MEMLOCK, CAP_IPC_LOCK): heartbeats may be late if the node swaps"
     with contextlib.suppress(ValueError, OSError):
         resource.setrlimit(resource.RLIMIT_MEMLOCK, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
     if resource.getrlimit(resource.RLIMIT_MEMLOCK)[0] != resource.RLIM_INFINITY and not _is_capable(CAP_IPC_LOCK):

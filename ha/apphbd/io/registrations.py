@@ -55,7 +55,9 @@ class RegistrationFile:
         except FileNotFoundError:
             return ()
         except (OSError, RegistrationsError) as error:
-            self._host.note("error", f"{self.path}: applications of the former apphbd are forgotten: {error}")
+            self._host.note(
+                "error", f"cannot read {self.path}: {error}; applications must register again to be monitored"
+            )
             return ()
         found = tuple(one for one in found if one.boot_id in {self._boot_id, ""})
         self._begun = {one.pid: one.begun for one in found}
@@ -70,7 +72,7 @@ class RegistrationFile:
             else:
                 self.path.unlink(missing_ok=True)
         except OSError as error:
-            self._host.note("warning", f"{self.path} cannot be written: {error.strerror}")
+            self._host.note("warning", f"cannot write {self.path}: {error.strerror}")
 
     def await_end(self, operation: str, request: AwaitEnd) -> None:
         try:

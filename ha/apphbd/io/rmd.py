@@ -134,7 +134,7 @@ def _end_and_await(request: ReplaceRmd, watched: dict[int, int], *, again: bool)
         ready = poll.poll(max(0.0, deadline - time.monotonic()) * 1000)
         if not ready:
             names = ", ".join(str(pid) for pid in left.values())
-            raise NotReplaced(f"pid {names} did not end within {END_TIMEOUT_MS} ms")
+            raise NotReplaced(f"pid {names} did not exit within {END_TIMEOUT_MS} ms")
         for descriptor, _ in ready:
             poll.unregister(descriptor)
             del left[descriptor]

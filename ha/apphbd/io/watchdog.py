@@ -44,7 +44,7 @@ WDIOC_SETTIMEOUT = 0xC0045706
 WDIOC_SETPRETIMEOUT = 0xC0045708
 BOOT_REASONS = {
     0x01: "overheated", 0x02: "a fan failed", 0x04: "external relay 1", 0x08: "external relay 2",
-    0x10: "power was bad", 0x20: "a watchdog had reset it", 0x40: "power was over the limit",
+    0x10: "power fault", 0x20: "watchdog reset", 0x40: "overvoltage",
 }  # fmt: skip
 """Bits of the boot status."""
 KEEPALIVE = b"1"

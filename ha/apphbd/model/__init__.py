@@ -49,10 +49,10 @@ def read_apphbd_cf(text: str, source: str) -> Settings:
             case "watchdog_pretimeout_ms":
                 settings = replace(settings, watchdog_pretimeout_ms=milliseconds(directive, 1_000, 599_000))
             case name if name in UNUSED_DIRECTIVES:
-                warning = f"{directive.where}: {name} has no effect: logd writes the logs, rmd is always told"
+                warning = f"{directive.where}: {name} has no effect: logd writes the logs, and rmd is always notified"
                 settings = replace(settings, warnings=(*settings.warnings, warning))
             case name:
-                raise ConfigError(f"{directive.where}: {name!r} is no directive of apphbd.cf")
+                raise ConfigError(f"{directive.where}: unknown directive {name!r}")
     _check_times(settings)
     return settings
 
@@ -67,8 +67,8 @@ def _check_times(settings: Settings) -> None:
         )
     if 0 < timeout_ms <= settings.watchdog_pretimeout_ms:
         raise ConfigError(
-            f"watchdog_pretimeout_ms {settings.watchdog_pretimeout_ms} is not less than watchdog_timeout_ms "
-            f"{timeout_ms}: it counts back from the reset"
+            f"watchdog_pretimeout_ms {settings.watchdog_pretimeout_ms} must be less than watchdog_timeout_ms "
+            f"{timeout_ms}: it is the time before the reset"
         )
 
 

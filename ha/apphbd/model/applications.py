@@ -48,7 +48,7 @@ class Requests:
         while len(self._buffer) >= HEADER.size:
             length, magic = HEADER.unpack_from(self._buffer)
             if magic != MAGIC or not _TYPE_BYTES <= length <= MAX_REQUEST_BYTES:
-                raise ProtocolError(f"no header of a request: length {length}, magic {magic:#x}")
+                raise ProtocolError(f"invalid request header: length {length}, magic {magic:#x}")
             end = HEADER.size + length
             if len(self._buffer) < end:
                 break
@@ -75,7 +75,7 @@ def parse(body: bytes) -> AppRequest:
             return AppBoot(reset=_NUMBER.unpack_from(rest)[0] != 0)
         case "unreg":
             return AppUnregister()
-    raise ProtocolError(f"{kind!r} with {len(rest)} bytes is no request")
+    raise ProtocolError(f"invalid request {kind!r} with {len(rest)} bytes")
 
 
 def answer(error: int) -> bytes:
@@ -112,7 +112,7 @@ def error_of(data: bytes) -> int:
     """The errno in an answer of ANSWER_BYTES. Raises ProtocolError."""
     length, magic = HEADER.unpack_from(data)
     if (length, magic) != (_ANSWER.size, MAGIC):
-        raise ProtocolError(f"no header of an answer: length {length}, magic {magic:#x}")
+        raise ProtocolError(f"invalid reply header: length {length}, magic {magic:#x}")
     return int(_ANSWER.unpack_from(data, HEADER.size)[0])
 
 
@@ -124,4 +124,4 @@ def _text(field: bytes) -> str:
     try:
         return field.partition(b"\0")[0].decode("utf-8")
     except UnicodeDecodeError as error:
-        raise ProtocolError(f"a name that is no text: {error}") from error
+        raise ProtocolError(f"a name is not valid UTF-8: {error}") from error

@@ -125,7 +125,7 @@ def concerns(settings: Settings, driver: Driver) -> Iterator[Concern]:
         )
     if driver.is_open and (interval_ms := pet_interval_ms(settings, driver)) < settings.watchdog_interval_ms:
         yield Concern(
-            f"{name} is petted every {interval_ms} ms: {settings.watchdog_interval_ms} ms is too long for its timeout",
+            f"{name} is fed every {interval_ms} ms: {settings.watchdog_interval_ms} ms is too long for its timeout",
             f"set watchdog_interval_ms in apphbd.cf to {interval_ms} or less",
         )
 

@@ -47,7 +47,7 @@ def parse(data: bytes, module: str, pid: int) -> tuple[Notice, list[str]]:
         if equals:
             said[name] = value
         elif line:
-            raise NoticeError(f"{line[:40]!r} is no assignment")
+            raise NoticeError(f"invalid line {line[:40]!r}: expected NAME=VALUE")
     wrong: list[str] = []
     watchdog_us = _number(said, "WATCHDOG_USEC", USEC_INFINITY, wrong)
     return Notice(
@@ -65,7 +65,7 @@ def parse(data: bytes, module: str, pid: int) -> tuple[Notice, list[str]]:
 def _is_one_of(said: dict[str, str], name: str, words: tuple[str, ...], wrong: list[str]) -> str:
     value = said.get(name, "")
     if value and value not in words:
-        wrong.append(f"{name} is {' or '.join(words)}, not {value[:40]!r}")
+        wrong.append(f"invalid {name} {value[:40]!r}: expected {' or '.join(words)}")
         return ""
     return value
 
@@ -75,7 +75,7 @@ def _number(said: dict[str, str], name: str, high: int, wrong: list[str]) -> int
     if value is None:
         return None
     if not value.isascii() or not value.isdigit() or len(value) > len(str(high)) or int(value) > high:
-        wrong.append(f"{name} is a number up to {high}, not {value[:40]!r}")
+        wrong.append(f"invalid {name} {value[:40]!r}: expected a number up to {high}")
         return None
     return int(value)
 

@@ -163,7 +163,7 @@ class Attrd:
         try:
             self._kept = msgspec.json.decode(kept, type=Kept) if kept else Kept()
         except msgspec.MsgspecError as error:
-            self._note("error", f"what was noted before the node left cannot be read: {error}")
+            self._note("error", f"cannot read the attributes that were saved before this node left: {error}")
 
     def on_connected(self, event: Connected) -> None:
         if event.peer == CIB:
@@ -188,7 +188,11 @@ class Attrd:
         elif event.timer == "gather":
             if not self._ready:
                 absent = sorted(self._missing) + (["the CIB"] if self._cib_unread else [])
-                self._note("warning", f"attributes are taken up without what {', '.join(absent)} may know")
+                self._note(
+                    "warning",
+                    f"no answer from {', '.join(absent)} in time; continuing with node attributes that may be "
+                    "incomplete",
+                )
                 self._become_ready()
         elif event.timer == "repeat":
             self._repeating = False
@@ -203,7 +207,7 @@ class Attrd:
         known = FROM_OTHER_ATTRDS if isinstance(event.sender, Remote) else FROM_THIS_NODE
         handler = known.get(type(event.message))
         if handler is None:
-            self._note("warning", f"{event.sender} sent {type(event.message).__name__}: not for attrd, ignored")
+            self._note("warning", f"ignoring unexpected message {type(event.message).__name__} from {event.sender}")
             return
         if not self._ready and type(event.message) in NEED_TABLE:
             self._keep(event.sender, event.message)
@@ -216,7 +220,9 @@ class Attrd:
         if len(self._early) < ASKS_LIMIT:
             self._early.append((sender, message))
         else:
-            self._note("warning", f"{ASKS_LIMIT} requests wait for the table of attributes: one is dropped")
+            self._note(
+                "warning", f"dropping a request: {ASKS_LIMIT} requests are already waiting for the attributes to load"
+            )
 
     # Requests of this node -------------------------------------------------------------------------------------------
 
@@ -264,7 +270,7 @@ class Attrd:
         try:
             model.check(message.node, "any", None)
         except model.BadAttribute as error:
-            self._note("warning", f"attributes of a node are not cleared: {error}")
+            self._note("warning", f"cannot clear the attributes of a node: {error}")
             return
         self._requests += 1
         request_id = f"clear-{self._incarnation}-{self._requests}"
@@ -303,11 +309,11 @@ class Attrd:
             self._answer(asker, Updated(request_id=request_id))
             return
         if len(request_id) > model.REQUEST_ID_LIMIT:
-            reason = f"a request id of {len(request_id)} characters, the limit is {model.REQUEST_ID_LIMIT}"
+            reason = f"the request id has {len(request_id)} characters; the limit is {model.REQUEST_ID_LIMIT}"
             self._answer(asker, Updated(request_id=request_id, rc=INVALID_PARAMETER, reason=reason))
             return
         if len(self._asks) >= ASKS_LIMIT:
-            reason = f"{ASKS_LIMIT} requests wait already"
+            reason = f"{ASKS_LIMIT} requests are already pending"
             self._answer(asker, Updated(request_id=request_id, rc=BUSY, reason=reason))
             return
         self._asks[request_id] = Ask(asker, self._now + ASK_LIMIT_MS, {change.request_id: change for change in changes})
@@ -329,7 +335,7 @@ class Attrd:
         for request_id, ask in list(self._asks.items()):
             if self._now >= ask.deadline:
                 del self._asks[request_id]
-                reason = "no answer from the owner of the attribute, or from the CIB"
+                reason = "timed out waiting for the node that owns the attribute, or for the CIB"
                 self._answer(ask.asker, Updated(request_id=request_id, rc=TIMED_OUT, reason=reason))
                 continue
             self._pass_on([change for change in ask.changes.values() if self._owner(change.node) != self.node])
@@ -368,7 +374,9 @@ class Attrd:
         key = change.node, change.name
         known = self.table.entries.get(key)
         if (known is None and self.table.full()) or len(self._waiting) >= ASKS_LIMIT:
-            self._finish(change.request_id, {asker}, BUSY, "too many attributes, or the CIB takes none")
+            self._finish(
+                change.request_id, {asker}, BUSY, "too many attributes, or too many updates are waiting for the CIB"
+            )
             return
         value = model.expand(change.name, change.value, self.table.value(key))
         if known is not None and known.cause == change.request_id:
@@ -557,7 +565,7 @@ class Attrd:
             try:
                 _, pairs = model.read_state(message.xml)
             except ValueError as error:
-                self._note("error", f"this node's attributes in the CIB cannot be read: {error}")
+                self._note("error", f"cannot read this node's attributes from the CIB: {error}")
                 pairs = {}
             for name, (set_id, value) in pairs.items():
                 entry = Entry(node=self.node, name=name, value=value, stamp=Stamp(), set_id=set_id)

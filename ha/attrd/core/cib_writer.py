@@ -100,7 +100,7 @@ class CibWriter:
                 self._ids[request.node], _ = model.read_state(message.xml)
             except ValueError as error:
                 self._not_before[request.node] = now + RETRY_MS
-                return [Note("error", f"node_state of {request.node} in the CIB: {error}")]
+                return [Note("error", f"cannot read the node_state of {request.node} from the CIB: {error}")]
         else:
             # Whoever waits for the write waits on.
             self._not_before[request.node] = now + (ARRIVAL_MS if message.rc == NO_SUCH else RETRY_MS)
@@ -123,7 +123,9 @@ class CibWriter:
             self._wrote((entry.node, entry.name), entry.stamp, message.rc, message.reason)
         if request.clears:
             self._to_clear.add(request.node)
-        return [Note("warning", f"attributes of {request.node} not written, tried again: {message.reason}")]
+        return [
+            Note("warning", f"cannot write the attributes of {request.node} to the CIB; retrying: {message.reason}")
+        ]
 
     # Requests --------------------------------------------------------------------------------------------------------
 

@@ -65,10 +65,10 @@ class AttributeTable:
         node, name = key
         twin = self._names.get((node, as_id(name)), name)
         if value is not None and twin != name and is_of_agents(name):
-            return f"{name} would take the place of {twin} in the CIB: both have the id {as_id(name)}"
+            return f"{name} would overwrite {twin} in the CIB: both have the id {as_id(name)}"
         more = len(value or "") - len(self.value(key) or "")
         if more > 0 and len(value or "") > SHORT_LENGTH and self._length + more > LENGTH_LIMIT:
-            return f"the values of all attributes would have more than {LENGTH_LIMIT} characters"
+            return f"the total length of all attribute values would exceed {LENGTH_LIMIT} characters"
         return ""
 
     def _put(self, key: Key, entry: Entry | None) -> None:

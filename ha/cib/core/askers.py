@@ -40,9 +40,14 @@ class Askers:
             assert isinstance(caller, Local), caller
             self._take(caller, request, WORKER)
         elif not isinstance(request, Subscribe) and request.xpath and not is_direct(request.xpath):
-            self._refuse(caller, request, "the cib has no time for such an XPath: look in a copy", Rc.USAGE)
+            self._refuse(
+                caller,
+                request,
+                "this XPath is too expensive for the cib daemon: evaluate it on a copy of the CIB",
+                Rc.USAGE,
+            )
         elif len(wanted) > MAX_USER_LENGTH or not wanted.isprintable():
-            self._refuse(caller, request, f"{wanted[:40]!a} is no name of a user", Rc.USAGE)
+            self._refuse(caller, request, f"invalid user name {wanted[:40]!a}", Rc.USAGE)
         elif caller.uid == 0 and wanted in PRIVILEGED_NAMES:
             self._take(caller, request, User(wanted, privileged=True))
         elif (caller, wanted) in self._known:
@@ -52,7 +57,7 @@ class Askers:
 
     def _find(self, caller: Client, wanted: str, request: Request) -> None:
         if sum(len(requests) for _, _, requests in self._waiting.values()) >= MAX_WAITING:
-            self._refuse(caller, request, f"{MAX_WAITING} requests wait until it is known who asks")
+            self._refuse(caller, request, f"{MAX_WAITING} requests are already waiting for a user lookup")
             return
         for asker, name, requests in self._waiting.values():
             if (asker, name) == (caller, wanted):
@@ -76,7 +81,7 @@ class Askers:
         caller, wanted, requests = self._waiting.pop(operation)
         if isinstance(outcome, OSError):
             for request in requests:
-                self._refuse(caller, request, f"the user with uid {caller.uid} cannot be looked up: {outcome}")
+                self._refuse(caller, request, f"cannot look up the user with uid {caller.uid}: {outcome}")
             return
         assert isinstance(outcome, User), f"no outcome of looking up a user: {outcome!r}"
         if caller not in self._gone:

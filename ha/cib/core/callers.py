@@ -76,7 +76,7 @@ class Callers:
     def _refusal(self, write: Write) -> Written | None:
         reason, rc = "", Rc.OK
         if not write.request_id or len(write.request_id) > MAX_REQUEST_ID_LENGTH:
-            rc, reason = Rc.USAGE, f"a request_id has 1 to {MAX_REQUEST_ID_LENGTH} characters"
+            rc, reason = Rc.USAGE, f"invalid request_id: expected 1 to {MAX_REQUEST_ID_LENGTH} characters"
         elif len(self._waiting) >= MAX_WAITING and write.request_id not in self._waiting:
             rc, reason = Rc.TRY_AGAIN, f"{MAX_WAITING} writes are waiting on this node"
         if rc == Rc.OK:
@@ -115,17 +115,17 @@ class Callers:
     def _without_writer(self, waiting: _Waiting) -> Written:
         request_id = waiting.forward.write.request_id
         if waiting.handed:
-            reason = "the writer was lost before it answered"
+            reason = "the CIB primary was lost before it answered"
             return Written(request_id=request_id, outcome="unknown", rc=Rc.TIMEOUT, reason=reason)
         membership = self._context.membership
         if not self._context.ccm_has_spoken:
-            reason = "ccm did not say in time which nodes are in the cluster"
+            reason = "the cluster membership is not known yet"
         elif membership is None:
-            reason = "this node is in no cluster"
+            reason = "this node is not a cluster member"
         else:
-            reason = "no DC was elected in time" if membership.quorate else "the view has no quorum"
+            reason = "no DC was elected in time" if membership.quorate else "this partition has no quorum"
         return Written(
-            request_id=request_id, outcome="refused", rc=Rc.QUORUM, reason=f"{reason}: nobody may change the CIB now"
+            request_id=request_id, outcome="refused", rc=Rc.QUORUM, reason=f"cannot change the CIB now: {reason}"
         )
 
     def writer_changed(self) -> None:
@@ -142,7 +142,7 @@ class Callers:
         is_blind = written.rc == Rc.QUORUM or view is None or not self._context.quorate(view)
         if written.outcome == "refused" and is_blind and len(waiting.handed) > 1:
             # Without quorum nobody knows what became of it in an earlier term; it may come back when the parts merge.
-            reason = f"an earlier writer was lost before it answered; now: {written.reason}"
+            reason = f"the previous CIB primary was lost before it answered; the retry failed: {written.reason}"
             written = Written(request_id=written.request_id, outcome="unknown", rc=Rc.TIMEOUT, reason=reason)
         self._end(waiting, written)
 

@@ -153,7 +153,7 @@ class Journal:
         """Called now and then while something waits for the disk."""
         late_ms = self._context.now - self._began_at
         if self._busy is not None and not self._context.failure and late_ms >= LATE_MS:
-            self._fail(f"a write has not ended in {late_ms} ms")
+            self._fail(f"a write has not finished within {late_ms} ms")
 
     def _fail(self, reason: str) -> None:
         self._context.failure = reason
@@ -162,8 +162,8 @@ class Journal:
         if self._trouble.goes_on(self._context.now):
             self._context.note(
                 "critical",
-                f"cannot write the CIB: {reason}; this node has it in memory only, and no change counts as safe here "
-                "until that works (free the disk, or mount it writable)",
+                f"cannot write the CIB to disk: {reason}; this node keeps it in memory only, and does not count "
+                "towards storing changes. Free disk space, or mount the disk writable",
             )
         self._stored()
 

@@ -96,7 +96,7 @@ def _follow(replica: Replica, entry: Entry) -> None:
     try:
         replica.document = Document.from_bytes(entry.whole)
     except Refusal as refusal:
-        raise Mismatch(f"the whole CIB of version {entry.version} is none: {refusal}") from refusal
+        raise Mismatch(f"the stored CIB of version {entry.version} is invalid: {refusal}") from refusal
 
 
 def _beyond(replica: Replica, entries: list[Entry]) -> Generator[None, None, Snapshot]:

@@ -157,7 +157,9 @@ class Cib:
         kind = operation.partition(":")[0]
         if kind == "load" and isinstance(outcome, OSError):
             if self._load_trouble.goes_on(self._context.now):
-                self._context.note("critical", f"cannot read the CIB: {outcome}; the node has none until that works")
+                self._context.note(
+                    "critical", f"cannot read the CIB: {outcome}; this node has no CIB until a retry succeeds"
+                )
             self._context.arm("load-again", LOAD_RETRY_MS)
         elif kind == "load":
             assert isinstance(outcome, LoadedCib), f"no outcome of loading: {outcome!r}"
@@ -170,9 +172,9 @@ class Cib:
         elif kind == "user":
             self._askers.finished(operation, outcome)
         elif kind == "keep" and isinstance(outcome, OSError):
-            self._context.note("error", f"a CIB that a merge dropped could not be kept: {outcome}")
+            self._context.note("error", f"cannot save a copy of the discarded CIB: {outcome}")
         elif kind == "keep":
-            self._context.note("notice", f"the dropped CIB is in {outcome}")
+            self._context.note("notice", f"saved the discarded CIB in {outcome}")
         else:
             raise AssertionError(f"{operation} was never begun")
 
@@ -191,15 +193,15 @@ class Cib:
         self._is_loaded = True
         self._readers.resume(loaded.generation, is_shown=bool(loaded.published))
         head = self._replica.head
-        self._context.note("info", f"CIB {head.version} of {sum(map(len, head.parts))} bytes loaded")
+        self._context.note("info", f"loaded CIB {head.version} ({sum(map(len, head.parts))} bytes)")
         self._context.tell_if_too_new(head)
         if rebuilt.given_up is not None:
-            self._context.note("error", f"the journal's changes after CIB {head.version} are given up: {rebuilt.fault}")
+            self._context.note("error", f"discarding the journal's changes after CIB {head.version}: {rebuilt.fault}")
             self._context.keep_dropped(rebuilt.given_up)
         if rebuilt.unfit:
             self._keep_unfit(rebuilt.unfit)
         if not rebuilt.is_stored:
-            self._context.note("warning", f"CIB {head.version} is not what the disk has: it is written now")
+            self._context.note("warning", f"CIB {head.version} differs from the copy on disk; writing it now")
             self._journal.replace()
         elif self._replica.promised is not None:
             # The worker before may have died between a write and its sync: nothing is vouched for before another (P3).
@@ -211,8 +213,8 @@ class Cib:
     def _keep_unfit(self, entries: tuple[Entry, ...]) -> None:
         """As the patches that they are: the document that they were made for is gone."""
         head, newest = self._replica.head.version, entries[-1].version
-        text = f"the journal's changes up to {newest} do not fit CIB {head}, which may lack them"
-        self._context.note("warning", f"{text}; they are kept in a file")
+        text = f"the journal's changes up to {newest} do not apply to CIB {head}, which may lack them"
+        self._context.note("warning", f"{text}; saving them in a file")
         changes = "\n".join(entry.diff or entry.whole for entry in entries)
         self._context.execute("keep:unfit", KeepDropped(newest, f"<changes>\n{changes}\n</changes>".encode()))
 
@@ -247,10 +249,10 @@ class Cib:
                     failing[self._context.node] = self._context.failure
                 self._context.answer(client, Storage(request_id=message.request_id, failing=failing))
             case _, Purge():
-                self._context.note("debug", "shared memory is swept at every start of the cib")
+                self._context.note("debug", "shared memory is cleaned up whenever the cib starts")
             case _:
                 kind = type(message).__name__
-                self._context.note("warning", f"{kind} from {event.sender} is not for the cib: ignored")
+                self._context.note("warning", f"ignoring unexpected message {kind} from {event.sender}")
 
     def _asked(self, caller: Caller, request: Request, user: User) -> None:
         match request:
@@ -264,7 +266,9 @@ class Cib:
     def _cib(self, node: str, message: object) -> None:
         handler = self._from_cib.get(type(message))
         if handler is None:
-            self._context.note("warning", f"{type(message).__name__} from the cib of {node} is ignored")
+            self._context.note(
+                "warning", f"ignoring unexpected message {type(message).__name__} from the cib of {node}"
+            )
         elif node != self._context.node:
             handler(node, message)
             self._writer.yield_to_promise()

@@ -141,7 +141,7 @@ class Member:
         try:
             install(self._context, self._replica, message)
         except (Mismatch, Refusal) as error:
-            self._context.note("critical", f"the CIB that {node} sent is refused: {error}")
+            self._context.note("critical", f"rejecting the CIB from {node}: {error}")
             return
         self._seq = message.seq
         self._journal.replace()
@@ -162,7 +162,10 @@ class Member:
                 self._replica.apply(entry)
             except Mismatch as mismatch:
                 if self._seq < 0 or entry.seq == self._seq + 1:
-                    self._context.note("warning", f"entry {entry.seq} of {node} does not fit: {mismatch}; asking anew")
+                    self._context.note(
+                        "warning",
+                        f"journal entry {entry.seq} from {node} does not apply: {mismatch}; requesting a resync",
+                    )
                 self._owe(ballot, None)
                 return
             self._seq = entry.seq
@@ -236,4 +239,4 @@ def install(context: Context, replica: Replica, message: Whole) -> None:
         context.keep_dropped(old)
         level: Level = "warning" if old.version >= replica.head.version else "notice"
         origin = message.ballot.writer
-        context.note(level, f"CIB {old.version} => {replica.head.version} from {origin}; the old one is kept in a file")
+        context.note(level, f"CIB {old.version} => {replica.head.version} from {origin}; saving the old one in a file")

@@ -119,7 +119,9 @@ class Readers:
         assert operation == f"publish:{self._generation_begun}", f"{operation} ended, not {self._generation_begun}"
         if isinstance(outcome, OSError):
             if self._trouble.goes_on(self._context.now):
-                text = f"cannot write the CIB to shared memory: {outcome}; readers see an old one"
+                text = (
+                    f"cannot write the CIB to shared memory: {outcome}; commands and daemons may read an outdated CIB"
+                )
                 self._context.note("critical", text)
             self._context.arm("publish-again", RETRY_MS)
             self._tell()  # it is committed all the same
@@ -180,14 +182,16 @@ class Readers:
         root = self._document(self._replica.published).root if judged else None
         for caller in judged:
             if root is not None and is_judged(root, self._subscribers[caller]):
-                self._context.note("notice", f"{caller} hears of no more changes: ACLs are on")
+                self._context.note("notice", f"ending the CIB subscription of {caller}: ACLs are enabled")
                 del self._subscribers[caller]
 
     def subscribe(self, caller: Caller, user: User, but_status: bool = False) -> None:
         """The first Changed carries the whole CIB that is shown now; later ones, the changes since."""
         self._but_status.discard(caller)
         if len(self._subscribers) + len(self._joining) >= MAX_SUBSCRIBERS and caller not in self._subscribers:
-            self._context.note("warning", f"{caller} may not subscribe: {MAX_SUBSCRIBERS} others have")
+            self._context.note(
+                "warning", f"{caller} may not subscribe: the limit of {MAX_SUBSCRIBERS} subscribers is reached"
+            )
             return
         if but_status:
             self._but_status.add(caller)
@@ -198,7 +202,7 @@ class Readers:
 
     def _join(self, caller: Caller, user: User, shown: Snapshot) -> None:
         if not user.privileged and is_judged(self._document(shown).root, user):
-            self._context.note("notice", f"{caller} may not subscribe: ACLs are on for {user.name!r}")
+            self._context.note("notice", f"{caller} may not subscribe: ACLs apply to {user.name!r}")
             return
         self._subscribers[caller] = user
         if self.generation == 0:
@@ -257,7 +261,7 @@ def _seen_by(root: etree._Element, user: User) -> etree._Element:
         return root
     seen = Permissions(root, user).visible()
     if seen is None:
-        raise Refusal(Rc.PRIVILEGE, f"user {user.name!r} may see nothing of the CIB (ACLs are on)")
+        raise Refusal(Rc.PRIVILEGE, f"user {user.name!r} may not read any part of the CIB (ACLs are on)")
     return seen
 
 

@@ -72,7 +72,7 @@ class Replica:
         if entry.whole:
             document = Document.from_bytes(entry.whole)
             if document.snapshot().digest != entry.digest:
-                raise Mismatch(f"the whole CIB of version {entry.version} has not the digest {entry.digest}")
+                raise Mismatch(f"the CIB of version {entry.version} does not match its digest {entry.digest}")
             self.reset(document)
         else:
             self._apply_diff(entry)
@@ -80,7 +80,10 @@ class Replica:
 
     def _apply_diff(self, entry: Entry) -> None:
         if entry.before != self.head.digest:
-            raise Mismatch(f"{entry.version} follows {entry.before}; here is {self.head.version} {self.head.digest}")
+            raise Mismatch(
+                f"version {entry.version} is based on digest {entry.before}, but this node has version "
+                f"{self.head.version} with digest {self.head.digest}"
+            )
         transaction = self.follow(entry)
         try:
             self.head = self.reached(entry)
@@ -103,7 +106,10 @@ class Replica:
         """What the document is now. Raises Mismatch if the entry's writer had something else."""
         snapshot = self.document.snapshot()
         if (snapshot.digest, snapshot.version) != (entry.digest, entry.version):
-            raise Mismatch(f"{entry.version} has digest {snapshot.digest} here and {entry.digest} at its writer")
+            raise Mismatch(
+                f"version {entry.version} has digest {snapshot.digest} on this node and {entry.digest} on the CIB "
+                "primary"
+            )
         return snapshot
 
     def settle(self, entry: Entry) -> None:
@@ -124,7 +130,7 @@ class Replica:
         """Take another node's CIB as a whole. Raises Mismatch or Refusal, with everything as it was."""
         document = Document.from_bytes(xml)
         if document.snapshot().digest != digest:
-            raise Mismatch(f"a whole CIB came with digest {digest}, and has another")
+            raise Mismatch(f"the received CIB does not match its digest {digest}")
         self.reset(document)
         self.state = state
         self.requests.clear()

@@ -129,7 +129,9 @@ class Writer:
     def _become_collecting(self, view: ViewId, members: tuple[str, ...]) -> None:
         promised = self._replica.promised
         if promised is not None and view < promised.view:
-            self._context.note("warning", f"not leading in view {view.instance}: {promised.view.instance} is newer")
+            self._context.note(
+                "warning", f"not becoming CIB primary for view {view.instance}: view {promised.view.instance} is newer"
+            )
             self.become_idle()
             return
         last = promised.round if promised is not None and promised.view == view else 0
@@ -204,7 +206,7 @@ class Writer:
         if peer.failing == reason:
             return
         if not peer.failing or not reason:
-            text = f"{node} cannot write its CIB: {reason}; what changes is stored by the others"
+            text = f"{node} cannot write its CIB to disk: {reason}; only the other nodes store changes"
             self._context.note("warning" if reason else "notice", text if reason else f"{node} can write its CIB again")
         peer.failing = reason
         self._tell_failing()
@@ -265,13 +267,15 @@ class Writer:
             return
         told = self._followers.members[node].have
         if told is None or message.digest != told.digest:
-            self._context.note("warning", f"{node} has not any more what it told of; collecting again")
+            self._context.note(
+                "warning", f"the CIB of {node} has changed since it reported its version; restarting the CIB sync"
+            )
             self._become_collecting(message.ballot.view, self._members)
             return
         try:
             install(self._context, self._replica, message)
         except (Mismatch, Refusal) as error:
-            self._context.note("critical", f"the CIB that {node} sent is refused: {error}; collecting again")
+            self._context.note("critical", f"rejecting the CIB from {node}: {error}; restarting the CIB sync")
             self._become_collecting(message.ballot.view, self._members)
             return
         self._journal.replace()
@@ -347,10 +351,13 @@ class Writer:
             self._answer(node, given)
             return True
         if self._followers.seq - max(self._followers.committed, 0) >= MAX_IN_FLIGHT:
-            self._refuse(node, write.request_id, Refusal(Rc.TRY_AGAIN, f"{MAX_IN_FLIGHT} writes are under way"))
+            self._refuse(node, write.request_id, Refusal(Rc.TRY_AGAIN, f"{MAX_IN_FLIGHT} writes are already pending"))
             return True
         if write.view is not None and write.view != self._ballot.view:
-            rule = f"the write is of view {write.view.instance}; {self._ballot.view.instance} is in force"
+            rule = (
+                f"the write belongs to membership view {write.view.instance}, but the current view is "
+                f"{self._ballot.view.instance}"
+            )
             self._refuse(node, write.request_id, Refusal(Rc.QUORUM, rule))
             return True
         self._perform(node, forward)
@@ -411,9 +418,9 @@ class Writer:
 
     def _why_not(self) -> str:
         if self._is_safe():
-            return "this part of the cluster has no quorum: its configuration cannot be changed now"
+            return "cannot change the configuration: this partition has no quorum"
         failing = sorted(set(self._members) - self._storing())
-        return f"a majority of the nodes must store it, and the disk of {', '.join(failing)} cannot be written"
+        return f"a majority of the nodes must store the change, but the disk of {', '.join(failing)} cannot be written"
 
     def _answer_unchanged(self, node: str, request_id: str) -> None:
         """The head is as it is asked to be, perhaps by an entry that may still be lost: it shares its fate (P3)."""

@@ -55,7 +55,7 @@ def ways_of(xpath: str) -> list[list[Leg]]:
     outline = _outline(xpath)
     ways = [_legs(xpath, outline, *member.span()) for member in re.finditer(r"[^| ](?:[^|]*[^| ])?", outline)]
     if sum(map(len, ways)) > MAX_LEGS:
-        raise Refusal(Rc.CONFIG, f"the XPath has more than {MAX_LEGS} of //, .. and |: make several permissions of it")
+        raise Refusal(Rc.CONFIG, f"the XPath uses //, .. and | more than {MAX_LEGS} times: split the permission")
     return ways
 
 
@@ -63,7 +63,7 @@ def _outline(xpath: str) -> str:
     """As long as the XPath, with texts and cheap tests blotted out, the innermost first."""
     outline = re.sub(r"\s", " ", re.sub(TEXT, lambda text: f"'{'_' * (len(text[0]) - 2)}'", xpath))
     if outline.count("[") > MAX_XPATH_STEPS:
-        raise Refusal(Rc.CONFIG, f"the XPath has more than {MAX_XPATH_STEPS} tests")
+        raise Refusal(Rc.CONFIG, f"the XPath has more than {MAX_XPATH_STEPS} predicates")
     found = 1
     while found:
         outline, found = _TEST.subn(lambda test: _JUDGED * len(test[0]), outline)
@@ -77,8 +77,8 @@ def _legs(xpath: str, outline: str, at: int, end: int) -> list[Leg]:
         if leg is None or (leg["how"] == "//" and leg["steps"].startswith(".")):
             raise Refusal(
                 Rc.CONFIG,
-                f"the cost of XPath {xpath[:200]!r} has no bound, from {xpath[at : at + 40]!r} on: an ACL may use /, "
-                "//, .. and |, and tests that compare attributes and children with texts",
+                f"XPath {xpath[:200]!r} is too expensive for an ACL, starting at {xpath[at : at + 40]!r}: use only /, "
+                "//, .. and |, and predicates that compare attributes or children with literals",
             )
         legs.append((leg["how"], xpath[leg.start("steps") : leg.end()]))
         at = leg.end()

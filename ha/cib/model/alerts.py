@@ -35,9 +35,13 @@ def breaches(root: etree._Element, line: Callable[[etree._Element], int] = line_
 def _fault(element: etree._Element) -> str:
     if element.tag == "alert":
         path = element.get("path", "")
-        return "" if path.startswith("/") else f"path={path!r} is not allowed: it must be an absolute path"
+        return "" if path.startswith("/") else f"invalid path {path!r}: expected an absolute path"
     if element.tag == "select":
-        return "" if next(element.itersiblings("select", preceding=True), None) is None else "its alert has one already"
+        return (
+            ""
+            if next(element.itersiblings("select", preceding=True), None) is None
+            else "an alert may have only one <select>"
+        )
     if element.tag != "nvpair":
         return ""
     holder = element.getparent()
@@ -51,17 +55,20 @@ def _parameter_fault(name: str) -> str:
     if not name:
         return ""  # a reference: the name is where it leads to
     if name.startswith(RESERVED_PREFIX):
-        return f"name={name!r} is not allowed: {RESERVED_PREFIX}* is what the cluster tells the agent"
+        return (
+            f"invalid name {name!r}: {RESERVED_PREFIX}* is reserved for the variables that the cluster passes to the "
+            "agent"
+        )
     if not _VARIABLE.fullmatch(name):
-        return f"name={name!r} is not allowed: it becomes an environment variable, without blanks and '='"
+        return f"invalid name {name!r}: expected the name of an environment variable, without spaces or '='"
     return ""
 
 
 def _meta_fault(name: str, value: str) -> str:
     if name == "timeout" and not _TIME.fullmatch(value):
-        return f"timeout={value!r} is not allowed: it must be a time such as 30s or 2min"
+        return f"invalid timeout {value!r}: expected a duration such as 30s or 2min"
     if name == "enabled" and not _BOOLEAN.fullmatch(value):
-        return f"enabled={value!r} is not allowed: it must be true or false"
+        return f"invalid enabled {value!r}: expected true or false"
     if name == "timestamp-format" and not 0 < len(value) <= MAX_TIMESTAMP_FORMAT:
         return f"timestamp-format has {len(value)} characters; it must have 1 to {MAX_TIMESTAMP_FORMAT}"
     return ""

@@ -121,7 +121,7 @@ def apply_diff(transaction: Transaction, diff: etree._Element) -> None:
     document in another way. The caller rolls back.
     """
     if diff.tag != "diff" or diff.get("format") != "2":
-        raise Refusal(Rc.DATA, 'a patch is a <diff format="2">', describe(diff), line_of(diff))
+        raise Refusal(Rc.DATA, 'invalid patch: expected <diff format="2">', describe(diff), line_of(diff))
     moves: list[tuple[int, etree._Element, etree._Element | None, etree._Element]] = []
     finder = Finder(transaction.document.root)
     for change in diff.iterchildren("change"):
@@ -135,7 +135,7 @@ def apply_diff(transaction: Transaction, diff: etree._Element) -> None:
         elif operation == "modify":
             result = _result(change, target)
             if result.get("id") != target.get("id"):
-                rule = "a patch cannot change an id: it deletes the one and creates the other"
+                rule = "a patch cannot change an id: delete the element and create a new one"
                 raise Refusal(Rc.DATA, rule, describe(change), line_of(change))
             transaction.set_attributes(target, result, line_of(change))
         elif operation == "create":
@@ -163,7 +163,12 @@ def _apply_places(
         assert parent is not None, "checked above"
         size = sizes[parent] = (sizes[parent] if parent in sizes else len(parent)) + (operand is not None)
         if position >= size:
-            raise Refusal(Rc.DIGEST, f"position {position} of {size - 1}", describe(change), line_of(change))
+            raise Refusal(
+                Rc.DIGEST,
+                f"invalid position {position}: expected at most {size - 1}",
+                describe(change),
+                line_of(change),
+            )
         by_parent.setdefault(parent, []).append((position, target if operand is None else operand))
     for parent, children in by_parent.items():
         transaction.place(parent, children)
@@ -192,18 +197,18 @@ def _result(change: etree._Element, target: etree._Element) -> dict[str, str]:
         elif _NAME.fullmatch(name) and name != "xmlns":
             attributes[name] = item.get("value", "")
         else:
-            raise Refusal(Rc.DATA, f"{name[:80]!r} is no name of an attribute", describe(item), line_of(item))
+            raise Refusal(Rc.DATA, f"invalid attribute name {name[:80]!r}", describe(item), line_of(item))
     return attributes
 
 
 def _operand(change: etree._Element) -> etree._Element:
     if len(change) != 1:
-        raise Refusal(Rc.DATA, "a create holds one element", describe(change), line_of(change))
+        raise Refusal(Rc.DATA, "a create change must contain exactly one element", describe(change), line_of(change))
     return change[0]
 
 
 def _position(change: etree._Element) -> int:
     text = change.get("position", "")
     if not (text.isascii() and text.isdigit() and len(text) < 10):
-        raise Refusal(Rc.DATA, f"position {text!r} is no number", describe(change), line_of(change))
+        raise Refusal(Rc.DATA, f"invalid position {text!r}: expected a number", describe(change), line_of(change))
     return int(text)

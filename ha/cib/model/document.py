@@ -91,7 +91,7 @@ class Document:
 
     def __init__(self, root: etree._Element) -> None:
         if root.tag != "cib":
-            raise Refusal(Rc.DATA, "a CIB begins with <cib>", describe(root), line_of(root))
+            raise Refusal(Rc.DATA, "invalid root element: expected <cib>", describe(root), line_of(root))
         numbers_of(root)
         self.root = root
         self._parts: dict[etree._Element, _Part] = {}

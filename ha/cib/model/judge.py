@@ -87,7 +87,7 @@ def _unreadable(transaction: Transaction, before: Snapshot) -> Refusal | None:
     is_frame_touched = "configuration" in transaction.sections  # a new container brings parts that nobody touched
     for part in document.root.iterfind("*/*") if is_frame_touched else transaction.parts():
         if len(part) and part.getparent() is not None and _is_too_deep(part):
-            return Refusal(Rc.DATA, f"holds elements nested deeper than {MAX_NESTING}", parse.describe(part))
+            return Refusal(Rc.DATA, f"contains elements nested deeper than {MAX_NESTING}", parse.describe(part))
     for data in document.snapshot().parts:
         if len(data) > MAX_TAG_BYTES and has_long_tag(data) and data not in before.parts:
             return Refusal(Rc.DATA, f"the attributes of an element would have more than {MAX_TAG_BYTES} bytes")

@@ -115,7 +115,7 @@ def stamp(transaction: Transaction, write: Write, program: str, unix_ms: int) ->
 
 def _required(write: Write, operand: etree._Element | None) -> etree._Element:
     if operand is None:
-        raise Refusal(Rc.USAGE, f"{write.operation} needs XML to work with")
+        raise Refusal(Rc.USAGE, f"{write.operation} needs XML input")
     return operand
 
 
@@ -141,7 +141,7 @@ def _selected(transaction: Transaction, write: Write) -> list[etree._Element]:
 def _hits(transaction: Transaction, write: Write) -> list[etree._Element]:
     hits = _selected(transaction, write)
     if not hits:
-        raise Refusal(Rc.NO_SUCH, f"nothing at {write.xpath}")
+        raise Refusal(Rc.NO_SUCH, f"no element matches {write.xpath}")
     return hits
 
 
@@ -157,7 +157,7 @@ def _create(transaction: Transaction, write: Write, operand: etree._Element | No
     taken = {key_of(other) for other in place}
     for child in [*operand] if operand.tag == place.tag else [operand]:
         if key_of(child) in taken:
-            raise Refusal(Rc.EXISTS, f"is already in <{place.tag}>", describe(child), line_of(child))
+            raise Refusal(Rc.EXISTS, f"already exists in <{place.tag}>", describe(child), line_of(child))
         taken.add(key_of(child))
         transaction.append(place, child)
 
@@ -167,7 +167,9 @@ def _modify(transaction: Transaction, write: Write, operand: etree._Element | No
     if write.xpath:
         hit = _hits(transaction, write)[0]
         if key_of(hit) != key_of(operand) and not (operand.get("id") is None and hit.tag == operand.tag):
-            raise Refusal(Rc.NO_SUCH, f"{describe(hit)} is found instead", describe(operand), line_of(operand))
+            raise Refusal(
+                Rc.NO_SUCH, f"does not match the selected element {describe(hit)}", describe(operand), line_of(operand)
+            )
         _merge(transaction, hit, operand)
         return
     place = _scope(transaction, write, operand) if operand.tag != "cib" else transaction.document.root
@@ -177,7 +179,7 @@ def _modify(transaction: Transaction, write: Write, operand: etree._Element | No
     elif write.allow_create:
         transaction.append(place, _counted_from_zero(operand))
     else:
-        raise Refusal(Rc.NO_SUCH, f"there is none in <{place.tag}>", describe(operand), line_of(operand))
+        raise Refusal(Rc.NO_SUCH, f"not found in <{place.tag}>", describe(operand), line_of(operand))
 
 
 def _merge(transaction: Transaction, target: etree._Element, operand: etree._Element) -> None:
@@ -266,13 +268,13 @@ def _replace(transaction: Transaction, write: Write, operand: etree._Element | N
     if target is None and operand.tag in _SECTION_TAGS:
         target = _scope(transaction, write, operand)
     if target is None:
-        raise Refusal(Rc.NO_SUCH, f"there is none in <{place.tag}>", describe(operand), line_of(operand))
+        raise Refusal(Rc.NO_SUCH, f"not found in <{place.tag}>", describe(operand), line_of(operand))
     _replace_element(transaction, target, operand)
 
 
 def _replace_element(transaction: Transaction, target: etree._Element, operand: etree._Element) -> None:
     if target is transaction.document.root:
-        raise Refusal(Rc.USAGE, "the root is replaced by a whole <cib>, without an XPath")
+        raise Refusal(Rc.USAGE, "to replace the root element, give a whole <cib> and no XPath")
     if key_of(target) == key_of(operand):
         reconcile(transaction, target, operand)
         return
@@ -285,7 +287,7 @@ def _replace_element(transaction: Transaction, target: etree._Element, operand: 
 
 def _refuse_older(present: Version, offered: Version) -> None:
     if offered < present:
-        raise Refusal(Rc.OLD, f"the CIB given has version {offered}, older than the present {present}")
+        raise Refusal(Rc.OLD, f"the given CIB has version {offered}, which is older than the current {present}")
 
 
 def reconcile_whole(transaction: Transaction, operand: etree._Element) -> None:
@@ -317,7 +319,7 @@ def _delete(transaction: Transaction, write: Write, operand: etree._Element | No
 def _erase(transaction: Transaction, write: Write, operand: etree._Element | None) -> None:
     """Back to an empty CIB that keeps its attributes. Deleting a whole configuration wants `force`."""
     if not write.force:
-        raise Refusal(Rc.UNSAFE, "erasing the whole CIB wants --force")
+        raise Refusal(Rc.UNSAFE, "erasing the whole CIB requires --force")
     root = transaction.document.root
     empty = Document.empty().root
     for name in attributes_of(empty):

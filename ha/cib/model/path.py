@@ -107,7 +107,7 @@ class Finder:
             raise ValueError(f"path longer than {MAX_PATH_LENGTH} characters")
         steps = list(_STEP.finditer(path))
         if not steps or sum(len(step.group()) for step in steps) != len(path):
-            raise ValueError(f"{path[:200]!r} is no path of a diff")
+            raise ValueError(f"invalid path {path[:200]!r} in the patch")
         if not _fits(self._root, steps[0]):
             return None
         node: etree._Element | None = self._root

@@ -38,7 +38,7 @@ def section(root: etree._Element, scope: str) -> etree._Element | None:
         return root
     place = _PLACES.get(scope)
     if place is None:
-        raise Refusal(Rc.NO_SUCH, f"{scope!r} is no section of a CIB; there are {', '.join(_PLACES)}")
+        raise Refusal(Rc.NO_SUCH, f"invalid CIB section {scope!r}: expected one of {', '.join(_PLACES)}")
     return root.find(place) if place else root
 
 
@@ -67,9 +67,9 @@ def select(root: etree._Element, xpath: str, *, owners: bool = False) -> list[et
     except (etree.XPathError, ValueError) as error:
         raise Refusal(Rc.USAGE, f"XPath {xpath[:200]!r}: {error}") from error
     if not isinstance(found, list):
-        raise Refusal(Rc.USAGE, f"XPath {xpath[:200]!r} gives a value, not elements")
+        raise Refusal(Rc.USAGE, f"XPath {xpath[:200]!r} returns a value, not elements")
     if len(found) > MAX_XPATH_HITS:
-        raise Refusal(Rc.USAGE, f"XPath finds more than {MAX_XPATH_HITS} places")
+        raise Refusal(Rc.USAGE, f"XPath has more than {MAX_XPATH_HITS} matches")
     if owners:
         found = list(dict.fromkeys(cast("Any", hit).getparent() if _is_attribute(hit) else hit for hit in found))
     hits = [hit for hit in found if isinstance(hit, etree._Element) and isinstance(hit.tag, str)]
@@ -108,7 +108,7 @@ def answer(root: etree._Element, scope: str = "", xpath: str = "", no_children: 
         return _bare(found) if no_children else found
     hits = select(root, xpath, owners=True)
     if not hits:
-        raise Refusal(Rc.NO_SUCH, f"nothing at {xpath}")
+        raise Refusal(Rc.NO_SUCH, f"no element matches {xpath}")
     if len(hits) == 1:
         return _bare(hits[0]) if no_children else hits[0]
     wrapper = etree.Element("xpath-query")

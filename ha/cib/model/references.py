@@ -39,7 +39,7 @@ def duplicates(root: etree._Element, line: Callable[[etree._Element], int] = lin
     for element in cast("list[etree._Element]", _with_id(root)):
         identity = (element.tag == "node", str(element.get("id")))
         if identity in seen:
-            rule = f"the id is taken by {describe(seen[identity])}"
+            rule = f"the id is already used by {describe(seen[identity])}"
             if line(seen[identity]):
                 rule += f" on line {line(seen[identity])}"
             found.append(Refusal(Rc.CONFIG, rule, describe(element), line(element)))

@@ -25,8 +25,8 @@ def too_new(xml: bytes) -> str:
     if schema is None or int(schema[2]) <= NEWEST_SCHEMA_MAJOR:
         return ""
     return (
-        f"the CIB is of a later release (its schema is {schema[1].decode()}, this one knows those up to "
-        f"pacemaker-{NEWEST_SCHEMA_MAJOR}.x): update this node"
+        f"the CIB was written by a later release (its schema is {schema[1].decode()}; this node supports up to "
+        f"pacemaker-{NEWEST_SCHEMA_MAJOR}.x): upgrade this node"
     )
 
 

@@ -55,7 +55,7 @@ def decode_record(data: bytes) -> Record:
     try:
         return _decoder.decode(data)
     except msgspec.DecodeError as error:
-        raise ValueError(f"no record of the CIB's journal: {error}") from error
+        raise ValueError(f"invalid record in the CIB journal: {error}") from error
 
 
 _request_decoder = msgspec.msgpack.Decoder(tuple[Known, ...])

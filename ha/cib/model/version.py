@@ -24,7 +24,12 @@ MAX_BY_HAND = MAX_COUNTER // 2
 def _counter(element: etree._Element, name: str) -> int:
     text = element.get(name, "0")
     if not (text.isascii() and text.isdigit() and len(text) < 20) or int(text) > MAX_COUNTER:
-        raise Refusal(Rc.CONFIG, f"{name}={text!r} is no counter", describe(element), line_of(element))
+        raise Refusal(
+            Rc.CONFIG,
+            f"invalid {name} {text!r}: expected a non-negative integer up to {MAX_COUNTER}",
+            describe(element),
+            line_of(element),
+        )
     return int(text)
 
 

@@ -24,7 +24,7 @@ class Accusation(Struct, frozen=True):
 
 
 def _rhythm(link: Link) -> str:
-    return f", the last ones {', '.join(map(str, link.arrivals.last))} ms apart" if link.arrivals.last else ""
+    return f", recent intervals {', '.join(map(str, link.arrivals.last))} ms" if link.arrivals.last else ""
 
 
 class Accusations:
@@ -36,7 +36,7 @@ class Accusations:
     def ours(self, own: str, node: Node, evidence: str, late_ms: int, now: Instant) -> None:
         """This node calls `node` dead. `late_ms`: how late our own loop was at worst within deadtime."""
         links = tuple(
-            f"{link.name}: {'up' if link.up else 'dead'}, last heard status {link.last_seq}, "
+            f"{link.name}: {'up' if link.up else 'dead'}, last status packet {link.last_seq} received "
             f"{now - link.last_heard} ms ago{_rhythm(link)}"
             for link in node.links.values()
         )
@@ -46,7 +46,7 @@ class Accusations:
         """A status of `accuser` names all nodes that it has lost."""
         said = frozenset(named)
         for node in sorted(said.difference(self.standing.get(accuser, ()))):
-            self.kept.append(Accusation(now, accuser, node, "its status says so", (), 0))
+            self.kept.append(Accusation(now, accuser, node, "reported in its status packet", (), 0))
         self.standing[accuser] = said
 
     def about(self, node: str, wall_offset_ms: int) -> list[AccusationLine]:

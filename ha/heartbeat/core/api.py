@@ -106,7 +106,7 @@ class Api:
             self._sign_off(session)
 
     def _hang_up(self, serial: int, why: str) -> None:
-        self.context.complain("api", "warning", f"a program at the register socket is hung up on: {why}")
+        self.context.complain("api", "warning", f"closing the connection of an API client: {why}")
         self._execute(ApiHangUp(serial))
 
     def _execute(self, request: ApiSend | ApiHangUp) -> None:
@@ -125,7 +125,7 @@ class Api:
             if handler is None:
                 raise BadRequest(f"unknown request {kind[:40]!a}")
             if not session.name and kind != "signon":
-                raise BadRequest("sign on first")
+                raise BadRequest("the client has not signed on")
             answers = handler(self, session, fields)
         except BadRequest as error:
             text = str(error)
@@ -141,19 +141,19 @@ class Api:
     def _signon(self, session: Session, fields: Fields) -> list[tuple[str, Pairs]]:
         client, name = session.client, fields.text("from_id")
         if session.name:
-            raise BadRequest("signed on already")
+            raise BadRequest("the client is already signed on")
         for field, true in (("pid", client.pid), ("uid", client.uid), ("gid", client.gid)):
             if fields.decimal(field) not in (None, true):
-                raise BadRequest(f"{field} is not what the kernel says of you")
+                raise BadRequest(f"{field} does not match the credentials of the connection")
         casual = name in ("", str(client.pid))
         if not self._authorized(name, casual, client):
             raise BadRequest(
                 f"uid {client.uid} may not sign on as {'a casual client' if casual else name}: see apiauth"
             )
         if not casual and not is_module_name(PREFIX + name):
-            raise BadRequest("that is no name of a client")
+            raise BadRequest("invalid client name")
         if not casual and PREFIX + name in self.context.modules.programs:
-            raise BadRequest(f"{name} is signed on already")
+            raise BadRequest(f"{name} is already signed on")
         if not casual:
             self.context.modules.programs[PREFIX + name] = None
             self._program_here(PREFIX + name, up=True)
@@ -221,7 +221,7 @@ class Api:
     def _node(self, fields: Fields) -> str:
         name = fields.text("node").lower()
         if name != self.context.node and name not in self.peers.nodes and name not in self.pings.pings:
-            raise BadRequest(f"{name!a} is no node")
+            raise BadRequest(f"unknown node {name!a}")
         return name
 
     def _links(self, name: str) -> dict[str, bool]:
@@ -242,7 +242,7 @@ class Api:
     def _ifstatus(self, _session: Session, fields: Fields) -> list[tuple[str, Pairs]]:
         link = self._links(self._node(fields)).get(fields.text("ifname"))
         if link is None:
-            raise BadRequest(f"{fields.text('ifname')[:40]!a} is no link of that node")
+            raise BadRequest(f"unknown link {fields.text('ifname')[:40]!a} for that node")
         return [(OK, [("ifname", fields.text("ifname")), ("st", "up" if link else "dead")])]
 
     def _clientstatus(self, session: Session, fields: Fields) -> list[tuple[str, Pairs]]:
@@ -250,7 +250,7 @@ class Api:
         libhbclient may take another node's late answer for it, and would then read a response that is left over as
         that to its next request, and so on for ever."""
         if not self._client_of(session, self._node(fields), fields.text("cn")):
-            raise BadRequest("that is no name of a client")
+            raise BadRequest("invalid client name")
         return []
 
     def _client_of(self, session: Session, name: str, client: str) -> bool:
@@ -328,9 +328,11 @@ class Api:
     def _pass_on(self, session: Session, fields: Fields) -> None:
         """A message of a signed-on client to its namesakes; or its wish that this node go standby, as ipfail has it."""
         if not session.name or session.casual:
-            raise WireError("a message from a program that has not signed on by name")
+            raise WireError("the client sent a message without signing on by name")
         if any(field.startswith("(") or not field.isprintable() for field, _ in fields):
-            raise WireError("a field whose name others would read as another")  # in lines, "(0)t" is "t"
+            raise WireError(
+                "invalid field name: it starts with '(' or has an unprintable character"
+            )  # in lines, "(0)t" is "t"
         if fields.text("t") == "ask_resources" and fields.text("info") == "me":
             self.peers.announced(self.context.node, {"t": "ask_resources", "rsc_hold": fields.text("rsc_hold")})
             return
@@ -367,7 +369,9 @@ class Api:
                 raise WireError(f"limit {MAX_LEGACY_MESSAGE_BYTES} bytes")
             self.context.broadcast(items)
         except WireError as error:
-            text = f"a message of {session.name} is too large for nodes that run Heartbeat 3.0.6 ({error})"
+            text = (
+                f"cannot send a message of {session.name} to nodes that run Heartbeat 3.0.6: it is too large ({error})"
+            )
             self.context.complain("legacy size", "error", text)
             return False
         return True

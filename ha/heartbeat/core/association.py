@@ -116,7 +116,7 @@ class Association:
             return arrivals
         seen, missing = (packet.seen, packet.missing) if isinstance(packet, Ack) else (packet.acknowledged, ())
         if not self.outgoing.acknowledge(packet.acknowledged, seen, missing, now):
-            raise Violation(f"acknowledges chunk {seen} that was never sent")
+            raise Violation(f"acknowledgement of chunk {seen}, which was never sent")
         if isinstance(packet, Chunk):
             arrivals += self.incoming.receive(packet, now)
             if self.incoming.repeats >= DOUBTFUL_REPEATS:

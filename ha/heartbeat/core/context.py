@@ -12,6 +12,7 @@ from ha.heartbeat.core.transmitter import Transmitter
 from ha.heartbeat.model import AuthKeys, HaCf, Times
 from ha.heartbeat.model.wire import Value
 from ha.heartbeat.msg import NodeState
+from ha.log_events import LogEvent
 from ha.machine import Arm, Disarm, Effect, Instant, Level, Note
 
 
@@ -40,8 +41,8 @@ class Context:
     def generation(self) -> int:
         return self.transmitter.generation
 
-    def note(self, level: Level, text: str) -> None:
-        self.effects.append(Note(level, text))
+    def note(self, level: Level, text: str, event: LogEvent | None = None) -> None:
+        self.effects.append(Note(level, text, event))
 
     def complain(self, subject: str, level: Level, text: str) -> None:
         """A note about what may come in floods."""

@@ -190,8 +190,9 @@ class Heartbeat:
         wait_ms = context.times.deadtime_ms if restarted else context.times.initdead_ms
         context.note(
             "notice",
-            f"node {context.node} begins: generation {transmitter.generation}, keepalive {context.times.keepalive_ms} "
-            f"ms, deadtime {context.times.deadtime_ms} ms{self._adaptive()}, nodes not heard in {wait_ms} ms are dead",
+            f"node {context.node} starting: generation {transmitter.generation}, keepalive "
+            f"{context.times.keepalive_ms} ms, deadtime {context.times.deadtime_ms} ms{self._adaptive()}; nodes that "
+            f"stay silent for {wait_ms} ms will be declared dead",
         )
         self.agreed = frozenset(self._kept_names(started, HOSTCACHE))
         self.peers.begin(context.now + wait_ms, sorted(self.agreed), self._kept_names(started, DELHOSTCACHE))
@@ -199,12 +200,12 @@ class Heartbeat:
         self._send_status()  # "init" comes first, as from a Heartbeat 3.0.6
         self._become("up")
         for node in self.peers.nodes.values():
-            self.peers.tell(self.peers.status(node, "not heard yet"))
+            self.peers.tell(self.peers.status(node, "no packet received yet"))
         self._on_keepalive()
 
     def _adaptive(self) -> str:
         least_ms = self.context.times.least_deadtime_ms
-        return f", {least_ms} ms where packets come regularly" if least_ms else ""
+        return f" ({least_ms} ms for nodes whose packets arrive regularly)" if least_ms else ""
 
     def _run_record(self, clean: bool) -> bytes:
         return f"{self.context.boot_id} {self.pair_id} {'clean' if clean else 'running'}\n".encode()
@@ -233,14 +234,14 @@ class Heartbeat:
         if record.isdigit() and 0 < len(record) <= 12:
             return max(int(record) + 1, by_clock)
         if record:
-            self.context.note("error", f"{GENERATION_FILE} is unreadable: the generation is taken from the clock")
+            self.context.note("error", f"cannot read {GENERATION_FILE}; deriving the generation from the clock")
         return by_clock
 
     def _kept_names(self, started: Started, name: str) -> list[str]:
         try:
             return decode_hostcache(started.persisted.get(name, b""))
         except ValueError as error:  # ccm, which has the list too, will tell it again
-            self.context.note("error", f"{name} is unreadable: {error}")
+            self.context.note("error", f"cannot read {name}: {error}")
             return []
 
     def _set_nodes(self, message: SetNodes) -> None:
@@ -277,16 +278,19 @@ class Heartbeat:
         if not self.began:
             return
         if self.manager_was_here and not self.nothing_runs:
-            still = "still runs" if self.manager in context.modules.up else "has ended"
-            text = f"the {self.manager} {still} and has not said that nothing runs"
-            context.note("warning", f"no goodbye to the cluster: {text}")
+            still = "is still running" if self.manager in context.modules.up else "has exited"
+            text = f"the {self.manager} {still} and has not reported that all resources are stopped"
+            context.note(
+                "warning",
+                f"shutting down without a leave message, so the other nodes will treat this node as failed: {text}",
+            )
             return
         context.state = "left"
         # A Heartbeat 3.0.6 with haresources goes by `shutdone`. Told `dead` at its own start it never takes its groups.
         if self.manager != HARESOURCES or not self.peers.legacy_alive():
             context.broadcast([*self._status_items("dead"), ("leave", "1")], times=GOODBYES)
         context.effects.append(Persist(RUN_FILE, self._run_record(clean=True)))
-        context.note("notice", f"node {context.node} leaves the cluster")
+        context.note("notice", f"node {context.node} is leaving the cluster")
 
     # Our own state ---------------------------------------------------------------------------------------------------
 
@@ -391,7 +395,7 @@ class Heartbeat:
         if module in self.context.modules.up:
             self._hung_up(module)
         if not is_module_name(module):
-            self.context.note("error", f"a worker with an impossible name is ignored: {module!a}")
+            self.context.note("error", f"ignoring a worker with the invalid name {module!a}")
             return
         if module in MANAGERS:
             self.manager = module
@@ -402,7 +406,7 @@ class Heartbeat:
         if module in MEMBERS_TOLD and self.began:
             known = [
                 self._own_status(),
-                *(self.peers.status(node, "as it is now") for node in self.peers.nodes.values()),
+                *(self.peers.status(node, "current state") for node in self.peers.nodes.values()),
             ]
             self.context.effects.extend(Send(event.peer, status) for status in known)
         if module == HARESOURCES:
@@ -464,7 +468,7 @@ class Heartbeat:
             elif isinstance(message, ResourcesHeld) and sender.module == HARESOURCES:
                 self.api.rsc_hold = message.rsc_hold
             else:
-                self.context.note("error", f"{sender.module} sends {type(message).__name__}, which we do not take")
+                self.context.note("error", f"ignoring unexpected message {type(message).__name__} from {sender.module}")
         elif isinstance(sender, Client):
             self._asked(sender, message)
 
@@ -472,7 +476,9 @@ class Heartbeat:
         context = self.context
         if len(message.body) > MAX_FRAME_BYTES or not is_module_name(message.to_module):
             context.note(
-                "error", f"a message of {from_module} to {message.to_module!a} is refused: too large or no name"
+                "error",
+                f"rejecting a message from {from_module} to {message.to_module!a}: it is too large, or the "
+                "recipient's name is invalid",
             )
             return
         frame = Frame("message", from_module, message.to_module, message.body)
@@ -489,18 +495,20 @@ class Heartbeat:
     def _transmit_to(self, name: str, frame: Frame) -> None:
         context, node = self.context, self.peers.nodes.get(name)
         if node is None:
-            context.complain("to nobody", "warning", f"a message of {frame.from_module} to {name!a}, which is no node")
+            context.complain(
+                "to nobody", "warning", f"dropping a message from {frame.from_module} to unknown node {name!a}"
+            )
         elif node.alive and node.ours:
             self.peers.submit(node, frame)
         else:
-            text = f"a message of {frame.from_module} to {name} ({node.state}) is dropped"
+            text = f"dropping a message from {frame.from_module} to node {name} ({node.state})"
             context.complain(f"to {name}", "info", text)
 
     def _announce(self, message: Announce) -> None:
         """By a numbered packet to a Heartbeat 3.0.6, by the association to one of ours."""
         context = self.context
         if not is_announcement(message.fields):
-            context.note("error", f"an announcement that is none is dropped: {sorted(message.fields)!a}"[:200])
+            context.note("error", f"dropping an invalid announcement with the fields {sorted(message.fields)!a}"[:200])
             return
         if self.peers.legacy_alive():
             context.broadcast(list(message.fields.items()))
@@ -520,7 +528,7 @@ class Heartbeat:
             self.api.received(client, message.data)
         else:
             self.context.complain(
-                "asked", "warning", f"{client.program} sends {type(message).__name__}, which we do not take"
+                "asked", "warning", f"ignoring unexpected message {type(message).__name__} from {client.program}"
             )
 
     def _node_lines(self) -> list[NodeLine]:
@@ -551,7 +559,7 @@ class Heartbeat:
         assert isinstance(keys, AuthKeys)
         context = self.context
         numbers = ", ".join(str(key.number) for key in keys.keys)
-        context.note("notice", f"authkeys has changed: keys {numbers} are accepted, key {keys.signing} signs")
+        context.note("notice", f"authkeys has changed: accepting keys {numbers}, signing with key {keys.signing}")
         context.keys = context.transmitter.keys = keys
         context.effects.append(Execute(KEYS_OPERATION, WatchKeys(keys)))
 
@@ -561,10 +569,10 @@ class Heartbeat:
         context.ha_cf, applied, refused = merge(context.ha_cf, read)
         context.transmitter.configure(context.ha_cf)
         self.punctuality.configure(context.times)
-        context.note("notice", f"ha.cf was read again: {', '.join(applied) or 'nothing new to apply'}")
+        context.note("notice", f"reloaded ha.cf: {', '.join(applied) or 'nothing new to apply'}")
         if refused:
             context.note(
-                "warning", f"ha.cf: changed, but in force only after a restart of heartbeat: {', '.join(refused)}"
+                "warning", f"these changes to ha.cf take effect only after a restart of heartbeat: {', '.join(refused)}"
             )
         for warning in read.warnings:
             context.note("warning", warning)

@@ -80,10 +80,10 @@ class Incoming:
             self._admit_one_more()
             lane = self.lanes[module] = Lane()
         if chunk.order < lane.next_order or chunk.order in lane.waiting:
-            raise Violation(f"two chunks of {module} with the order {chunk.order}")
+            raise Violation(f"two chunks from {module} have the sequence number {chunk.order}")
         self.waiting_bytes += len(chunk.data)
         if self.waiting_bytes > MAX_WAITING_BYTES:
-            raise Violation(f"unfinished messages of more than {MAX_WAITING_BYTES} bytes")
+            raise Violation(f"incomplete messages exceed {MAX_WAITING_BYTES} bytes")
         lane.waiting[chunk.order] = chunk
         frames = []
         while (following := lane.waiting.pop(lane.next_order, None)) is not None:
@@ -98,18 +98,18 @@ class Incoming:
             return
         busy = sum(bool(lane.waiting or lane.partial) for lane in self.lanes.values())
         if busy >= MAX_LANES or len(self.lanes) >= MAX_NAMES:
-            raise Violation(f"{busy} modules at once, {len(self.lanes)} in all")
+            raise Violation(f"too many sending modules: {busy} at once, {len(self.lanes)} in total")
 
     def _join(self, lane: Lane, chunk: Chunk) -> Frame | None:
         """A frame's last chunk completes it."""
         if lane.partial:
             first, last = lane.partial[0], lane.partial[-1]
             if (chunk.remaining, chunk.to_module, chunk.kind) != (last.remaining - 1, first.to_module, first.kind):
-                raise Violation(f"pieces of a message from {chunk.from_module} that do not fit together")
+                raise Violation(f"inconsistent fragments of a message from {chunk.from_module}")
         lane.partial.append(chunk)
         lane.partial_bytes += len(chunk.data)
         if lane.partial_bytes > MAX_FRAME_BYTES:
-            raise Violation(f"a message from {chunk.from_module} of more than {MAX_FRAME_BYTES} bytes")
+            raise Violation(f"a message from {chunk.from_module} exceeds {MAX_FRAME_BYTES} bytes")
         if chunk.remaining:
             return None
         body = b"".join(piece.data for piece in lane.partial)

@@ -74,7 +74,7 @@ class Legacy:
         """NS_rexmit: the node misses packets of ours."""
         first, last = fields.decimal("firstseq"), fields.decimal("lastseq")
         if first is None or last is None or first > last:
-            raise WireError("a request for nothing")
+            raise WireError("invalid retransmission request: expected firstseq <= lastseq")
         found, gone = self.context.history.repeat(first, last, self.context.now)
         transmitter, now = self.context.transmitter, self.context.now
         for items in found:
@@ -86,7 +86,7 @@ class Legacy:
         """NS_nak_rexmit: what we asked for is gone."""
         number = fields.hexadecimal("firstseq")
         if number is None:
-            raise WireError("a refusal of nothing")
+            raise WireError("invalid retransmission refusal: firstseq is missing")
         node.sequence.give_up(number)
         self._acknowledge(node)
         self._release(node)
@@ -117,7 +117,7 @@ class Legacy:
     def _client_status(self, node: Node, fields: Fields) -> None:
         name, state = fields.text("from_id"), fields.text("st")
         if not is_module_name(f"api-{name}") or state not in ("join", "leave"):
-            raise WireError("news of a client that is none")
+            raise WireError("invalid client status: expected a client name and join or leave")
         if state == "join" and len(node.modules) < MAX_CLIENTS:
             node.modules[f"api-{name}"] = None
         elif state == "leave":

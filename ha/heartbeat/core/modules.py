@@ -34,7 +34,7 @@ class Modules:
         effects: list[Effect] = []
         dropped = self.dropped.pop(module, 0)
         if dropped:
-            effects.append(Note("error", f"{dropped} messages for {module} were dropped while it was away"))
+            effects.append(Note("error", f"{dropped} messages for {module} were dropped while it was not running"))
         for message in self.held.pop(module, ()):
             self.held_messages -= 1
             self.held_bytes -= len(message.body)
@@ -59,7 +59,9 @@ class Modules:
             self.dropped[module] = self.dropped.get(module, 0) + 1
             if self.dropped[module] > 1:
                 return []
-            return [Note("error", f"too much waits for workers that are away: messages for {module} are dropped")]
+            return [
+                Note("error", f"dropping messages for {module}: the queue for workers that are not running is full")
+            ]
         self.held.setdefault(module, deque()).append(message)
         self.held_messages += 1
         self.held_bytes += len(message.body)

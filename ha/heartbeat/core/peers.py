@@ -35,6 +35,7 @@ from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.heartbeat.model.stream import PACKING_PROTOCOL, Frame, Hello, StreamPacket, to_fields
 from ha.heartbeat.model.wire import Fields, Value
 from ha.heartbeat.msg import Announced, Deliver, LinkStatus, ModuleStatus, NodeState, NodeStatus
+from ha.log_events import NodeDead
 from ha.machine import Instant, Level, Local, Send, Wire
 
 HEARTBEAT = "heartbeat"
@@ -106,7 +107,7 @@ class Peers:
         for name in nodes:
             if name != self.context.node:
                 node = self.nodes.get(name) or self.add(name, self.context.now + self.context.times.initdead_ms)
-                self.tell(self.status(node, "it is one of our nodes now"))
+                self.tell(self.status(node, "it was added to the cluster"))
                 self.audience.node_changed(name)
 
     def bid_farewell(self, name: str) -> None:
@@ -132,7 +133,7 @@ class Peers:
         self.context.transmitter.forget(node.name)
         for timer in ("dead", "association"):
             self.context.wake_at(f"{timer}:{node.name}", None)
-        self.context.note("notice", f"node {node.name} is deleted: it is not heard any more")
+        self.context.note("notice", f"node {node.name} was deleted from the cluster; ignoring its packets")
 
     def add(self, name: str, init_deadline: Instant) -> Node:
         context = self.context
@@ -187,7 +188,9 @@ class Peers:
         elif node.name not in context.ha_cf.nodes:
             context.transmitter.meet(node, wire)
         elif context.transmitter.is_elsewhere(node, context.now) and context.transmitter.meet(node, wire):
-            text = f"no ucast line of ha.cf has reached it, so it is spoken to at {wire.peer}, from where it is heard"
+            text = (
+                f"it is not reachable at any ucast address in ha.cf; sending to {wire.peer}, the source of its packets"
+            )
             context.note("notice", f"node {node.name}: {text}")
         node.closed_ports.clear()
         if node.suspected:
@@ -223,13 +226,13 @@ class Peers:
         """The node says of itself that it is in this state."""
         node.announced = announced
         if node.state == "dead" and node.ours and node.sequence.is_lossy and self._has_majority():
-            text = f"node {node.name} stays dead: it is heard now and then, but most of its packets are lost"
+            text = f"node {node.name} stays dead: most of its packets are lost; check the network"
             self.context.complain(f"lossy {node.name}", "warning", text)
             if node.greeting:
                 self._give_up(node)
             return
         if node.state != "init" and node.state not in ALIVE and not node.greeting:
-            self.context.note("info", f"node {node.name} is heard again, {node.state} so far")
+            self.context.note("info", f"receiving packets from node {node.name} again; its state is still {node.state}")
         if node.ours and not node.association.established:
             self._greet(node)
         else:
@@ -255,7 +258,7 @@ class Peers:
             return
         evidence = f"status {node.announced} on {node.silence.last_link}"
         if node.state == "dead":
-            evidence += ", after it was dead, in the same generation or a new one"
+            evidence += ", after it was declared dead"
         node.greeting = False
         if not node.alive:  # from here on deadtime counts, not initdead
             node.silence.deadline = context.now + context.times.deadtime_ms
@@ -279,7 +282,9 @@ class Peers:
     def _become(self, node: Node, state: NodeState, evidence: str) -> None:
         old = node.become(state)
         level: Level = "warning" if state == "dead" else "notice"
-        self.context.note(level, f"node {node.name}: {old} => {state}: {evidence}")
+        is_gone = state in ("dead", "left")
+        event = NodeDead(node.name, was_up=old != "init", shut_down=state == "left") if is_gone else None
+        self.context.note(level, f"node {node.name}: {old} => {state}: {evidence}", event)
         self.changed = True
         self.tell(self.status(node, evidence, self._more_within_ms() if state == "dead" else 0))
         self.audience.node_changed(node.name)
@@ -332,7 +337,7 @@ class Peers:
             link.last_seq = 0
         same_boot = ours and boot_id == old_boot_id
         if node.alive and not same_boot:
-            what = "its machine was booted anew" if ours else "its Heartbeat 3.0.6 was started anew"
+            what = "its machine rebooted" if ours else "its Heartbeat 3.0.6 restarted"
             self.die(node, f"{what}, generation {old_generation} => {generation}")
         node.generation, node.boot_id, node.ours, node.ends = generation, boot_id, ours, False
         if node.alive:
@@ -393,7 +398,7 @@ class Peers:
         for node in self.nodes.values():
             if node.alive and wire.medium not in node.closed_ports and node.targets.get(wire.medium) == wire.peer:
                 node.closed_ports[wire.medium] = context.now
-                text = f"node {node.name}: its machine says that nobody listens at {wire.peer}"
+                text = f"node {node.name}: port unreachable at {wire.peer}; its heartbeat may have exited"
                 context.complain(f"closed {node.name}", "info", text)
                 if context.transmitter.is_refused(node):
                     self.probes.hurry()
@@ -404,15 +409,18 @@ class Peers:
         closed = " and ".join(f"{context.now - at} ms ago on {medium}" for medium, at in node.closed_ports.items())
         self.die(
             node,
-            f"{node.silence.evidence(context.now, context.times)}, "
-            f"packet {node.sequence.last} of generation {node.generation}, longest silence before {worst_ms} ms"
-            f"{', its port is closed, first said ' + closed if closed else ''}{grounds}",
+            f"{node.silence.evidence(context.now, context.times)}, packet {node.sequence.last} of generation "
+            f"{node.generation}, longest earlier silence {worst_ms} "
+            f"ms{', port unreachable since ' + closed if closed else ''}{grounds}",
         )
 
     def _never_proved(self, node: Node) -> str:
         if not node.links:
-            return f"not heard since we started ({self.context.now - node.silence.last_heard} ms)"
-        return f"heard on {', '.join(sorted(node.links))}, but it does not answer: is the link one-way?"
+            return f"no packet received since this node started ({self.context.now - node.silence.last_heard} ms)"
+        return (
+            f"its packets arrive on {', '.join(sorted(node.links))}, but it does not answer; the link may work in one "
+            "direction only"
+        )
 
     def die(self, node: Node, evidence: str) -> None:
         context = self.context
@@ -425,10 +433,12 @@ class Peers:
         goodbye, recorded and said again, would make a live node one that needs no fencing."""
         if node.alive or (not node.ours and node.state != "left"):
             node.ends = not node.ours
-            self._end(node, "left", "it said goodbye")
+            self._end(node, "left", "it shut down cleanly")
         elif node.state != "left":
             self.context.complain(
-                f"goodbye {node.name}", "info", f"a goodbye of node {node.name} proves nothing: it is {node.state}"
+                f"goodbye {node.name}",
+                "info",
+                f"ignoring a leave message from node {node.name}: its state is {node.state}",
             )
 
     def _end(self, node: Node, state: NodeState, evidence: str) -> None:
@@ -436,7 +446,7 @@ class Peers:
         self._give_up(node)
         self._become(node, state, evidence)
         if lost:
-            self.context.note("info", f"node {node.name}: {lost} messages to it were under way and are dropped")
+            self.context.note("info", f"node {node.name}: dropping {lost} pending messages to it")
         self._modules_down(node)
 
     def _give_up(self, node: Node) -> None:
@@ -457,12 +467,14 @@ class Peers:
     def lost_us(self, node: Node, session: int) -> None:
         """The node's status says that it lost us and would begin `session` next."""
         if node.alive and node.ours and session > node.association.newest_seen:
-            self.die(node, "it says that it lost us: the link is one-way, or we were away")
+            self.die(
+                node, "it has declared this node dead; the link works in one direction only, or this node was stalled"
+            )
 
     def absence(self, absence_ms: int) -> None:
         """We were away: what was not heard meanwhile is no evidence."""
         context = self.context
-        text = f"our own loop was away for {absence_ms} ms: that time is not counted as the peers' silence"
+        text = f"heartbeat was stalled for {absence_ms} ms; extending the deadlines of the other nodes"
         context.complain("absence", "warning", text)
         for node in self.nodes.values():
             node.silence.excuse(absence_ms, context.now, context.times)
@@ -490,7 +502,7 @@ class Peers:
         try:
             arrivals = node.association.receive(packet, self.context.now, self.context.modules.names())
         except Violation as violation:
-            self._broken(node, f"it violates the protocol: {violation}")
+            self._broken(node, f"protocol violation: {violation}")
             return
         if node.association.established:
             self._promote(node)
@@ -553,7 +565,7 @@ class Peers:
         try:
             node.association.submit(frame)
         except QueueFull:
-            self._broken(node, "it takes too little of what it is sent")
+            self._broken(node, "the send queue is full")
             return
         self.flush(node)
 
@@ -564,7 +576,7 @@ class Peers:
                 self.submit(node, frame)
 
     def _broken(self, node: Node, why: str) -> None:
-        self.context.note("error", f"node {node.name}: the association is broken off and begun anew: {why}")
+        self.context.note("error", f"node {node.name}: resetting the connection: {why}")
         node.association.break_off(self.context.now, self.context.modules.names())
         self.flush(node)
 

@@ -80,7 +80,7 @@ class Reception:
     def _authentic(self, wire: Wire, fields: Fields) -> None:
         source, kind, generation = fields.text("src"), fields.text("t"), fields.hexadecimal("hg") or 0
         if not source or not kind or not fields.hexadecimal("ts"):
-            raise WireError("a packet without src, t or ts")
+            raise WireError("the field src, t or ts is missing")
         if source == self.context.node:
             self._own(fields, wire)
             return
@@ -93,8 +93,9 @@ class Reception:
             return
         if generation < node.generation:
             text = (
-                f"packet of generation {generation} of node {source}, now {node.generation}: a replay? If it was "
-                "reinstalled, its clock is behind: set it, then restart heartbeat there"
+                f"ignoring a packet from node {source} with the old generation {generation} (current: "
+                f"{node.generation}): it may be a replay. If the node was reinstalled, its clock is behind: set the "
+                "clock, then restart heartbeat there"
             )
             self.context.complain(f"replay {source}", "error", text)
             return
@@ -106,7 +107,7 @@ class Reception:
 
     def _stranger(self, name: str) -> None:
         """It may speak for ever, a node that was deleted for example: once is enough for an operator."""
-        text = f"packet of {name!a}, which is no node of this cluster"
+        text = f"ignoring packets from unknown node {name!a}: it is not in this cluster's node list"
         if name in self.strangers or len(self.strangers) >= MAX_NODES:
             self.context.complain(f"unknown {name}", "info", text)
         else:
@@ -122,13 +123,14 @@ class Reception:
             self.context.complain(
                 "own name",
                 "critical",
-                f"another machine calls itself {self.context.node} ({wire.peer} on {wire.medium})",
+                f"another machine uses this node's name {self.context.node} ({wire.peer} on {wire.medium}): give each "
+                "node a unique name",
             )
 
     def _numbered(self, node: Node, kind: str, fields: Fields, wire: Wire, generation: int) -> None:
         seq = fields.hexadecimal("seq")
         if not seq:
-            raise WireError("a packet without seq")
+            raise WireError("the field seq is missing")
         if generation > node.generation:
             if kind != "status":
                 return  # what is known of its new generation comes with a status
@@ -154,7 +156,7 @@ class Reception:
     def _status(self, node: Node, fields: Fields, wire: Wire) -> None:
         announced = _ANNOUNCED.get(fields.text("st"))
         if announced is None:
-            raise WireError("a status that is none")
+            raise WireError(f"invalid node status {fields.text('st')[:40]!a}: expected one of {', '.join(_ANNOUNCED)}")
         if announced == "dead":
             self.peers.leave(node)
             return
@@ -197,7 +199,7 @@ class Reception:
     def _hello(self, node: Node, fields: Fields, wire: Wire) -> None:
         hello, via = from_fields(fields), fields.text("via")
         if len(via) > MAX_VIA_LENGTH or VIA in via:
-            raise WireError("an address that is none")
+            raise WireError("invalid address in the field via")
         self.peers.greeted(node, wire.medium, via, fields.text("reached"), fields.text("met"), "asks" in fields)
         self.peers.stream(node, hello)
 

@@ -67,5 +67,5 @@ class Suspicion:
         ]  # fmt: skip
         agreeing = [other.name for other in observers if node.name in other.misses]
         if len(agreeing) >= min(CONFIRMERS, len(observers)):
-            return f"nor do {', '.join(agreeing)} hear it" if agreeing else "nobody else is there to ask"
-        return "its machine says that its port is closed" if self.context.transmitter.is_refused(node) else ""
+            return f"confirmed by {', '.join(agreeing)}" if agreeing else "no other node can confirm it"
+        return "confirmed by its closed port" if self.context.transmitter.is_refused(node) else ""

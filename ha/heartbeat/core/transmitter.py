@@ -84,7 +84,7 @@ class Transmitter:
         now, is heard before it has missed anything. Raises WireError for what fits no datagram."""
         packet = self._packet(items, now, compact and self.is_compact)
         if len(packet.data) > MAX_BROADCAST_BYTES:
-            raise WireError(f"a packet of {len(packet.data)} bytes, limit {MAX_BROADCAST_BYTES}")
+            raise WireError(f"a packet of {len(packet.data)} bytes exceeds the limit of {MAX_BROADCAST_BYTES}")
         confirmed = Packet(data=packet.data, confirmed=True)
         return [
             Send(Wire(medium, peer), confirmed if (medium, peer) in self.confirmed else packet)

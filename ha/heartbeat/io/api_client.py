@@ -48,7 +48,7 @@ class ApiClient:
             self.signon = self.ask("signon")[0]
         except PermissionError as error:
             self._stream.close()
-            raise ApiError(f"no permission to speak to heartbeat at {root.path(REGISTER)}") from error
+            raise ApiError(f"cannot connect to heartbeat at {root.path(REGISTER)}: permission denied") from error
         except OSError as error:
             self._stream.close()
             raise NotRunning(f"Heartbeat is not running: {root.path(REGISTER)}: {error.strerror}") from error
@@ -99,36 +99,36 @@ class ApiClient:
         try:
             self._stream.sendall(HEADER.pack(len(data), MAGIC) + data)
         except TimeoutError as error:
-            raise ApiTimeout(f"heartbeat has not read what it is sent for {self._timeout_ms} ms") from error
+            raise ApiTimeout(f"heartbeat has not read the request within {self._timeout_ms} ms") from error
         except OSError as error:
-            raise NotRunning(f"heartbeat hung up: {error.strerror}") from error
+            raise NotRunning(f"heartbeat closed the connection: {error.strerror}") from error
 
     def receive(self, deadline: float) -> Fields:
         """The next message, an event or part of an answer; `deadline` by time.monotonic(). After ApiTimeout nothing is
         lost of what had come by then."""
         length, magic = HEADER.unpack(self._first(HEADER.size, deadline))
         if magic != MAGIC or length > MAX_API_MESSAGE_BYTES:
-            raise ApiError("what listens at the register socket is no heartbeat")
+            raise ApiError("the process at the register socket does not use the Heartbeat API")
         message = self._first(HEADER.size + length, deadline)[HEADER.size :]
         del self._received[: HEADER.size + length]
         try:
             return decode_delivered(message)
         except WireError as error:
-            raise ApiError(f"heartbeat speaks nonsense: {error}") from error
+            raise ApiError(f"invalid message from heartbeat: {error}") from error
 
     def _first(self, length: int, deadline: float) -> bytes:
         while len(self._received) < length:
             left_s = deadline - time.monotonic()
             if left_s <= 0:
-                raise ApiTimeout("no answer in time")
+                raise ApiTimeout("timed out waiting for heartbeat")
             self._stream.settimeout(left_s)
             try:
                 data = self._stream.recv(65536)
             except TimeoutError as error:
-                raise ApiTimeout("no answer in time") from error
+                raise ApiTimeout("timed out waiting for heartbeat") from error
             except OSError as error:
-                raise NotRunning(f"heartbeat hung up: {error.strerror}") from error
+                raise NotRunning(f"heartbeat closed the connection: {error.strerror}") from error
             if not data:
-                raise NotRunning("heartbeat hung up")
+                raise NotRunning("heartbeat closed the connection")
             self._received += data
         return bytes(self._received[:length])

@@ -48,7 +48,9 @@ def check_membership(root: Root, ha_cf: HaCf) -> None:
     """Raise HaCfError unless ha.cf names this node or lets it join."""
     node = root.node_name()
     if node not in ha_cf.nodes and ha_cf.autojoin != "any":
-        raise HaCfError((f"{root.ha_cf}: this node is {node!r} and no node line names it",))
+        raise HaCfError(
+            (f"{root.ha_cf}: this node, {node!r}, is not in any node line: add it, or correct the host name",)
+        )
 
 
 def load_authkeys(root: Root) -> AuthKeys:
@@ -74,7 +76,7 @@ def read_key_file(root: Root) -> KeyFileContent:
     except OSError as error:
         raise AuthKeysError(f"{path}: {error.strerror}") from error
     if mode & FORBIDDEN_MODE:
-        raise AuthKeysError(f"{path}: mode {mode:04o} lets others at the keys: chmod 600 {path}")
+        raise AuthKeysError(f"{path}: mode {mode:04o} gives other users access to the keys; run: chmod 600 {path}")
     try:
         return parse_file(decoded_with_raw_bytes(data, str(path), MAX_AUTHKEYS_BYTES), str(path))
     except ConfigError as error:

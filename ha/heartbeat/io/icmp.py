@@ -76,7 +76,7 @@ class IcmpMedium:
         try:
             return self._addresses[peer]
         except KeyError as error:
-            raise ValueError(f"{peer!r} is no address of this ping node") from error
+            raise ValueError(f"{peer!r} is not an address of this ping node") from error
 
 
 def checksum(data: bytes) -> int:

@@ -45,7 +45,7 @@ class KeyFile:
             except AuthKeysError as error:
                 if str(error) != self._problem:
                     self._problem = str(error)
-                    self._loop.note("error", f"{error}; the keys that we have stay in force")
+                    self._loop.note("error", f"{error}; keeping the current keys")
             else:
                 self._problem = ""
                 if content.warnings != self._warnings:

@@ -65,9 +65,7 @@ class Media:
         except OSError as error:
             if self._failed.get(name) != str(error):
                 self._failed[name] = str(error)
-                self._loop.note(
-                    "error", f"medium {name} cannot be opened: {error}; trying again every {RETRY_MS // 1000} s"
-                )
+                self._loop.note("error", f"cannot open medium {name}: {error}; retrying every {RETRY_MS // 1000} s")
             self._loop.call_at(self._loop.now() + RETRY_MS, lambda: self._try(name))
             return
         self._failed.pop(name, None)
@@ -120,7 +118,7 @@ class Media:
         now = self._loop.now()
         noted_at, count = self._errors.get((name, number), (None, 0))
         if noted_at is None or now >= noted_at + NOTE_INTERVAL_MS:
-            more = f" ({count} times more since the last note)" if count else ""
+            more = f" (repeated {count} times)" if count else ""
             self._loop.note("warning", f"medium {name}: {doing}: {error.strerror}{more}")
             self._errors[name, number] = (now, 0)
         else:

@@ -43,7 +43,7 @@ class Reload:
             ha_cf = self._read()
         except HaCfError as error:
             for problem in error.problems:
-                self._loop.note("error", f"{problem}; the configuration that we have stays in force")
+                self._loop.note("error", f"{problem}; keeping the current configuration")
             return
         if self._operation:
             operation, self._operation = self._operation, ""

@@ -51,7 +51,7 @@ class SerialMedium:
     def send(self, peer: str, data: bytes) -> None:
         """Raises OSError when the line is gone, ValueError for a peer."""
         if peer:
-            raise ValueError(f"{peer!r}: a serial line has one other end")
+            raise ValueError(f"cannot address {peer!r}: a serial line has only one peer")
         if len(data) <= MAX_LINE_PACKET_BYTES and len(self._pending) < MAX_PENDING_BYTES:
             self._pending += frame(data)
         while self._pending:
@@ -66,6 +66,6 @@ class SerialMedium:
         if not self._packets:
             data = os.read(self._fd, READ_BYTES)
             if not data:
-                raise OSError(errno.EIO, "the line hung up")
+                raise OSError(errno.EIO, "the serial line was disconnected")
             self._packets = self._splitter.feed(data)
         return ("", self._packets.pop(0)) if self._packets else None

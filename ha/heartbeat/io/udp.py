@@ -250,7 +250,7 @@ MEDIA: dict[MediumKind, Callable[[list[Medium]], OpenMedium]] = {
 
 def _everybody(peer: str, address: SocketAddress) -> SocketAddress:
     if peer:
-        raise ValueError(f"{peer!r}: this medium speaks to all at once")
+        raise ValueError(f"cannot address {peer!r}: this medium sends to all nodes at once")
     return address
 
 
@@ -275,7 +275,7 @@ def _bind_to_device(udp: socket.socket, interface: str, warnings: list[str]) -> 
     try:
         udp.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, interface.encode() + b"\0")
     except PermissionError:
-        warnings.append(f"not permitted to listen on {interface} alone: packets of all interfaces are taken")
+        warnings.append(f"no permission to bind to {interface}; accepting packets from all interfaces")
 
 
 def _broadcast_address(udp: socket.socket, interface: str) -> str:

@@ -34,7 +34,7 @@ class Adoption:
         effects += self._resume_recurring(now)
         effects += self._slots.pump(now)
         if adopted.records or adopted.jobs:
-            text = f"took up {len(self._slots.queues)} resources and {len(adopted.jobs)} jobs of an earlier lrmd"
+            text = f"took over {len(self._slots.queues)} resources and {len(adopted.jobs)} jobs from the previous lrmd"
             effects.append(Note("info", text))
         return effects
 
@@ -54,7 +54,7 @@ class Adoption:
                     self._slots.queues[queue.resource.id] = queue
                     self._raise_call_id(queue.last_call_id)
             except RecordError as error:
-                effects.append(Note("error", f"record {name} is lost: {error}"))
+                effects.append(Note("error", f"discarding the unreadable record {name}: {error}"))
         return effects
 
     def _raise_call_id(self, used: int) -> None:
@@ -67,7 +67,7 @@ class Adoption:
             try:
                 ticket = decode(job.ticket, Ticket)
             except RecordError as error:
-                effects.append(Note("error", f"job {job.job} is none of ours and is dropped: {error}"))
+                effects.append(Note("error", f"discarding the unrecognised job {job.job}: {error}"))
                 effects.append(Execute(f"drop {job.job}", DropJob(job=job.job)))
                 continue
             tickets.append((ticket.call_id, ticket.queued_ms, job.job, ticket))

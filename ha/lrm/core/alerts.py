@@ -36,7 +36,11 @@ class Alerts:
             self._left_out += 1
             if self._left_out > 1:
                 return []
-            return [Note("warning", f"alert {message.alert} is left out: {MAX_WAITING} calls of alert agents wait")]
+            return [
+                Note(
+                    "warning", f"dropping alert {message.alert}: {MAX_WAITING} calls of alert agents are already queued"
+                )
+            ]
         self._waiting.append(message)
         return self._pump(now)
 
@@ -63,7 +67,9 @@ class Alerts:
                 )
             )
         if self._left_out and not self._waiting:
-            effects.append(Note("warning", f"{self._left_out} calls of alert agents were left out: too many at once"))
+            effects.append(
+                Note("warning", f"{self._left_out} calls of alert agents were dropped because the queue was full")
+            )
             self._left_out = 0
         return effects
 

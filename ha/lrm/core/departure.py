@@ -38,7 +38,7 @@ RMD = Local("rmd")
 ORDER_TIMER, ORDER_WAIT_MS = "stop order", 1_500
 """Until the CIB is read: what the grace allows for a worker that hangs (docs/internals/timing.md)."""
 
-REFUSAL = "this node leaves the cluster: its resources are being stopped"
+REFUSAL = "this node is leaving the cluster and stopping its resources"
 
 CHANGES_STATE = frozenset(
     {"start", "stop", "promote", "demote", "monitor", "migrate_to", "migrate_from", "reload", "reload-agent"}
@@ -94,7 +94,9 @@ class Departure:
             key=lambda queue: (_started_by_call(queue), queue.resource.id),
         )
         self._active = [queue.resource.id for queue in active]
-        effects: list[Effect] = [Note("warning", f"{len(active)} resources are stopped: rmd has this node leave")]
+        effects: list[Effect] = [
+            Note("warning", f"stopping {len(active)} resources: rmd is taking this node out of the cluster")
+        ]
         effects += self._slots.refuse_all(REFUSAL)
         for queue in active:
             effects += self._slots.make_way(queue)
@@ -108,7 +110,12 @@ class Departure:
         if not self._is_waiting:
             return []
         if isinstance(order, OSError):
-            return [Note("warning", f"one resource is stopped after another, for their order is not known: {order}")]
+            return [
+                Note(
+                    "warning",
+                    f"stopping resources one at a time, because their ordering constraints cannot be read: {order}",
+                )
+            ]
         self._order = order
         queues = [self._slots.queues[name] for name in self._active]
         is_one_expected = any(queue.last is not None and ARRIVES_FROM in queue.last.meta for queue in queues)

@@ -90,18 +90,18 @@ class StopLadder:
             return outcome
         text = f"its {task.victims} processes were killed after a failed stop; evidence in {task.evidence}"
         if task.attempt == CONFIRM and outcome.status == "done" and outcome.rc == codes.NOT_RUNNING:
-            return replace(outcome, rc=codes.SUCCESS, exit_reason=f"stopped only when {text}")
+            return replace(outcome, rc=codes.SUCCESS, exit_reason=f"stopped only after escalation: {text}")
         said = f"{outcome.status}, rc {outcome.rc}" + (f" ({outcome.exit_reason})" if outcome.exit_reason else "")
         asked = "monitor" if task.attempt == CONFIRM else "stop"
         rc = outcome.rc if asked == "stop" else codes.ERR_GENERIC
-        return replace(outcome, rc=rc, exit_reason=f"not stopped, though {text}: {asked} says {said}")
+        return replace(outcome, rc=rc, exit_reason=f"not stopped, although {text}: {asked} returned {said}")
 
     def overdue(self, job: str, now: Instant) -> list[Effect] | None:
         """Evidence or kill hangs: the failure is told without. None when the job is at neither."""
         if job not in self._failed:
             return None
         task, outcome = self._failed.pop(job)
-        text = f"the processes of {task.order.resource.id} cannot be looked at within {PATIENCE_MS} ms"
+        text = f"cannot inspect the processes of {task.order.resource.id} within {PATIENCE_MS} ms"
         return [Note("error", text), *self._slots.settle(job, outcome, now)]
 
     def evidence_kept(self, job: str, kept: EvidenceKept | OSError, now: Instant) -> list[Effect]:
@@ -110,10 +110,10 @@ class StopLadder:
         task, outcome = self._failed[job]
         resource_id = task.order.resource.id
         if isinstance(kept, OSError):
-            note = Note("error", f"no evidence of the failed stop of {resource_id} can be kept: {kept}")
+            note = Note("error", f"cannot save evidence of the failed stop of {resource_id}: {kept}")
         else:
             task.evidence = kept.path
-            text = f"stop of {resource_id} failed: it has {kept.members} processes; evidence in {kept.path}"
+            text = f"stop of {resource_id} failed: {kept.members} of its processes remain; evidence in {kept.path}"
             note = Note("warning", text)
         if not may_kill(task):
             del self._failed[job]
@@ -126,12 +126,12 @@ class StopLadder:
         task, outcome = self._failed.pop(job)
         resource_id = task.order.resource.id
         if isinstance(result, OSError) or result.left:
-            text = str(result) if isinstance(result, OSError) else f"{result.killed} killed, {result.left} are left"
-            note = Note("error", f"the processes of {resource_id} cannot all be killed: {text}")
+            text = str(result) if isinstance(result, OSError) else f"{result.killed} killed, {result.left} remain"
+            note = Note("error", f"cannot kill all processes of {resource_id}: {text}")
             return [note, *self._slots.settle(job, outcome, now)]
         task.victims = result.killed
         task.killed = False
-        note = Note("warning", f"{result.killed} processes of {resource_id} were killed: it is stopped once more")
+        note = Note("warning", f"killed {result.killed} processes of {resource_id}; retrying the stop")
         return [note, *self._slots.try_again(job, "stop", STOP_AGAIN, _retry_timeout_ms(task), now)]
 
 

@@ -132,7 +132,11 @@ class ResourceManager:
 
     def _hold(self, event: Received) -> list[Effect]:
         if len(self._held) >= MAX_HELD_MESSAGES:
-            return [Note("error", f"{type(event.message).__name__} dropped: {MAX_HELD_MESSAGES} messages wait already")]
+            return [
+                Note(
+                    "error", f"dropping {type(event.message).__name__}: {MAX_HELD_MESSAGES} messages are already queued"
+                )
+            ]
         self._held.append(event)
         return []
 
@@ -152,7 +156,12 @@ class ResourceManager:
 
     def _receive(self, sender: Local | Remote | Client | Wire, message: Message, now: Instant) -> list[Effect]:
         if isinstance(sender, (Remote, Wire)):
-            return [Note("warning", f"{type(message).__name__} from {sender} ignored: the LRM obeys its own node only")]
+            return [
+                Note(
+                    "warning",
+                    f"ignoring {type(message).__name__} from {sender}: lrmd accepts requests only from its own node",
+                )
+            ]
         slots = self._running_slots()
         from_crmd: dict[type[Message], Callable[[], list[Effect]]] = {
             RunOperation: lambda: slots.run(message, now),  # type: ignore[arg-type]
@@ -176,7 +185,7 @@ class ResourceManager:
             case _ if sender == CRMD and type(message) in from_crmd:
                 return from_crmd[type(message)]()
             case _:
-                return [Note("warning", f"{type(message).__name__} from {sender} ignored: not for the LRM to do")]
+                return [Note("warning", f"ignoring unexpected message {type(message).__name__} from {sender}")]
 
     def _history(self) -> History:
         results, running = self._running_slots().history()
@@ -216,12 +225,12 @@ class ResourceManager:
                 asker, request_id = self._searches.pop(int(name))
                 return [
                     _answer(asker, Agents(request_id=request_id, names=[])),
-                    Note("warning", f"agents cannot be listed: {outcome}"),
+                    Note("warning", f"cannot list agents: {outcome}"),
                 ]
             case (("keep" | "drop" | "kill" | "unwatch"), Done()):
                 return []
             case (("keep" | "drop" | "kill"), OSError()):
-                return [Note("error", f"the LRM's own records cannot be written ({operation}): {outcome}")]
+                return [Note("error", f"cannot write lrmd's records ({operation}): {outcome}")]
             case _:
                 raise AssertionError(f"{operation} ended in {outcome!r}")
 

@@ -60,12 +60,12 @@ def refused_result(order: RunOperation, reason: str, *, stale: bool) -> Operatio
     A stale one, of an older view, counts as cancelled: that says nothing bad of the resource. Others are invalid.
     """
     status: ExecutionStatus = "cancelled" if stale else "invalid"
-    return _unrun(order, call_id=0, reason=f"order refused: {reason}", status=status, deleted=False)
+    return _unrun(order, call_id=0, reason=f"operation rejected: {reason}", status=status, deleted=False)
 
 
 def cancelled_result(order: RunOperation, call_id: int) -> OperationResult:
     """For an order that waited when its resource was forgotten."""
-    return _unrun(order, call_id=call_id, reason="the resource was forgotten", status="cancelled", deleted=True)
+    return _unrun(order, call_id=call_id, reason="the resource was removed from lrmd", status="cancelled", deleted=True)
 
 
 def _unrun(

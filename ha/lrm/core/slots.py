@@ -22,6 +22,7 @@ from typing import Literal
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
+from ha.log_events import OperationFinished
 from ha.lrm.core.ladder import CONFIRM, STOP, StopLadder
 from ha.lrm.core.queue import KEEPS_RECURRING, RELOADS, Recurring, ResourceQueue, Task
 from ha.lrm.core.results import cancelled_result, last_words, refused_result, result_of
@@ -54,13 +55,13 @@ MAX_WAITING_TASKS = 100
 MAX_STOPS = 64
 """At the same time."""
 STOPS = frozenset({"stop", "demote"})
-IN_THE_WAY = "the resource has to be stopped at once"
-HAS_MIGRATED = "the resource has migrated already"
+IN_THE_WAY = "the resource must be stopped immediately"
+HAS_MIGRATED = "the resource has already migrated"
 """A DC that is new, or has just changed its mind, did not know it. The agent would call it a failure."""
 
-IS_ENDING = "the resource is being stopped or forgotten"
-WITHDRAWN = "the DC decides anew"
-OVERTAKEN = "a stop was ordered before it began"
+IS_ENDING = "the resource is being stopped or removed"
+WITHDRAWN = "the DC aborted the transition"
+OVERTAKEN = "a stop was requested before the operation began"
 
 Kind = Literal["stops", "monitors", "orders"]
 
@@ -109,7 +110,9 @@ class Slots:
             if order.operation == "stop":
                 effects += self._give_back(queue, queue.beginnings(), OVERTAKEN)
             if queue.take_over(order):
-                note = Note("info", f"{_name(order)} is under way already; its end answers this order too")
+                note = Note(
+                    "info", f"{_name(order)} is already in progress; its result will also answer the new request"
+                )
                 self._reconsider(queue)  # what is urgent now needs no slot
                 return [*effects, note, *(self.make_way(queue) if order.urgent else []), *self.pump(now)]
             if order.operation == "migrate_to" and queue.running is None and queue.has_migrated:
@@ -194,18 +197,21 @@ class Slots:
         if order.view is None or order.view == self.newest_view:
             return [], ""
         if self.newest_view is not None and order.view < self.newest_view:
-            return [], f"its view {order.view.instance} is older than {self.newest_view.instance}"
+            return (
+                [],
+                f"its membership view {order.view.instance} is older than the current view {self.newest_view.instance}",
+            )
         self.newest_view = order.view
         # No fsync on the way to a start: orders come from this node's crmd alone, which a power cut ends too.
         return [Execute("keep view", KeepRecord(name=VIEW, data=encode(order.view)))], ""
 
     def _check_limits(self, order: RunOperation, queue: ResourceQueue | None) -> str:
         if order.interval_ms < 0 or order.timeout_ms < 0 or order.start_delay_ms < 0:
-            return "a negative time"
+            return "its interval, timeout or start delay is negative"
         if queue is None and len(self.queues) >= MAX_RESOURCES:
-            return f"{MAX_RESOURCES} resources are known already"
+            return f"the limit of {MAX_RESOURCES} resources is reached"
         if queue is not None and len(queue.waiting) >= MAX_WAITING_TASKS:
-            return f"{MAX_WAITING_TASKS} operations of it wait already"
+            return f"{MAX_WAITING_TASKS} operations are already queued for the resource"
         return ""
 
     def _is_first_run_due(self, queue: ResourceQueue, order: RunOperation) -> bool:
@@ -259,7 +265,7 @@ class Slots:
             effects.append(self._keep(queue))
         run = queue.running
         if run is not None and run.discard and not run.cut and not _is_device(run):
-            effects += _cut(run, "nobody waits for it, and it may hang", "info")
+            effects += _cut(run, "its result is no longer needed, and it may hang", "info")
         return effects
 
     def _withdraw(self, queue: ResourceQueue, known: Recurring) -> list[Effect]:
@@ -423,7 +429,7 @@ class Slots:
         if not stamp or known == stamp:
             return []
         changed = AgentChanged(agent_class=agent.agent_class, agent_type=agent.agent_type, provider=agent.provider)
-        return [Note("info", f"agent {':'.join(filter(None, key))} was changed"), Send(CRMD, changed)]
+        return [Note("info", f"agent {':'.join(filter(None, key))} has changed"), Send(CRMD, changed)]
 
     # Ends ------------------------------------------------------------------------------------------------------------
 
@@ -513,7 +519,10 @@ class Slots:
         said = last_words(result) if level == "warning" else result.exit_reason
         reason = f" ({said})" if said else ""
         text = f"{_name(result)}: {result.status}, rc {result.rc}{reason}, {result.exec_ms} ms"
-        return [Send(CRMD, result), self._keep(queue, drop), Note(level, text)]  # type: ignore[arg-type]
+        event = OperationFinished(
+            queue.resource.id, result.operation, result.interval_ms, result.status, result.rc, result.exec_ms
+        )
+        return [Send(CRMD, result), self._keep(queue, drop), Note(level, text, event)]  # type: ignore[arg-type]
 
     def _keep(self, queue: ResourceQueue, drop: str = "") -> Execute:
         resource_id = queue.resource.id
@@ -539,7 +548,9 @@ class Slots:
             )
             return self.ended(job, late, now)
         task.killed = True
-        text = f"{_name(task.order)}: its runner is silent {GUARD_MARGIN_MS} ms after the timeout and is killed"
+        text = (
+            f"{_name(task.order)}: killing its runner, which has not responded {GUARD_MARGIN_MS} ms after the timeout"
+        )
         return [Note("error", text), Execute(f"kill {job}", KillAgent(job=job))]
 
     # stonithd --------------------------------------------------------------------------------------------------------
@@ -610,7 +621,7 @@ def _kind(task: Task) -> Kind:
 
 def _cut(task: Task, why: str, level: Level = "warning") -> list[Effect]:
     task.cut = True
-    note = Note(level, f"{_name(task.order)} is killed: {why}")
+    note = Note(level, f"killing {_name(task.order)}: {why}")
     return [note, Execute(f"kill {task.job}", KillAgent(job=task.job))]
 
 

@@ -86,18 +86,18 @@ def get_property(path: str, interface: str, name: str, kind: type) -> Generator[
     body = yield Ask("Get", "ss", (interface, name), path=path, interface=PROPERTIES)
     variant = single_value(body, tuple)
     if len(variant) != 2 or type(variant[1]) is not kind:
-        raise Nonsense(f"property {name} is {variant!r}")
+        raise Nonsense(f"unexpected value of property {name}: {variant!r}")
     return variant[1]
 
 
 def object_path(body: object) -> str:
     path: str = single_value(body, str)
     if not OBJECT_PATH.fullmatch(path):
-        raise Nonsense(f"{path[:80]!r} is no object of the bus")
+        raise Nonsense(f"invalid D-Bus object path {path[:80]!r}")
     return path
 
 
 def single_value(body: object, kind: type) -> Any:
     if not isinstance(body, tuple) or len(body) != 1 or not isinstance(body[0], kind):
-        raise Nonsense(f"{str(body)[:80]} is not one {kind.__name__}")
+        raise Nonsense(f"invalid reply {str(body)[:80]}: expected one {kind.__name__}")
     return body[0]

@@ -85,14 +85,14 @@ def _restart(unit: str) -> Dialogue:
 def _activate(method: str, verb: str, unit: str, path: str) -> Dialogue:
     result = yield from _job(method, unit, path, wanted=RUNNING_STATES)
     if result != "done":
-        return UnitOutcome(codes.ERR_GENERIC, f"systemd's job to {verb} {unit} ended as {result}")
+        return UnitOutcome(codes.ERR_GENERIC, f"systemd's job to {verb} {unit} ended with the result {result}")
     yield from await_exec(unit, path)
     state = yield from _settled_state(unit, path)
     if state in RUNNING_STATES:
         return UnitOutcome(codes.SUCCESS)
     cause = ": one of its conditions is not met, or it exited and lacks RemainAfterExit=yes"
     return UnitOutcome(
-        codes.ERR_GENERIC, f"{unit} was started and is in state {state}{cause if state == 'inactive' else ''}"
+        codes.ERR_GENERIC, f"{unit} is in state {state} after its start{cause if state == 'inactive' else ''}"
     )
 
 
@@ -107,11 +107,11 @@ def _stop(unit: str) -> Dialogue:
                 raise
             result = "done"
         if result != "done":
-            return UnitOutcome(codes.ERR_GENERIC, f"systemd's job to stop {unit} ended as {result}")
+            return UnitOutcome(codes.ERR_GENERIC, f"systemd's job to stop {unit} ended with the result {result}")
         while True:
             state = yield from _settled_state(unit, path)
             if state not in STOPPED_STATES:
-                return UnitOutcome(codes.ERR_GENERIC, f"{unit} was stopped and is in state {state} again")
+                return UnitOutcome(codes.ERR_GENERIC, f"{unit} is in state {state} again after its stop")
             remaining = yield from remaining_processes(unit, path)
             if not remaining:
                 break
@@ -139,13 +139,13 @@ def _monitor(unit: str) -> Dialogue:
 
 def _not_implemented(operation: str) -> Dialogue:
     yield from ()
-    return UnitOutcome(codes.ERR_UNIMPLEMENTED, f"systemd units have no action {operation}")
+    return UnitOutcome(codes.ERR_UNIMPLEMENTED, f"systemd units do not support the action {operation}")
 
 
 def _not_installed(unit: str) -> UnitOutcome:
     if unit.rpartition(".")[0].endswith("@"):
         return UnitOutcome(codes.ERR_INSTALLED, f"{unit} is a template: name an instance after the @")
-    return UnitOutcome(codes.ERR_INSTALLED, f"systemd knows no unit {unit}")
+    return UnitOutcome(codes.ERR_INSTALLED, f"systemd unit {unit} not found")
 
 
 def reload() -> Generator[Step, Any, None]:
@@ -174,7 +174,7 @@ def list_units() -> Generator[Step, Any, tuple[str, ...]]:
         body = yield Ask(method)
         rows = body[0] if isinstance(body, tuple) and len(body) == 1 and isinstance(body[0], list) else None
         if rows is None:
-            raise Nonsense(f"{method} was not answered by a list")
+            raise Nonsense(f"invalid reply to {method}: expected a list")
         for row in rows[:MAX_LISTED_UNITS]:
             if not isinstance(row, tuple) or not row or not isinstance(row[0], str):
                 raise Nonsense(f"{method} lists {row!r}")

@@ -83,11 +83,20 @@ class Watches:
             return [Execute(f"watch {serial}", WatchProcess(pid=outcome.pid, start_ticks=outcome.start_ticks))]
         self._remove(serial)
         if outcome.dead and watch.adopted:
-            return [Note("info", f"{watch.resource_id}: {outcome.reason}: it is looked at"), Arm(watch.timer, now)]
+            return [
+                Note("info", f"{watch.resource_id}: {outcome.reason}; running its monitor now"),
+                Arm(watch.timer, now),
+            ]
         operation = (watch.resource_id, watch.key)
         is_news = watch.named and self._polled.get(operation) != outcome.reason
         self._polled[operation] = outcome.reason
-        return [Note("info" if is_news else "debug", f"{watch.resource_id} is polled only: {outcome.reason}")]
+        return [
+            Note(
+                "info" if is_news else "debug",
+                f"{watch.resource_id}: cannot watch its process, so only the recurring monitor detects a failure: "
+                f"{outcome.reason}",
+            )
+        ]
 
     def ended(self, serial: int, now: Instant) -> list[Effect]:
         watch = self._watches.get(serial)
@@ -96,7 +105,7 @@ class Watches:
         self._remove(serial)
         due = max(now, self._alarms.get(watch.timer, now - MIN_ALARM_GAP_MS) + MIN_ALARM_GAP_MS)
         self._alarms[watch.timer] = due
-        text = f"{watch.resource_id}: its process {watch.pid} has ended: {watch.key[0]} is run"
+        text = f"{watch.resource_id}: its process {watch.pid} has exited; running {watch.key[0]} now"
         return [Note("warning", text), Arm(watch.timer, due)]
 
     def _find(self, queue: ResourceQueue, known: Recurring, timer: str, *, adopted: bool) -> list[Effect]:

@@ -89,14 +89,16 @@ class AgentAdapter:
         try:
             Path(environment["HA_RSCTMP"]).mkdir(mode=0o755, parents=True, exist_ok=True)
         except OSError as error:
-            loop.note("warning", f"agents keep their state in {environment['HA_RSCTMP']}: {error.strerror}")
+            loop.note(
+                "warning", f"cannot create {environment['HA_RSCTMP']}, where agents keep their state: {error.strerror}"
+            )
         self._around = Surroundings(environment)
         self._state_directory = environment["HA_RSCTMP"]
         self._owner = cluster_owner(self._root)  # once: who knows how long a look-up of users takes
         self._runners = Runners(self._spool, self._server, loop)
         self._cgroups = Cgroups(self._root, loop.node)
         if self._cgroups.directory is None:
-            loop.note("info", f"resources have no control groups of their own: {self._cgroups.why_not}")
+            loop.note("info", f"resources run without their own control groups: {self._cgroups.why_not}")
         self._members = Members(self._root, loop.node, self._cgroups)
         self._units = UnitAdapter(self._root, loop)
         self._processes = ProcessWatcher(loop, self._units, self._state_directory)
@@ -190,8 +192,11 @@ class AgentAdapter:
         directories = self._directories(agent_class)
         path = find(directories, resource.agent_type, resource.provider if agent_class == "ocf" else "")
         if path is None:
-            places = ", ".join(map(str, directories)) or f"there is no agent class {resource.agent_class!r}"
-            reason = f"no agent {resource.provider}{':' if resource.provider else ''}{resource.agent_type} in {places}"
+            places = ", ".join(map(str, directories)) or f"unknown agent class {resource.agent_class!r}"
+            reason = (
+                f"agent {resource.provider}{':' if resource.provider else ''}{resource.agent_type} not found in "
+                f"{places}"
+            )
             return self._fail(operation, codes.ERR_INSTALLED, "not installed", reason)
         try:
             parameters = secrets.substitute(self._root, resource.id, request.parameters)
@@ -199,7 +204,7 @@ class AgentAdapter:
             if request.operation != "stop":
                 return self._fail(operation, codes.ERR_ARGS, "no secrets", str(error))
             parameters = request.parameters  # a resource must not be unstoppable for want of its password
-            self._loop.note("warning", f"{resource.id} is stopped without its secrets: {error}")
+            self._loop.note("warning", f"stopping {resource.id} without its secrets: {error}")
         try:
             how = call(
                 resource, request.operation, parameters,
@@ -228,7 +233,7 @@ class AgentAdapter:
         except CallError as error:
             self._fail(operation, codes.ERR_ARGS, "invalid", str(error))
         except (OSError, SpoolError) as error:
-            self._fail(operation, codes.ERR_GENERIC, "error", f"the order cannot be written: {error}")
+            self._fail(operation, codes.ERR_GENERIC, "error", f"cannot write the job file: {error}")
         return None
 
     def _group_of(self, resource_id: str, request: RunAgent) -> str:
@@ -240,10 +245,10 @@ class AgentAdapter:
         try:
             limits = read_limits(request.meta)
         except LimitError as error:
-            self._loop.note("error", f"{resource_id} runs without limits: {error}")
+            self._loop.note("error", f"{resource_id} runs without resource limits: {error}")
             limits = {}
         for failure in self._cgroups.limit(resource_id, limits):
-            self._loop.note("warning", f"{resource_id} runs without a limit: {failure}")
+            self._loop.note("warning", f"cannot apply a resource limit to {resource_id}: {failure}")
         return group
 
     def _run_alert(self, operation: str, request: RunAlertAgent) -> None:
@@ -257,7 +262,7 @@ class AgentAdapter:
         try:
             self._runners.start(job, on_end)
         except (OSError, SpoolError) as error:
-            self._fail(operation, codes.ERR_GENERIC, "error", f"the order cannot be written: {error}")
+            self._fail(operation, codes.ERR_GENERIC, "error", f"cannot write the job file: {error}")
 
     def _fail(self, operation: str, rc: int, status: str, reason: str) -> None:
         result = AgentResult(rc=rc, status=status, exit_reason=reason, started_ms=self._loop.now())  # type: ignore[arg-type]
@@ -282,7 +287,7 @@ class AgentAdapter:
 
         def answered(is_unit: bool | str) -> None:
             if isinstance(is_unit, str):  # the script may be there as well, and be the wrong one
-                return otherwise(f"whether {resource.agent_type} is a systemd unit is not known: {is_unit}")
+                return otherwise(f"cannot determine whether {resource.agent_type} is a systemd unit: {is_unit}")
             return then(replace(resource, agent_class="systemd" if is_unit else "lsb"))
 
         return self._units.if_exists(resource.agent_type, answered)
@@ -307,7 +312,7 @@ class AgentAdapter:
             self._directories(agent_class), request.agent_type, request.provider if agent_class == "ocf" else ""
         )
         if path is None:
-            return self._loop.finish(operation, MetadataRead(rc=codes.ERR_INSTALLED, reason="there is no such agent"))
+            return self._loop.finish(operation, MetadataRead(rc=codes.ERR_INSTALLED, reason="agent not found"))
         try:
             with open(path, "rb") as stream:
                 script = stream.read(MAX_AGENT_BYTES)
@@ -355,7 +360,7 @@ class AgentAdapter:
         try:
             return stop_order(cib)
         except Exception as error:  # this CIB may be what another worker kept dying of: the stops must not fail by it
-            raise OSError(f"the CIB is not understood: {error!r}") from error
+            raise OSError(f"cannot parse the CIB: {error!r}") from error
 
     def _find_agents(self, request: FindAgents) -> AgentsFound:
         match request.agent_class:

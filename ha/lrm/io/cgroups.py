@@ -82,7 +82,7 @@ class Cgroups:
     def limit(self, resource_id: str, limits: Mapping[str, str]) -> list[str]:
         """Set the resource's limits (file -> text), take back those of before, and say why some are not in force."""
         if self.directory is None:
-            return [f"{file}: there are no control groups ({self.why_not})" for file in limits]
+            return [f"{file}: control groups are not available ({self.why_not})" for file in limits]
         if limits and self._refused is None:
             self._refused = enable_controllers(self.directory)
         group = self.directory / _name(resource_id)
@@ -152,7 +152,7 @@ def enable_controllers(directory: Path) -> dict[str, str]:
     refused = {}
     for controller in CONTROLLERS:
         if controller not in available:
-            refused[controller] = f"the kernel's controller {controller} is not available in {own}"
+            refused[controller] = f"the cgroup controller {controller} is not available in {own}"
             continue
         for group in (own, directory):
             try:
@@ -206,7 +206,7 @@ def own_group() -> Path:
         if line.startswith("0::"):
             own = Path(mount) / os.path.relpath(line[3:], "/")
             return own.parent if own.name == CLUSTER else own
-    raise FileNotFoundError(2, "names no group of ours", "cgroup v2")
+    raise FileNotFoundError(2, "has no entry for this process", "cgroup v2")
 
 
 def _name(resource_id: str) -> str:

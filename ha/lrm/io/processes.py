@@ -76,21 +76,21 @@ def read_pid_file(path: Path) -> ProcessFound | ProcessUnknown:
         return ProcessUnknown(reason=f"{path}: {error.strerror}")
     try:
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
-            return ProcessUnknown(reason=f"{path} is no file")
+            return ProcessUnknown(reason=f"{path} is not a regular file")
         words = os.read(descriptor, MAX_PID_FILE_BYTES).split()
     except OSError as error:
         return ProcessUnknown(reason=f"{path}: {error.strerror}")
     finally:
         os.close(descriptor)
     if not words or not words[0].isdigit() or not 1 < int(words[0]) <= MAX_PID:
-        return ProcessUnknown(reason=f"{path} begins with no number of a process")
+        return ProcessUnknown(reason=f"{path} does not start with a process id")
     return _process(int(words[0]), str(path))
 
 
 def _process(pid: int, source: str) -> ProcessFound | ProcessUnknown:
     if pid <= 1:
-        return ProcessUnknown(reason=f"{source} has no process")
+        return ProcessUnknown(reason=f"{source} names no process")
     ticks = start_ticks(pid)
     if ticks is None:
-        return ProcessUnknown(reason=f"there is no process {pid} that {source} names", dead=True)
+        return ProcessUnknown(reason=f"process {pid}, named by {source}, does not exist", dead=True)
     return ProcessFound(pid=pid, start_ticks=ticks)

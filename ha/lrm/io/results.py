@@ -50,13 +50,13 @@ def _fate(agent_class: str, operation: str, end: End, stdout: str) -> tuple[int,
             return (
                 codes.ERR_GENERIC,
                 "error",
-                f"the agent was ended by signal {end.code} ({signal.strsignal(end.code)})",
+                f"the agent was killed by signal {end.code} ({signal.strsignal(end.code)})",
             )
         case "timeout":
-            return codes.ERR_GENERIC, "timeout", f"{operation} did not end within {end.exec_ms} ms"
+            return codes.ERR_GENERIC, "timeout", f"{operation} did not finish within {end.exec_ms} ms"
         case "not started":
             rc, status = EXEC_ERRORS.get(end.code, (codes.ERR_GENERIC, "error"))
-            return rc, status, f"the agent cannot be executed: {os.strerror(end.code)}"
+            return rc, status, f"cannot execute the agent: {os.strerror(end.code)}"
         case "lost":
             return codes.ERR_GENERIC, "error", "the agent's runner died; the agent was killed"
         case "revoked":

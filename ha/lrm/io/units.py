@@ -95,7 +95,7 @@ class UnitAdapter:
 
         def answered(there: bool | str) -> None:
             if there is not True:
-                reason = there if isinstance(there, str) else f"systemd knows no unit {agent_type}"
+                reason = there if isinstance(there, str) else f"systemd unit {agent_type} not found"
                 return then(MetadataRead(rc=codes.ERR_INSTALLED, reason=reason))
             checksum = f"unit {agent_type}"
             if known == checksum:
@@ -112,7 +112,7 @@ class UnitAdapter:
             try:
                 address = bus_address(self._root)
             except ValueError as error:
-                self._loop.note("error", f"systemd units cannot be managed: {error}")
+                self._loop.note("error", f"cannot manage systemd units: {error}")
                 address = None
             self._bus = SystemBus(address, self._root.path(DROP_INS), self._loop, self._loop.note)  # type: ignore[arg-type]
         return self._bus
@@ -132,7 +132,7 @@ def _fate(operation: str, outcome: object, exec_ms: int) -> tuple[int, Execution
         case UnitOutcome(rc, reason):
             return rc, "done", reason
         case BusFailure(reason, late=True):
-            return codes.ERR_GENERIC, "timeout", f"{operation} did not end within {exec_ms} ms: {reason}"
+            return codes.ERR_GENERIC, "timeout", f"{operation} did not finish within {exec_ms} ms: {reason}"
         case BusFailure(reason, absent=True):
             return codes.ERR_INSTALLED, "not installed", reason
         case BusFailure(reason):

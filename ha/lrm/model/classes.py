@@ -57,9 +57,9 @@ def call(
     """How to call the agent. Raises CallError for parameters that an environment or a command line cannot carry."""
     for name, value in (*parameters.items(), *meta.items()):
         if not PARAMETER_NAME.fullmatch(name):
-            raise CallError(f"parameter name {name!r} is empty, longer than 256 characters, or holds blanks or '='")
+            raise CallError(f"invalid parameter name {name!r}: expected 1 to 256 characters without spaces or '='")
         if "\x00" in value:
-            raise CallError(f"the value of parameter {name} holds a NUL character")
+            raise CallError(f"the value of parameter {name} contains a NUL character")
     match resource.agent_class:
         case "ocf":
             return Call((operation,), ocf_environment(resource, parameters, meta, around))
@@ -69,7 +69,7 @@ def call(
             arguments = (*heartbeat_arguments(parameters), _status_for_monitor(operation))
             return Call(arguments, dict(around.environment))
         case _:
-            raise CallError(f"there is no agent class {resource.agent_class!r}")
+            raise CallError(f"unknown agent class {resource.agent_class!r}")
 
 
 def ocf_environment(
@@ -103,7 +103,7 @@ def heartbeat_arguments(parameters: Mapping[str, str]) -> tuple[str, ...]:
     """The values of the parameters named 1, 2, 3 ..., in the order of their numbers; gaps are skipped."""
     numbered = sorted((int(name), value) for name, value in parameters.items() if name.isascii() and name.isdigit())
     if len(numbered) > MAX_HEARTBEAT_ARGUMENTS:
-        raise CallError(f"{len(numbered)} arguments are more than {MAX_HEARTBEAT_ARGUMENTS}")
+        raise CallError(f"{len(numbered)} arguments exceed the limit of {MAX_HEARTBEAT_ARGUMENTS}")
     return tuple(value for _, value in numbered)
 
 

@@ -64,20 +64,20 @@ def _memory(name: str, value: str) -> str:
     match = re.fullmatch(r"([0-9]{1,15})([KMGT]?)(i?B)?", value, re.IGNORECASE)
     size = int(match[1]) << (10 * " KMGT".index(match[2].upper() or " ")) if match else 0
     if not MIN_MEMORY_BYTES <= size <= MAX_NUMBER:
-        raise LimitError(f"{name}={value!r} is no size from 1M on, such as 512M or 4G")
+        raise LimitError(f"invalid {name} {value!r}: expected a size of at least 1M, such as 512M or 4G")
     return str(size)
 
 
 def _cpu(name: str, value: str) -> str:
     match = re.fullmatch(r"([0-9]{1,6})%", value)
     if match is None or int(match[1]) < 1:
-        raise LimitError(f"{name}={value!r} is no share of a processor, such as 50% or 200%")
+        raise LimitError(f"invalid {name} {value!r}: expected a percentage of one CPU, such as 50% or 200%")
     return f"{int(match[1]) * CPU_PERIOD_US // 100} {CPU_PERIOD_US}"
 
 
 def _tasks(name: str, value: str) -> str:
     if not re.fullmatch(r"[0-9]{1,9}", value) or int(value) < 1:
-        raise LimitError(f"{name}={value!r} is no number of processes")
+        raise LimitError(f"invalid {name} {value!r}: expected a positive number of processes")
     return str(int(value))
 
 

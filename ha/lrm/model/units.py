@@ -29,7 +29,7 @@ OLD_DROP_IN_NAME = "50-heartbeat.conf"
 def unit_name(agent_type: str) -> str:
     """The unit's full name, a service's without a suffix. Raises ValueError for what is no unit's name."""
     if not UNIT_NAME.fullmatch(agent_type) or agent_type.startswith("."):
-        raise ValueError(f"{agent_type!r} is no name of a systemd unit")
+        raise ValueError(f"invalid systemd unit name {agent_type!r}")
     return agent_type if agent_type.endswith(SUFFIXES) else f"{agent_type}.service"
 
 

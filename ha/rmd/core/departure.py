@@ -82,13 +82,16 @@ class Departure:
             case Phase.HERE if alive.crmd:
                 return self._become_leaving(now)
             case Phase.HERE if not alive.lrmd:
-                return [Tell("info", "no crmd runs: nothing has to leave the cluster"), *self._become_gone()]
+                return [
+                    Tell("info", "crmd is not running; skipping the cluster shutdown sequence"),
+                    *self._become_gone(),
+                ]
             case Phase.HERE:
-                return self._become_stopping("there is no crmd", alive, now)
+                return self._become_stopping("crmd is not running", alive, now)
             case Phase.LEAVING:
-                return self._become_stopping("asked to stop again", alive, now)
+                return self._become_stopping("received a second stop request", alive, now)
             case Phase.STOPPING:
-                return [Tell("notice", "asked to stop once more: the lrmd is still stopping the resources")]
+                return [Tell("notice", "received another stop request; lrmd is still stopping the resources")]
             case Phase.GONE:
                 return []
 
@@ -98,11 +101,14 @@ class Departure:
             case Phase.HERE if alive.crmd and worker not in NEEDED_TO_LEAVE and not at_once:
                 return self._become_leaving(now)
             case Phase.HERE:
-                return self._become_stopping(f"{worker} is given up", alive, now)
+                return self._become_stopping(f"{worker} is no longer restarted", alive, now)
             case Phase.LEAVING if at_once or not alive.crmd or worker in NEEDED_TO_LEAVE:
-                return self._become_stopping(f"{worker} is given up", alive, now)
+                return self._become_stopping(f"{worker} is no longer restarted", alive, now)
             case Phase.STOPPING if alive.lrmd is False:
-                return [ResetNode("the lrmd, which was to stop the resources, is given up"), *self._become_gone()]
+                return [
+                    ResetNode("lrmd is no longer restarted, so the resources cannot be stopped"),
+                    *self._become_gone(),
+                ]
         return []
 
     def left(self, alive: Alive, now: Instant, *, nothing_runs: bool) -> list[Order]:
@@ -111,8 +117,8 @@ class Departure:
         if self.phase is not Phase.LEAVING and (self.phase is not Phase.HERE or nothing_runs):
             return []
         if not nothing_runs:
-            return self._become_stopping("the crmd has left, and resources may be active", alive, now)
-        return [Tell("info", "the crmd has left the cluster"), *self._become_gone()]
+            return self._become_stopping("crmd has left the cluster, but resources may be active", alive, now)
+        return [Tell("info", "crmd has left the cluster"), *self._become_gone()]
 
     def stopped(self, failed: tuple[str, ...]) -> list[Order]:
         """The lrmd: all are stopped but these."""
@@ -120,7 +126,7 @@ class Departure:
             return []
         if failed:
             return [ResetNode(f"{', '.join(failed)} could not be stopped"), *self._become_gone()]
-        return [Tell("notice", "every resource is stopped: the node leaves the cluster"), *self._become_gone()]
+        return [Tell("notice", "all resources are stopped; this node is leaving the cluster"), *self._become_gone()]
 
     def fired(self, alive: Alive, now: Instant) -> list[Order]:
         """Time has passed."""
@@ -128,20 +134,20 @@ class Departure:
             return []
         within = f"within {self._timeout_ms} ms"
         if self.phase is Phase.LEAVING:
-            return self._become_stopping(f"the crmd did not leave {within}", alive, now)
+            return self._become_stopping(f"crmd did not leave the cluster {within}", alive, now)
         return [ResetNode(f"the resources were not stopped {within}"), *self._become_gone()]
 
     def _become_leaving(self, now: Instant) -> list[Order]:
         self.phase, self.due = Phase.LEAVING, now + self._timeout_ms
-        return [Tell("info", "asked the crmd to leave the cluster"), AskCrmd()]
+        return [Tell("info", "asked crmd to leave the cluster"), AskCrmd()]
 
     def _become_stopping(self, why: str, alive: Alive, now: Instant) -> list[Order]:
         if alive.lrmd is None:
             return [Tell("info", f"{why}; this node has no lrmd, and so no resources"), *self._become_gone()]
         if not alive.lrmd:
-            return [ResetNode(f"{why}, and no lrmd runs that could stop the resources"), *self._become_gone()]
+            return [ResetNode(f"{why}, and lrmd is not running to stop the resources"), *self._become_gone()]
         self.phase, self.due = Phase.STOPPING, now + self._timeout_ms
-        return [Tell("warning", f"{why}: the lrmd stops every resource of this node"), AskLrmd()]
+        return [Tell("warning", f"{why}; asking lrmd to stop all resources on this node"), AskLrmd()]
 
     def _become_gone(self) -> list[Order]:
         self.phase, self.due = Phase.GONE, None

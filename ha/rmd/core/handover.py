@@ -59,12 +59,12 @@ def from_text(text: str) -> Handover:
         channel = fields["channel"]
         return Handover(workers, _number(fields["lock"]), None if channel is None else _number(channel))
     except (KeyError, TypeError, RecursionError) as error:
-        raise ValueError(f"not what an rmd writes: {error}") from error
+        raise ValueError(f"invalid handover data: {error}") from error
 
 
 def _name(value: object) -> str:
     if not isinstance(value, str):
-        raise ValueError(f"{value!r} is no name")
+        raise ValueError(f"invalid name {value!r}")
     return value
 
 

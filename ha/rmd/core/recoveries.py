@@ -122,7 +122,13 @@ class Recoveries:
         instance = self._instances.get(key)
         if instance is None:
             if not self._make_room():
-                return [Tell("error", f"{event.module} (pid {event.pid}) is not recovered: {MAX_TRACKED} others are")]
+                return [
+                    Tell(
+                        "error",
+                        f"cannot recover {event.module} (pid {event.pid}): the limit of {MAX_TRACKED} recoveries is "
+                        "reached",
+                    )
+                ]
             instance = self._instances[key] = _Instance(key, action, event)
         if event.event == "HUP" and event.pid == instance.killed_pid:
             instance.killed_pid = 0
@@ -160,7 +166,7 @@ class Recoveries:
         if at > now:
             orders: list[Order] = []
             if instance.state != "waiting":
-                orders.append(Tell("warning", f"{instance.label}: its recovery waits for {at - now} ms: throttled"))
+                orders.append(Tell("warning", f"{instance.label}: delaying its recovery by {at - now} ms (rate limit)"))
             instance.state, instance.due = "waiting", at
             return orders
         if sum(one.state in {"running", "ending"} for one in self._instances.values()) >= MAX_RUNNING:
@@ -168,7 +174,7 @@ class Recoveries:
             return []
         instance.runs.append(now)
         instance.state, instance.due = "running", now + instance.action.stanza.timeout_ms
-        text = f"{instance.label}: {instance.event.event}: {instance.action.stanza.script} is run"
+        text = f"{instance.label}: {instance.event.event}: running {instance.action.stanza.script}"
         return [Tell("notice", text), RunScript(instance.key, instance.action, instance.event)]
 
     def finished(self, key: Key, failure: str, now: Instant) -> list[Order]:
@@ -195,12 +201,14 @@ class Recoveries:
                 case "waiting":
                     orders += self._run_or_wait(instance, now)
                 case "killing":
-                    text = f"{instance.label} was killed and does not end: nothing is started in its place"
+                    text = f"{instance.label} was killed but has not exited; not starting a replacement"
                     orders += [Tell("error", text), *self._rest(instance, now)]
                 case "running":
                     script = instance.action.stanza.script
                     limit = f"{instance.action.stanza.timeout_ms} ms"
-                    orders += [Tell("error", f"{instance.label}: {script} runs for more than {limit}: killed")]
+                    orders += [
+                        Tell("error", f"{instance.label}: killing {script}, which has run for more than {limit}")
+                    ]
                     orders += [EndScript(instance.key)]
                     instance.state, instance.due = "ending", None
                 case state:

@@ -13,7 +13,7 @@ from ha.machine import Instant
 START_AWAITED_MS = 2_000
 """A stop that no start follows within this was meant to last."""
 
-ADVICE = "rmd --stop stops the node; docs/operations.md tells how with its resources left running"
+ADVICE = "To stop the node, run rmd --stop; to leave its resources running, see rmd --help"
 
 
 class StopsByHand:
@@ -36,6 +36,7 @@ class StopsByHand:
         due = [worker for worker, at in self._warn_at.items() if at is not None and now >= at]
         self._warn_at.update(dict.fromkeys(due))
         return [
-            f"{worker} was stopped by hand, and is started again: the node is not safe without it (HA_VITAL). {ADVICE}"
+            f"{worker} was stopped manually and has been restarted: the node is not safe without it (HA_VITAL). "
+            f"{ADVICE}"
             for worker in due
         ]

@@ -16,7 +16,7 @@ def find_account(stanza: RecoveryStanza) -> RecoveryAction:
     try:
         user = pwd.getpwnam(stanza.user)
     except KeyError:
-        raise ConfigError(f"{stanza.where}: there is no user {stanza.user!r}") from None
+        raise ConfigError(f"{stanza.where}: unknown user {stanza.user!r}") from None
     if _group(stanza.group, stanza) != user.pw_gid:
         raise ConfigError(f"{stanza.where}: {stanza.group} is not the primary group of {stanza.user}")
     if os.geteuid() not in {0, user.pw_uid}:
@@ -38,14 +38,14 @@ def _user(name: str, stanza: RecoveryStanza) -> int:
     try:
         return int(name) if _is_number(name) else pwd.getpwnam(name).pw_uid
     except KeyError:
-        raise ConfigError(f"{stanza.where}: there is no user {name!r}") from None
+        raise ConfigError(f"{stanza.where}: unknown user {name!r}") from None
 
 
 def _group(name: str, stanza: RecoveryStanza) -> int:
     try:
         return int(name) if _is_number(name) else grp.getgrnam(name).gr_gid
     except KeyError:
-        raise ConfigError(f"{stanza.where}: there is no group {name!r}") from None
+        raise ConfigError(f"{stanza.where}: unknown group {name!r}") from None
 
 
 def _is_number(name: str) -> bool:

@@ -40,7 +40,7 @@ def read_settings(root: Root, *, takeover: bool = False) -> Settings:
     except ConfigError as error:
         if not takeover:
             raise
-        print(f"rmd: the defaults hold: {error}", file=sys.stderr)
+        print(f"rmd: using the default settings: {error}", file=sys.stderr)
         settings = read_rmd_cf("", "", _default_reset(root))
     recoveries = root.config_dir / "recoverymgrd.conf"
     try:
@@ -49,5 +49,5 @@ def read_settings(root: Root, *, takeover: bool = False) -> Settings:
     except ConfigError as error:
         if not takeover:
             raise
-        print(f"rmd: no application is recovered: {error}", file=sys.stderr)
+        print(f"rmd: recovery of applications is disabled: {error}", file=sys.stderr)
         return settings

@@ -45,7 +45,9 @@ def cluster_owner(root: Root) -> tuple[int, int] | None:
 def check_root_name(root: Root) -> None:
     """Raise DirectoryError if supervisor's configuration cannot hold the path of this root."""
     if _UNSAFE & set(root.prefix):
-        raise DirectoryError(f"root directory {root.prefix!r}: blanks, quotes and any of ; # % , cannot be used in it")
+        raise DirectoryError(
+            f"invalid root directory {root.prefix!r}: expected a path without spaces, quotes or any of ; # % ,"
+        )
 
 
 def prepare(root: Root, *, takeover: bool = False) -> None:
@@ -71,8 +73,8 @@ def prepare(root: Root, *, takeover: bool = False) -> None:
         except OSError as error:
             who = pwd.getpwuid(os.geteuid()).pw_name
             raise DirectoryError(
-                f"{path} cannot be made or used by {who}: {error.strerror}; "
-                "run rmd as root, or give --root a directory of your own"
+                f"{path} cannot be created or used by {who}: {error.strerror}; run rmd as root, or give --root a "
+                "directory of your own"
             ) from error
         if not os.access(path, os.W_OK | os.X_OK):
             raise DirectoryError(f"{path} is not writable: run rmd as its owner, or give --root another directory")
@@ -103,8 +105,8 @@ def check_readable(root: Root, uid: int, gid: int) -> None:
         shift = 6 if found.st_uid == uid else 3 if found.st_gid == gid else 0
         if not found.st_mode & (wanted << shift):
             raise DirectoryError(
-                f"{path}: mode {stat.S_IMODE(found.st_mode):04o} keeps the cluster's workers out, which run as "
-                f"{CLUSTER_USER}: chmod go+rX {path}"
+                f"{path}: mode {stat.S_IMODE(found.st_mode):04o} denies access to the cluster's workers, which run as "
+                f"{CLUSTER_USER}; run: chmod go+rX {path}"
             )
 
 
@@ -116,7 +118,7 @@ def _prepare_for_agents(root: Root) -> None:
     except FileExistsError:
         return
     except OSError as error:
-        raise DirectoryError(f"{root.agents_dir} cannot be made: {error.strerror}") from error
+        raise DirectoryError(f"cannot create {root.agents_dir}: {error.strerror}") from error
 
 
 def _prepare_logs(root: Root, uid: int, gid: int) -> None:
@@ -131,7 +133,7 @@ def _prepare_logs(root: Root, uid: int, gid: int) -> None:
         except FileExistsError:
             _take_over_log(path, uid, gid)
         except OSError as error:
-            raise DirectoryError(f"{path} (ha.cf: {line.name}) cannot be made: {error.strerror}") from error
+            raise DirectoryError(f"cannot create {path} (ha.cf: {line.name}): {error.strerror}") from error
 
 
 def _take_over_log(path: Path, uid: int, gid: int) -> None:

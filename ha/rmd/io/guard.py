@@ -23,6 +23,7 @@ from ha.apphbd.msg import (
     Watchdog,
 )
 from ha.ipc.codec import CodecError
+from ha.log_events import WorkerFailed
 from ha.machine import Instant, Message
 from ha.rmd.core.pair import PairWatch
 from ha.rmd.io import evidence
@@ -81,7 +82,7 @@ class Guard:
             return
         self.close()
         if worker.state == ProcessStates.STOPPED and not worker.is_wanted and not self.supervisor.stopping:
-            self.supervisor.warn("apphbd is stopped: nobody watches the workers, and nobody pets the watchdog")
+            self.supervisor.warn("apphbd is stopped: hung workers are not detected, and the watchdog is not fed")
 
     def _tell_everything(self, apphbd: Worker) -> None:
         self.channel.beat()
@@ -119,7 +120,7 @@ class Guard:
         self._watch.held_up(now - self._beat_at, now)  # asleep or at work: apphbd beats only in answer
         apphbd = self.supervisor.worker(APPHBD)
         if apphbd is not None and apphbd.pid and not apphbd.killing and self._watch.frozen(now):
-            self._kill_hung(apphbd, f"no beat for {self._watch.silent_ms(now)} ms")
+            self._kill_hung(apphbd, f"no heartbeat for {self._watch.silent_ms(now)} ms")
             self._watch.ended()
         for pid, silent_ms in self._starvation.overdue(now).items():
             worker = next(worker for worker in self.supervisor.workers() if worker.pid == pid)
@@ -135,12 +136,12 @@ class Guard:
     def _does_not_end(self, name: str, pid: int) -> None:
         """The cluster cannot do without a worker. A program is missed by those who use it: its stanza says how much."""
         self.has_news = True
-        text = f"{name} (pid {pid}) was killed and does not end: {evidence.of_the_hung(pid)}"
+        text = f"{name} (pid {pid}) was killed but has not exited: {evidence.of_the_hung(pid)}"
         worker = self.supervisor.worker(name)
         if worker is None or worker.function is not None or worker.recovery.escalation is Escalation.RESET:
             self._reset(text)
         else:
-            self.supervisor.critical(f"{text}; it is started again when it has ended")
+            self.supervisor.critical(f"{text}; it will be restarted when it exits")
 
     # What apphbd says ------------------------------------------------------------------------------------------------
 
@@ -155,7 +156,7 @@ class Guard:
             self._unwatch()  # its end follows as the end of its process
         except CodecError as error:
             self.has_news = True
-            self.supervisor.error(f"apphbd's channel: {error}")
+            self.supervisor.error(f"invalid message from apphbd: {error}")
 
     def _heard(self, message: Message) -> None:
         if isinstance(message, Beat):
@@ -168,14 +169,17 @@ class Guard:
         self.has_news = True
         match message:
             case ClientEvent(reset=True, event=event, module=module, pid=pid, silent_ms=silent_ms):
-                self._reset(f"{module} (pid {pid}) asked for it should it fail: {event} after {silent_ms} ms")
+                self._reset(
+                    f"{module} (pid {pid}) has failed and had requested a reset for that case: {event} after "
+                    f"{silent_ms} ms"
+                )
             case ClientEvent(event=event, module=module, pid=pid, silent_ms=silent_ms):
                 worker = self.supervisor.worker(module)
                 if worker is not None and worker.pid == pid:
                     self._heard_of(worker, message)
                     return
                 if event in {"HBWARN", "NOHB", "HUP"}:
-                    text = f"{module} (pid {pid}), which is no worker of rmd: {event} after {silent_ms} ms"
+                    text = f"application {module} (pid {pid}): {event} after {silent_ms} ms"
                     self.supervisor.warn(text)
                 if message.name:
                     self.supervisor.recoveries.heard(message)
@@ -184,13 +188,13 @@ class Guard:
                 self.lease.watchdog_timeout_ms = timeout_ms
                 self.supervisor.watchdog_is_armed(timeout_ms)
             case LeaseLapsed(late_ms=late_ms):
-                self._reset(f"self-fencing: the lease ran out {late_ms} ms ago, and the watchdog has not acted")
+                self._reset(f"self-fencing: the lease expired {late_ms} ms ago but the watchdog did not fire")
             case Promised(module=module, pid=pid):
                 worker = self.supervisor.worker(module)
                 if worker is not None and worker.pid == pid and worker.notify is not None:
                     worker.notify.promised(message)
             case _:
-                self.supervisor.error(f"apphbd said {type(message).__name__}, which rmd does not know")
+                self.supervisor.error(f"ignoring unexpected message {type(message).__name__} from apphbd")
 
     def _heard_of(self, worker: Worker, report: ClientEvent) -> None:
         label = f"{worker.name} (pid {worker.pid})"
@@ -200,21 +204,23 @@ class Guard:
                 worker.deadline_ms = report.deadline_ms
                 worker.become_running()
             case "HBWARN" if worker.function is None:
-                self.supervisor.warn(f"{label}: no WATCHDOG=1 for {silent_ms} ms: it is late")
+                self.supervisor.warn(f"{label} is late: no WATCHDOG=1 for {silent_ms} ms")
             case "HBWARN":
                 path = evidence.stacks_file(self.supervisor.root, worker.name)
-                self.supervisor.warn(f"{label}: no beat for {silent_ms} ms: its stacks go to {path}")
+                self.supervisor.warn(f"{label}: no heartbeat for {silent_ms} ms; writing its stack traces to {path}")
                 evidence.ask_for_stacks(worker.pid)
                 self._starvation.late(worker.pid, silent_ms, usage_of(worker.pid), self.supervisor.now())
             case "NOHB" if worker.function is None and worker.killing:
-                self.supervisor.info(f"{label}: no beat for {silent_ms} ms while it stops: it has stopwaitsecs")
+                self.supervisor.info(
+                    f"{label}: no heartbeat for {silent_ms} ms while stopping; waiting for stopwaitsecs"
+                )
             case "NOHB":
                 self._judge(worker, silent_ms)
             case "HBAGAIN":
                 self._starvation.forget(worker.pid)
-                self.supervisor.warn(f"{label}: beats again after {silent_ms} ms")
+                self.supervisor.warn(f"{label}: heartbeats resumed after {silent_ms} ms")
             case "HBUNREG" if worker.notify is not None:
-                self.supervisor.info(f"{label}: it says that it stops, and is watched no more")
+                self.supervisor.info(f"{label} reports that it is stopping; no longer monitoring it")
                 worker.notify.ended_its_watch()
             case "HUP" | "HBUNREG":
                 self.supervisor.options.logger.debug(f"{label}: {report.event}")
@@ -231,16 +237,22 @@ class Guard:
         pid, now = worker.pid, self.supervisor.now()
         usage = None if worker.function is None else usage_of(pid)  # a program has chosen its deadline itself
         if self._starvation.excuses(pid, usage, worker.deadline_ms or worker.restarts.start_deadline_ms, now):
-            self.supervisor.warn(f"{worker.name} (pid {pid}): no beat for {silent_ms} ms: it waits for a processor")
+            self.supervisor.warn(
+                f"{worker.name} (pid {pid}): no heartbeat for {silent_ms} ms, but it is waiting for CPU time; "
+                "extending its deadline"
+            )
         else:
-            self._kill_hung(worker, f"no beat for {silent_ms} ms")
+            self._kill_hung(worker, f"no heartbeat for {silent_ms} ms")
 
     def _kill_hung(self, worker: Worker, reason: str) -> None:
         self.has_news = True
         seen = evidence.of_the_hung(worker.pid)
         if worker.pulse is not None:
             seen = f"{last_step(worker.pulse)}; {seen}"
-        self.supervisor.error(f"{worker.name} (pid {worker.pid}) is hung: {reason}; {seen}: killed and started again")
+        self.supervisor.error(
+            f"{worker.name} (pid {worker.pid}) is hung: {reason}; {seen}; killing and restarting it",
+            WorkerFailed(worker.name, worker.pid),
+        )
         self._kills[worker.pid] = (worker.name, self.supervisor.now() + UNCONFIRMED_KILL_MS)
         worker.kill_hung()
 

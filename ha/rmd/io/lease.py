@@ -33,16 +33,18 @@ class LeaseKeeper:
     def renew(self, until: Instant) -> bool:
         """Whether it is in force for good: a successor too would find it."""
         if not self.watchdog_timeout_ms:
-            self.supervisor.warn("the crmd gives a lease on a watchdog that nobody pets: it is ignored")
+            self.supervisor.warn("ignoring the watchdog lease from crmd: no watchdog device is active on this node")
             return False
         until = min(until, self.supervisor.now() + LEASE_MS)
         if self.until is None:
-            self.supervisor.info("self-fencing: from now on the watchdog is petted by the crmd's leave only")
+            self.supervisor.info("self-fencing is active: the watchdog is fed only while crmd renews its lease")
         return self._take(until)
 
     def release(self) -> None:
         if self.until is not None:
-            self.supervisor.info("self-fencing: the lease was given back, the watchdog is petted without it")
+            self.supervisor.info(
+                "self-fencing is inactive: crmd released its lease, and the watchdog is fed unconditionally"
+            )
             self._take(None)
 
     def tell(self) -> None:
@@ -57,6 +59,8 @@ class LeaseKeeper:
         except OSError as error:
             if not self._complained:
                 self._complained = True
-                self.supervisor.error(f"the lease cannot be kept for a successor of rmd: {error}")
+                self.supervisor.error(
+                    f"cannot save the watchdog lease, so it would not survive a restart of rmd: {error}"
+                )
         self.tell()
         return not self._complained

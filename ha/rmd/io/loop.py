@@ -31,6 +31,7 @@ from ha.apphbd.io.realtime import become_ordinary
 from ha.apphbd.msg import ShuttingDown
 from ha.ipc.journal import Journal
 from ha.ipc.moderation import Moderation
+from ha.log_events import LogEvent, NodeResetting, WorkerFailed
 from ha.machine import Instant, Level
 from ha.rmd.core.departure import Alive, AskCrmd, AskLrmd, Departure, EndWorkers, Order, Phase, ResetNode, Tell
 from ha.rmd.core.dependants import dependants_of
@@ -110,7 +111,7 @@ class RootSupervisor(Supervisor):
         self._groups: list[Any] | None = None
         self._workers: list[Worker] | None = None
         self._served: dict[int, Any] = {}
-        self._complaints = Moderation("refusals on supervisorctl's socket")
+        self._complaints = Moderation("rejected requests on supervisorctl's socket")
         self._wake_read, self._wake_write = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
 
     # For workers -----------------------------------------------------------------------------------------------------
@@ -183,18 +184,20 @@ class RootSupervisor(Supervisor):
         self.failure = text
         match kind:
             case Escalation.LEAVE | Escalation.STOP:
-                self.critical(f"{text}: this node leaves the cluster (HA_ESCALATION {kind.value})")
+                self.critical(
+                    f"{text}; this node is leaving the cluster (HA_ESCALATION {kind.value})", WorkerFailed(worker, 0)
+                )
                 at_once = kind is Escalation.STOP
                 self._depart(self._departure.given_up(worker, self._alive(), self.now(), at_once=at_once))
             case Escalation.RESET:
                 self._reset(text)
             case Escalation.KEEP:
                 self.failure = ""
-                self.error(f"{text}: the node goes on without it (HA_ESCALATION keep)")
+                self.error(f"{text}; the node continues without it (HA_ESCALATION keep)", WorkerFailed(worker, 0))
 
     def became_running(self, worker: Worker) -> None:
         if worker.name == HEARTBEAT and self._silent_since is not None:
-            self.info(f"reload: heartbeat was away for {self.now() - self._silent_since} ms")
+            self.info(f"reload: heartbeat was down for {self.now() - self._silent_since} ms")
             self._silent_since = None
 
     def restart_dependants(self, worker: Worker) -> None:
@@ -204,29 +207,29 @@ class RootSupervisor(Supervisor):
             dependant = self.worker(name)
             assert dependant is not None, name
             if dependant.restart_after(worker):
-                self.info(f"{name} is started anew with {worker.name} (HA_RESTART_WITH)")
+                self.info(f"restarting {name} together with {worker.name} (HA_RESTART_WITH)")
 
     # Notes -----------------------------------------------------------------------------------------------------------
 
-    def info(self, text: str) -> None:
+    def info(self, text: str, event: LogEvent | None = None) -> None:
         self.options.logger.info(text)
-        self._journal.write("info", text, self.now())
+        self._journal.write("info", text, self.now(), event)
 
     def _tell(self, level: Level, text: str) -> None:
         log = {"warning": self.warn, "error": self.error, "critical": self.critical}.get(level, self.info)
         log(text)
 
-    def warn(self, text: str) -> None:
+    def warn(self, text: str, event: LogEvent | None = None) -> None:
         self.options.logger.warn(text)
-        self._journal.write("warning", text, self.now())
+        self._journal.write("warning", text, self.now(), event)
 
-    def error(self, text: str) -> None:
+    def error(self, text: str, event: LogEvent | None = None) -> None:
         self.options.logger.error(text)
-        self._journal.write("error", text, self.now())
+        self._journal.write("error", text, self.now(), event)
 
-    def critical(self, text: str) -> None:
+    def critical(self, text: str, event: LogEvent | None = None) -> None:
         self.options.logger.critical(text)
-        self._journal.write("critical", text, self.now())
+        self._journal.write("critical", text, self.now(), event)
 
     # The life of rmd -------------------------------------------------------------------------------------------------
 
@@ -378,7 +381,7 @@ class RootSupervisor(Supervisor):
         gathered = 0 if idle else getattr(dispatcher, "gathered", 0) + dispatcher.ac_in_buffer_size
         dispatcher.gathered = gathered
         if gathered > MAX_REQUEST_BYTES:
-            self._complain(f"supervisorctl's socket: a request of more than {MAX_REQUEST_BYTES} bytes: hung up")
+            self._complain(f"closing a supervisorctl connection: its request exceeds {MAX_REQUEST_BYTES} bytes")
             dispatcher.close()
 
     def _complain(self, text: str) -> None:
@@ -478,7 +481,7 @@ class RootSupervisor(Supervisor):
     def _judge_reload(self) -> None:
         """Programs stop first, as long as they take; workers and resources run on."""
         if self._departure.phase is not Phase.HERE:
-            self.warn("no reload: this node is leaving the cluster")
+            self.warn("cannot reload: this node is leaving the cluster")
             self.options.mood = SupervisorStates.RUNNING
             return
         if not self._is_tried:
@@ -487,7 +490,7 @@ class RootSupervisor(Supervisor):
                 try:
                     self._trial = Trial(self.root, self.options.pidhistory)
                 except OSError as error:  # no process or descriptor to be had, or no Python any more
-                    self.error(f"no reload, the node goes on as it is: {error.strerror}")
+                    self.error(f"cannot reload; the node continues unchanged: {error.strerror}")
                 self._trial_until = self.now() + TRIAL_MS
             return
         programs = [worker for worker in self.workers() if worker.function is None]
@@ -511,7 +514,7 @@ class RootSupervisor(Supervisor):
             return
         reason, self._trial = self._trial.reason, None
         if reason:
-            self.error(f"no reload, the node goes on as it is: {reason}")
+            self.error(f"cannot reload; the node continues unchanged: {reason}")
         elif self.accepts_starts:
             self._is_tried = True
             self.options.mood = SupervisorStates.RESTARTING
@@ -534,7 +537,7 @@ class RootSupervisor(Supervisor):
         broken = [worker.name for worker in self.workers() if worker.is_unloadable and worker.name in names]
         if broken:
             # The old apphbd takes this rmd's place, and its image has them.
-            self.failure = f"the new image cannot load {', '.join(broken)}: the old one goes on"
+            self.failure = f"the new code cannot load {', '.join(broken)}; continuing with the old code"
             self.critical(self.failure)
             raise asyncore.ExitNow
         self.announce_long_step()  # their ends are waited for, and the old apphbd still watches
@@ -542,10 +545,10 @@ class RootSupervisor(Supervisor):
             self._silent_since = self.now()
             for worker in handover.end(together, UNCONFIRMED_KILL_MS):
                 seen = evidence.of_the_hung(worker.pid)
-                self._reset(f"{worker.name} (pid {worker.pid}) was killed and does not end: {seen}")
+                self._reset(f"{worker.name} (pid {worker.pid}) was killed but has not exited: {seen}")
             for worker in together:
                 if said := handover.last_output(worker):
-                    self.info(f"{worker.name} (pid {worker.pid}), before it was replaced, said: {said}")
+                    self.info(f"last output of {worker.name} (pid {worker.pid}) before it was replaced: {said}")
         self._former = None
         self.give_head_start()
 
@@ -569,7 +572,7 @@ class RootSupervisor(Supervisor):
         self._root_at = now + ROOT_INTERVAL_MS
         if self.root.prefix and not (self.root.run_dir / "rmd.pid").exists():
             self.failure = f"{self.root.prefix} was removed"
-            self.critical(f"{self.failure}: the node ends")
+            self.critical(f"{self.failure}; stopping this node")
             self._kill_everyone()
             raise asyncore.ExitNow
 
@@ -621,7 +624,7 @@ class RootSupervisor(Supervisor):
     def _reset(self, reason: str) -> None:
         """The duty of this node cannot be done safely: reset it, or at least be gone for its peers."""
         how = self.settings.reset
-        self.critical(f"reset of this node: {reason} (rmd.cf: reset {how.value})")
+        self.critical(f"resetting this node: {reason} (rmd.cf: reset {how.value})", NodeResetting())
         self.failure = self.failure or reason
         self._kill_everyone()
         self.critical(f"every worker was killed; {reset_machine(how, self.root)}")

@@ -36,7 +36,7 @@ class NotifySocket:
         self._settings = settings
         self.path = _place(root) / program
         if len(os.fsencode(self.path)) > MAX_PATH_BYTES:
-            raise OSError(errno.ENAMETOOLONG, f"no socket can be named {self.path}: choose a shorter name")
+            raise OSError(errno.ENAMETOOLONG, f"the socket path {self.path} is too long: choose a shorter name")
         self.heard = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
         try:
             self._bind(uid)
@@ -135,4 +135,4 @@ def owner_of(settings: NotifySettings, program: str, uid: int | None) -> int:
     try:
         return pwd.getpwnam(settings.user).pw_uid
     except KeyError:
-        raise ConfigError(f"{program}: HA_NOTIFY_USER: there is no user {settings.user!r}") from None
+        raise ConfigError(f"{program}: HA_NOTIFY_USER: unknown user {settings.user!r}") from None

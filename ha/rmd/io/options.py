@@ -173,7 +173,7 @@ class WorkerConfig(ProcessConfig):
             log: str | None = self.stdout_logfile
             if log is None:
                 raise
-            self.options.supervisor.warn(f"{self.name} is started without its log: {error.strerror}: {log}")
+            self.options.supervisor.warn(f"starting {self.name} without its log: {error.strerror}: {log}")
         self.stdout_logfile = None
         try:
             return self._make_dispatchers(proc)
@@ -245,7 +245,7 @@ class RootOptions(ServerOptions):
         for config in configs:
             unknown = recovery(config.environment or {}, config.name).restart_with - names
             if unknown:
-                raise ConfigError(f"{config.name}: HA_RESTART_WITH names {min(unknown)}, which is in no stanza")
+                raise ConfigError(f"{config.name}: HA_RESTART_WITH names {min(unknown)}, which no stanza defines")
         return groups
 
     def _judge_user(self, parser: UnhosedConfigParser, section: str) -> None:
@@ -258,7 +258,7 @@ class RootOptions(ServerOptions):
                 pwd.getpwnam(user)
                 return
             except KeyError:
-                self.parse_warnings.append(f"[{section}]: there is no user {user}: it runs as root")
+                self.parse_warnings.append(f"[{section}]: unknown user {user}; running it as root")
         parser.remove_option(section, "user")
 
     def fork(self) -> int:
@@ -274,7 +274,7 @@ class RootOptions(ServerOptions):
         try:
             super().make_logger()
         except OSError as error:
-            to_stderr(f"rmd logs nothing: {error.filename}: {error.strerror}\n")
+            to_stderr(f"rmd cannot open its log: {error.filename}: {error.strerror}\n")
         self.logger.critical = _without_needless_alarm(self.logger.critical)
         if self.foreground:
             handler = _StderrHandler()

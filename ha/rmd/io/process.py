@@ -24,6 +24,7 @@ from ha.apphbd.io.pulse import make_page
 from ha.apphbd.io.realtime import hurry, slow_down
 from ha.apphbd.io.rmd import CHANNEL_VARIABLE
 from ha.apphbd.msg import BEATS_VARIABLE, PULSE_VARIABLE
+from ha.log_events import WorkerFailed, WorkerReady
 from ha.machine import Instant
 from ha.rmd.core.handover import FormerWorker
 from ha.rmd.core.restarts import Restarts
@@ -182,7 +183,10 @@ class Worker(Subprocess):
         try:
             self.pulse = make_page(self.name)
         except OSError as error:
-            self.supervisor.warn(f"{self.name}: no page for its beats, so each wakes apphbd: {error.strerror}")
+            self.supervisor.warn(
+                f"{self.name}: cannot create shared memory for its heartbeats; sending them as messages: "
+                f"{error.strerror}"
+            )
 
     def _close_pulse(self) -> None:
         if self.pulse is not None:
@@ -193,7 +197,7 @@ class Worker(Subprocess):
         if self._unloadable:
             self.give_up()  # no retry can help: an operator starts it again when its code is repaired
             return
-        self.supervisor.error(f"{self.name} is not started: {self.spawnerr}")
+        self.supervisor.error(f"cannot start {self.name}: {self.spawnerr}", WorkerFailed(self.name, 0))
         self.restart_at = self.supervisor.now() + self.restarts.died(0, self.supervisor.now()).delay_ms
 
     def _spawn_as_parent(self, pid: int) -> int:
@@ -297,9 +301,12 @@ class Worker(Subprocess):
         if self.state not in (ProcessStates.EXITED, ProcessStates.BACKOFF):
             return
         now = supervisor.now()
+        ending = f"{self.name} (pid {pid}) {_describe_exit(sts)}"
         if self.state == ProcessStates.EXITED and not self._is_to_restart():
-            supervisor.warn(f"{self.name} ended and is not to be started again (exit status {self.exitstatus})")
+            event = None if self.exitstatus in self.config.exitcodes else WorkerFailed(self.name, pid)
+            supervisor.warn(f"{ending} and is not configured to restart", event)
             return
+        supervisor.warn(ending, WorkerFailed(self.name, pid))
         if self.exitstatus in EXITS_FOR_GOOD and not self.was_ready:
             self._give_up(f"{self.name} cannot start: {self._last_words()}")
             return
@@ -328,7 +335,7 @@ class Worker(Subprocess):
         limit = f"{self.recovery.max_restarts} times in {self.recovery.period_ms // 1000} s"
         text = f"{self.name} was restarted more than {limit}"
         if kind is Escalation.KEEP:
-            self.supervisor.error(f"{text}: it is still restarted (HA_ESCALATION keep)")
+            self.supervisor.error(f"{text}; continuing to restart it (HA_ESCALATION keep)")
             return False
         self._give_up(text)
         return True
@@ -379,7 +386,9 @@ class Worker(Subprocess):
         self.delay = 0
         self.backoff = 0
         self.change_state(ProcessStates.RUNNING)
-        self.supervisor.info(f"{self.name} (pid {self.pid}) ready after {self.ready_ms} ms")
+        self.supervisor.info(
+            f"{self.name} (pid {self.pid}) ready after {self.ready_ms} ms", WorkerReady(self.name, self.pid)
+        )
         self.supervisor.became_running(self)
 
     def transition(self) -> None:
@@ -457,3 +466,8 @@ class Worker(Subprocess):
             case ProcessStates.STARTING if not self.waits_for_beat:
                 return max(0.0, float(self.laststart + self.config.startsecs) - time.time())
         return None
+
+
+def _describe_exit(wait_status: int) -> str:
+    code = os.waitstatus_to_exitcode(wait_status)
+    return f"exited with status {code}" if code >= 0 else f"was killed by signal {-code} ({signal.strsignal(-code)})"

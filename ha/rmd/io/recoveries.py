@@ -79,9 +79,9 @@ class RecoveryRunner:
                 case Tell(level, text):
                     self._tell(level, text)
                 case _ if not self._supervisor.accepts_starts:
-                    self._tell("info", f"left undone, for the node stops: {type(order).__name__} {order.key[1]}")
+                    self._tell("info", f"skipping {type(order).__name__} for {order.key[1]}: this node is stopping")
                     if isinstance(order, RunScript):
-                        self._carry_out(self._core.finished(order.key, "the node stops", self._now()))
+                        self._carry_out(self._core.finished(order.key, "this node is stopping", self._now()))
                 case KillProcess(key, pid, uid):
                     self._kill(key, pid, uid)
                 case RunScript(key, action, event):
@@ -111,7 +111,7 @@ class RecoveryRunner:
         if uid not in uids:
             os.close(life)
             if uids:
-                self._supervisor.warn(f"pid {pid} is no process of uid {uid} any more: it is not killed")
+                self._supervisor.warn(f"not killing pid {pid}: it no longer belongs to uid {uid}")
             self._carry_out(self._core.ended(key, self._now()))
             return
         self._dying[key] = life
@@ -141,7 +141,7 @@ class RecoveryRunner:
             try:
                 pid = child.fork()
             except OSError as error:
-                failure = f"no process can be made: {error.strerror}"
+                failure = f"cannot create a process: {error.strerror}"
         if failure:
             self._carry_out(self._core.finished(key, failure, self._now()))
             return
@@ -220,11 +220,11 @@ def _why_not(path: str, account: Account) -> str:
     except OSError as error:
         return str(error.strerror)
     if not stat.S_ISREG(found.st_mode):
-        return "it is no file"
+        return "it is not a regular file"
     if found.st_uid not in {0, account.uid}:
         return f"it belongs to uid {found.st_uid}, neither root nor {account.user}"
     if found.st_mode & stat.S_IWOTH or (found.st_mode & stat.S_IWGRP and found.st_gid != 0):
-        return "others may write to it"
+        return "it is writable by other users"
     return ""
 
 

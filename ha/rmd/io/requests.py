@@ -104,7 +104,7 @@ class Requests:
             self._door.send(peer, Workers(workers=[_line(worker) for worker in self.supervisor.workers()]))
             return
         if isinstance(peer, Client) and peer.uid not in {0, os.geteuid()}:
-            self._door.complain(f"{peer.program} (uid {peer.uid}) may not say {type(message).__name__} to rmd")
+            self._door.complain(f"{peer.program} (uid {peer.uid}) may not send {type(message).__name__} to rmd")
             return
         match message:
             case StartWorker(worker=name) | StopWorker(worker=name):
@@ -124,12 +124,12 @@ class Requests:
             case ResetNode(reason=reason):
                 self._reset(reason)
             case _:
-                self._door.complain(f"{peer} said {type(message).__name__}, which rmd does not serve")
+                self._door.complain(f"ignoring unexpected message {type(message).__name__} from {peer}")
 
     def _order(self, name: str, *, start: bool, sender: Local | Client) -> None:
         worker = self.supervisor.worker(name)
         if worker is None:
-            self._door.complain(f"{sender} asks for {name}, which is in no stanza")
+            self._door.complain(f"ignoring a request from {sender} for {name}, which no stanza defines")
         elif start and self.supervisor.accepts_starts:
             worker.ensure_started()
         elif not start and isinstance(sender, Client):

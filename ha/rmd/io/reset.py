@@ -24,11 +24,11 @@ def reset_machine(how: Reset, root: Root) -> str:
                     trigger.write("b")
             except OSError as error:
                 return f"sysrq-trigger: {error.strerror}"
-            return "sysrq 'b' was given"
+            return "triggered sysrq 'b'"
         case Reset.REBOOT:
             libc = ctypes.CDLL(None, use_errno=True)
             libc.reboot(RB_AUTOBOOT)
             return f"reboot(2): {os.strerror(ctypes.get_errno())}"
         case Reset.WATCHDOG:
-            return "the watchdog is petted no more"
-    return "rmd.cf allows no reset"
+            return "the watchdog is no longer fed"
+    return "rmd.cf does not allow a reset of the machine"

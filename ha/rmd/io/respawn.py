@@ -38,7 +38,7 @@ def respawn_stanzas(root: Root) -> str:
         user, command = line.value.split(None, 1)
         directive, program = line.name, command.split()[0]
         if not _exists(user):
-            print(f"rmd: {root.ha_cf}: {directive} {program}: there is no user {user}: not started", file=sys.stderr)
+            print(f"rmd: {root.ha_cf}: not starting {directive} {program}: unknown user {user}", file=sys.stderr)
             continue
         base = name = re.sub(r"[^A-Za-z0-9_.-]", "-", program.rsplit("/", 1)[-1])
         number = 1

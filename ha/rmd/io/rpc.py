@@ -52,7 +52,7 @@ class RootInterface(SupervisorNamespaceRPCInterface):
         if any(config.name == name for config in (*changed, *removed)):
             workers = self.supervisord.process_groups[name].processes.values()
             if any(worker.recovery.vital and worker.is_wanted for worker in workers):
-                text = f"{name} is vital (HA_VITAL): rmd --reload puts its stanza in force, and resources run on"
+                text = f"{name} is vital (HA_VITAL): apply its stanza with rmd --reload, which leaves resources running"
                 raise RPCError(Faults.FAILED, text)
         return super().stopProcessGroup(name, wait)
 
@@ -93,7 +93,7 @@ class RootInterface(SupervisorNamespaceRPCInterface):
         """supervisorctl prints nothing but "stopped" for a stop that succeeds: `status` is where it can be told."""
         description: str = super()._interpretProcessInfo(info)
         if info["name"] in self.supervisord.stops_by_hand:
-            return f"{description}; vital, so started again after a stop by hand: {ADVICE}"
+            return f"{description}; vital, so restarted after a manual stop. {ADVICE}"
         return description
 
     def _deferred(self, answer: Callable[[], Any]) -> Callable[[], Any]:

@@ -154,7 +154,7 @@ class Trial:
         """supervisor's call when it has reaped the process."""
         said = os.pread(self._said, MAX_REASON_BYTES, 0).decode("utf-8", "replace").strip()
         os.close(self._said)
-        self.reason = (said or f"the trial ended with wait status {status}") if status else ""
+        self.reason = (said or f"the configuration check ended with wait status {status}") if status else ""
 
     def end(self) -> None:
         os.kill(self.pid, signal.SIGKILL)

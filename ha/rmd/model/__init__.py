@@ -86,13 +86,13 @@ def recovery(environment: Mapping[str, str], worker: str) -> Recovery:
     deadline = environment.get("HA_START_DEADLINE_MS")
     if deadline is not None:
         if not is_number(deadline, 0, 600_000):
-            raise ConfigError(f"{worker}: HA_START_DEADLINE_MS is 0 to 600000, not {deadline!r}")
+            raise ConfigError(f"{worker}: invalid HA_START_DEADLINE_MS {deadline!r}: expected 0 to 600000")
         result = replace(result, start_deadline_ms=int(deadline))
     restarts = environment.get("HA_RESTARTS")
     if restarts is not None:
         number, _, period_s = restarts.partition("/")
         if not is_number(number, 1, 10_000) or not is_number(period_s, 1, 86_400):
-            raise ConfigError(f"{worker}: HA_RESTARTS is restarts/seconds, such as 30/60, not {restarts!r}")
+            raise ConfigError(f"{worker}: invalid HA_RESTARTS {restarts!r}: expected restarts/seconds, such as 30/60")
         result = replace(result, max_restarts=int(number), period_ms=int(period_s) * 1000)
     escalation = environment.get("HA_ESCALATION")
     if escalation is not None:
@@ -100,18 +100,20 @@ def recovery(environment: Mapping[str, str], worker: str) -> Recovery:
             result = replace(result, escalation=Escalation(escalation))
         except ValueError as error:
             kinds = "keep, leave, stop or reset"
-            raise ConfigError(f"{worker}: HA_ESCALATION is {kinds}, not {escalation!r}") from error
+            raise ConfigError(f"{worker}: invalid HA_ESCALATION {escalation!r}: expected {kinds}") from error
     if "HA_RESTART_WITH" in environment:
         names = frozenset(name.strip() for name in environment["HA_RESTART_WITH"].split(",") if name.strip())
         if not names or worker in names:
-            raise ConfigError(f"{worker}: HA_RESTART_WITH is a list of other stanzas' names, separated by commas")
+            raise ConfigError(
+                f"{worker}: invalid HA_RESTART_WITH: expected the names of other stanzas, separated by commas"
+            )
         result = replace(result, restart_with=names)
     rtprio = environment.get("HA_RTPRIO", "0")
     if not is_number(rtprio, 0, 99):
-        raise ConfigError(f"{worker}: HA_RTPRIO is 0 to 99, not {rtprio!r}")
+        raise ConfigError(f"{worker}: invalid HA_RTPRIO {rtprio!r}: expected 0 to 99")
     vital = environment.get("HA_VITAL", "no")
     if vital not in ("yes", "no"):
-        raise ConfigError(f"{worker}: HA_VITAL is yes or no, not {vital!r}")
+        raise ConfigError(f"{worker}: invalid HA_VITAL {vital!r}: expected yes or no")
     return replace(result, rtprio=int(rtprio), vital=vital == "yes")
 
 
@@ -167,7 +169,9 @@ def read_rmd_cf(text: str, source: str, reset: Reset = Reset.NONE) -> Settings:
                     values["reset"] = Reset(directive.value)
                 except ValueError as error:
                     kinds = ", ".join(kind.value for kind in Reset)
-                    raise ConfigError(f"{directive.where}: reset is one of {kinds}, not {directive.value!r}") from error
+                    raise ConfigError(
+                        f"{directive.where}: invalid reset {directive.value!r}: expected one of {kinds}"
+                    ) from error
             case "leave_timeout_ms":
                 values[directive.name] = milliseconds(directive, 0, 24 * 3_600_000)
             case "pair_interval_ms":
@@ -175,5 +179,5 @@ def read_rmd_cf(text: str, source: str, reset: Reset = Reset.NONE) -> Settings:
             case "pair_deadline_ms":
                 values[directive.name] = milliseconds(directive, 50, 600_000)
             case name:
-                raise ConfigError(f"{directive.where}: {name!r} is no directive of rmd.cf")
+                raise ConfigError(f"{directive.where}: unknown directive {name!r}")
     return Settings(**values)  # type: ignore[arg-type]

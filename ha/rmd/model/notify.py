@@ -48,13 +48,15 @@ def notify_settings(environment: Mapping[str, str], program: str) -> NotifySetti
     access = _access(environment.get("HA_NOTIFY", "main"), program)
     watchdog_ms = _number(environment, "HA_WATCHDOG_MS", 0, MAX_WATCHDOG_MS, program)
     if 0 < watchdog_ms < MIN_WATCHDOG_MS:
-        raise ConfigError(f"{program}: HA_WATCHDOG_MS is 0 or at least {MIN_WATCHDOG_MS}, not {watchdog_ms}")
+        raise ConfigError(f"{program}: invalid HA_WATCHDOG_MS {watchdog_ms}: expected 0 or at least {MIN_WATCHDOG_MS}")
     default_ms = DEFAULT_START_DEADLINE_MS if watchdog_ms else 0
     start_ms = _number(environment, "HA_START_DEADLINE_MS", default_ms, MAX_START_DEADLINE_MS, program)
     if access == "none" and (watchdog_ms or start_ms):
-        raise ConfigError(f"{program}: HA_NOTIFY is none: it cannot keep HA_WATCHDOG_MS or HA_START_DEADLINE_MS")
+        raise ConfigError(f"{program}: HA_NOTIFY=none cannot be combined with HA_WATCHDOG_MS or HA_START_DEADLINE_MS")
     if watchdog_ms and not start_ms:
-        raise ConfigError(f"{program}: HA_START_DEADLINE_MS 0 would never begin the watch of HA_WATCHDOG_MS")
+        raise ConfigError(
+            f"{program}: HA_WATCHDOG_MS needs HA_START_DEADLINE_MS above 0, or monitoring would never begin"
+        )
     return NotifySettings(access, watchdog_ms, start_ms, environment.get("HA_NOTIFY_USER", ""))
 
 
@@ -62,14 +64,17 @@ def refuse_for_worker(environment: Mapping[str, str], worker: str) -> None:
     """A worker beats by itself. Raises ConfigError for what only programs obey."""
     for variable in ("HA_NOTIFY", "HA_WATCHDOG_MS", "HA_NOTIFY_USER"):
         if variable in environment:
-            raise ConfigError(f"{worker}: {variable} is for programs; {worker} is a worker and beats by itself")
+            raise ConfigError(
+                f"{worker}: {variable} applies only to external programs; {worker} is a worker and sends its own "
+                "heartbeats"
+            )
 
 
 def _access(word: str, program: str) -> Access:
     match word:
         case "none" | "main" | "all":
             return word
-    raise ConfigError(f"{program}: HA_NOTIFY is main, all or none, not {word!r}")
+    raise ConfigError(f"{program}: invalid HA_NOTIFY {word!r}: expected main, all or none")
 
 
 def _number(environment: Mapping[str, str], variable: str, default: int, high: int, program: str) -> int:
@@ -77,5 +82,5 @@ def _number(environment: Mapping[str, str], variable: str, default: int, high: i
     if text is None:
         return default
     if not is_number(text, 0, high):
-        raise ConfigError(f"{program}: {variable} is 0 to {high}, not {text!r}")
+        raise ConfigError(f"{program}: invalid {variable} {text!r}: expected 0 to {high}")
     return int(text)

@@ -122,7 +122,11 @@ class _Tokens:
             found = _TOKEN.match(text, at)
             if found is None:
                 # The only thing that matches nothing is a quotation mark without its fellow, or an exotic blank.
-                what = "a quotation mark is not closed on its line" if text[at] == '"' else f"{text[at]!r} is no blank"
+                what = (
+                    "a quotation mark is not closed on its line"
+                    if text[at] == '"'
+                    else f"invalid character {text[at]!r}"
+                )
                 raise ConfigError(f"{self._source}:{line}: {what}")
             at = found.end()
             if found["newline"]:
@@ -131,7 +135,7 @@ class _Tokens:
                 quoted = found["quoted"] is not None
                 word = found["quoted"] if quoted else found[0]
                 if not word.isprintable():
-                    raise ConfigError(f"{self._source}:{line}: {word!r} holds what cannot be printed")
+                    raise ConfigError(f"{self._source}:{line}: {word!r} contains an unprintable character")
                 yield _Token(word, line, quoted)
 
     def take(self) -> _Token | None:
@@ -145,13 +149,13 @@ class _Tokens:
         token = self.take()
         if token is None:
             line = self._tokens[-1].line
-            raise ConfigError(f"{self._source}:{line}: the file ends where {what} is expected")
+            raise ConfigError(f"{self._source}:{line}: expected {what}, found the end of the file")
         return token
 
     def sign(self, sign: str) -> None:
         token = self.expect(repr(sign))
         if token.text != sign or token.quoted:
-            raise self.error(token, f"{sign!r} is expected, not {token.text!r}")
+            raise self.error(token, f"expected {sign!r}, found {token.text!r}")
 
     def value(self) -> str | None:
         """What follows a `=`; None without one."""
@@ -159,7 +163,7 @@ class _Tokens:
             self.sign("=")
             token = self.expect("a value")
             if not token.quoted and token.text in "{}=":
-                raise self.error(token, f"a value is expected after '=', not {token.text!r}")
+                raise self.error(token, f"expected a value after '=', found {token.text!r}")
             return token.text
         return None
 
@@ -173,22 +177,22 @@ class _Tokens:
 def _stanza(owner: _Token, tokens: _Tokens) -> RecoveryStanza:
     user, colon, group = owner.text.partition(":")
     if owner.quoted or not user or not colon or not group:
-        raise tokens.error(owner, f"USER:GROUP is expected, not {owner.text!r}")
+        raise tokens.error(owner, f"expected USER:GROUP, found {owner.text!r}")
     script = tokens.expect("a script")
     name = script.text.rpartition("/")[2]
     if not script.text.startswith("/") or name in {"", ".", ".."}:
-        raise tokens.error(script, f"the script is an absolute path, not {script.text!r}")
+        raise tokens.error(script, f"invalid script {script.text!r}: expected an absolute path")
     tokens.sign("{")
     arguments: dict[str, str | None] = {}
     settings: dict[str, str | int | bool] = {}
     seen: set[str] = set()
     while (token := tokens.expect("'}'")).text != "}" or token.quoted:
         if token.text in seen:
-            raise tokens.error(token, f"{token.text} stands here twice")
+            raise tokens.error(token, f"{token.text} appears twice")
         seen.add(token.text)
         _entry(token, tokens.value(), arguments, settings, tokens)
     if not arguments:
-        raise tokens.error(owner, f"{script.text} is run at no event: name one, such as APPHB_NOHB")
+        raise tokens.error(owner, f"{script.text} has no event: name one, such as APPHB_NOHB")
     return RecoveryStanza(tokens.where(owner), user, group, script.text, arguments, **settings)  # type: ignore[arg-type]
 
 
@@ -202,12 +206,12 @@ def _entry(
     event = token.text.removeprefix("APPHB_")
     if event in EVENTS and event != token.text:
         if value is not None and len(value) > MAX_ARGUMENT_LENGTH:
-            raise tokens.error(token, f"an argument has {MAX_ARGUMENT_LENGTH} characters at most")
+            raise tokens.error(token, f"the argument is longer than {MAX_ARGUMENT_LENGTH} characters")
         arguments[event] = value
         return
     if value is None:
         known = ", ".join(f"APPHB_{known}" for known in EVENTS)
-        raise tokens.error(token, f"{token.text!r} is no event; events are {known}")
+        raise tokens.error(token, f"invalid event {token.text!r}: expected one of {known}")
     match token.text:
         case "instance" | "uid" | "gid":
             settings[token.text] = value
@@ -219,9 +223,9 @@ def _entry(
             settings["max_runs"], settings["period_ms"] = runs
         case "kill" | "interval_ms" | "timeout_ms" | "runs":
             wanted = {"kill": "yes or no", "runs": "runs/seconds, such as 5/60"}.get(token.text, "1 to 86400000")
-            raise tokens.error(token, f"{token.text} is {wanted}, not {value!r}")
+            raise tokens.error(token, f"invalid {token.text} {value!r}: expected {wanted}")
         case _:
-            raise tokens.error(token, f"{token.text!r} is nothing that recoverymgrd.conf knows")
+            raise tokens.error(token, f"unknown setting {token.text!r}")
 
 
 def _runs(value: str) -> tuple[int, int] | None:

@@ -101,7 +101,7 @@ def test_a_pretimeout_is_not_set_on_a_shortened_timeout(changes, pretimeout_ms):
         (Driver(max_timeout_ms=30_000), ["a limit of 30000 ms"]),
         (replace(OPEN, max_timeout_ms=30_000), []),
         (replace(OPEN, timeout_ms=30_000, timeout_rejected=True), ["60000 ms and runs with 30000 ms"]),
-        (replace(OPEN, timeout_ms=0, timeout_rejected=True), ["self-fencing is off", "petted every 500 ms"]),
+        (replace(OPEN, timeout_ms=0, timeout_rejected=True), ["self-fencing is off", "fed every 500 ms"]),
     ],
 )
 def test_concerns(driver, expected):

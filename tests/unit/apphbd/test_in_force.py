@@ -26,7 +26,7 @@ def edited(folder: Path, text: str) -> Root:
 def test_its_successor_pets_the_device_that_runs(tmp_path: Path, text: str) -> None:
     settings = choose_settings(edited(tmp_path, text), "this start")
     assert settings.watchdog_device == "/dev/first"
-    assert "the settings of the former apphbd hold" in settings.warnings[0]
+    assert "keeping the settings of the previous apphbd" in settings.warnings[0]
 
 
 def test_other_changes_count(tmp_path: Path) -> None:

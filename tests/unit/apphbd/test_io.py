@@ -57,13 +57,13 @@ def test_a_true_beat_is_heard(inbox: Inbox) -> None:
 @pytest.mark.parametrize(
     ("data", "reason"),
     [
-        (lambda: codec.encode(beat(pid=1)), "speaks for pid 1"),
-        (lambda: codec.encode(beat(module="rmd")), "gives itself out as rmd"),
+        (lambda: codec.encode(beat(pid=1)), "claims to be pid 1"),
+        (lambda: codec.encode(beat(module="rmd")), "claims to be rmd"),
         (lambda: codec.encode(beat(deadline_ms=0)), "deadline 0 ms"),
         (lambda: codec.encode(beat(warntime_ms=9)), "warntime 9"),
         (lambda: codec.encode(GetClients()), "sent GetClients"),
-        (lambda: b"", "not a message"),
-        (lambda: b"\xff" * 1000, "not a message"),
+        (lambda: b"", "invalid message"),
+        (lambda: b"\xff" * 1000, "invalid message"),
         (lambda: b"x" * 70_000, "longer than"),
     ],
 )

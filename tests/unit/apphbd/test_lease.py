@@ -99,7 +99,7 @@ def test_a_lease_that_runs_out_ends_the_petting_and_rmd_is_the_second_line() -> 
     node.lease(2_500)
     node.run_to(2_500 + TIMEOUT_MS - 1)
     assert node.pets == [0, 1_000, 2_000]
-    assert "resets this node within 5000 ms" in node.notes and node.said(LeaseLapsed) == []
+    assert "will reset this node within 5000 ms" in node.notes and node.said(LeaseLapsed) == []
     node.run_to(20_000)
     assert node.said(LeaseLapsed) == [Send(RMD, LeaseLapsed(late_ms=TIMEOUT_MS))]
     node.lease(22_000)
@@ -112,7 +112,7 @@ def test_one_that_is_renewed_in_time_is_petted_at_once() -> None:
     node.lease(2_500)
     node.run_to(6_900)
     node.lease(8_000)
-    assert node.pets[-1] == 6_900 and "petted again" in node.notes
+    assert node.pets[-1] == 6_900 and "feeding the watchdog again" in node.notes
     node.run_to(9_500)
     assert node.pets[-1] == 7_000
 

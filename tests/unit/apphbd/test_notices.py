@@ -52,11 +52,11 @@ def test_what_is_understood(data: bytes, said: dict[str, object]) -> None:
     [
         (b"READY=0", "READY is 1, not '0'"),
         (b"WATCHDOG=often", "WATCHDOG is 1 or trigger, not 'often'"),
-        (b"WATCHDOG_USEC=-1", "WATCHDOG_USEC is a number up to"),
-        (b"WATCHDOG_USEC=", "WATCHDOG_USEC is a number up to"),
+        (b"WATCHDOG_USEC=-1", "invalid WATCHDOG_USEC"),
+        (b"WATCHDOG_USEC=", "invalid WATCHDOG_USEC"),
         (b"WATCHDOG_USEC=9999", "less than 10 ms"),
-        (b"MAINPID=99999999999999999999999999", "MAINPID is a number up to"),
-        ("MAINPID=\u0663".encode(), "MAINPID is a number up to"),
+        (b"MAINPID=99999999999999999999999999", "invalid MAINPID"),
+        ("MAINPID=\u0663".encode(), "invalid MAINPID"),
     ],
 )
 def test_one_bad_assignment_does_not_lose_the_others(data: bytes, complaint: str) -> None:
@@ -307,7 +307,8 @@ def test_a_child_is_heard_where_all_may_speak(access: Literal["main", "all"], he
         end(child)
         program.close()
     assert len(program.host.heard) == heard
-    refusals = [f"player (pid {os.getpid()}): a notice is refused: pid {child} may not speak for it (HA_NOTIFY main)"]
+    reason = f"pid {child} may not send notifications for it (HA_NOTIFY main)"
+    refusals = [f"player (pid {os.getpid()}): rejecting a notification: {reason}"]
     assert program.host.refused == ([] if heard else refusals)
 
 

@@ -181,7 +181,7 @@ def test_magic_close_and_nowayout_are_read(driver, options, nowayout, stops):
     assert opened().stops_on_close is stops
 
 
-@pytest.mark.parametrize(("status", "reasons"), [(0x21, ["overheated", "a watchdog had reset it"]), (0, []), (-1, [])])
+@pytest.mark.parametrize(("status", "reasons"), [(0x21, ["overheated", "watchdog reset"]), (0, []), (-1, [])])
 def test_identity_and_boot_status(driver, status, reasons):
     driver.boot_status = status
     watchdog = Watchdog(Settings(watchdog_device=os.devnull))

@@ -75,7 +75,7 @@ def test_where_too_few_disks_work_status_goes_on_and_the_configuration_is_refuse
     refused = world.nodes["n1"].written(world.option("n1", "a", "c"))
     assert refused is not None
     assert refused.rc == Rc.QUORUM
-    assert refused.reason == "a majority of the nodes must store it, and the disk of n2, n3 cannot be written"
+    assert refused.reason == "a majority of the nodes must store the change, but the disk of n2, n3 cannot be written"
 
 
 def test_a_write_that_hangs_in_the_disk_counts_as_failed_until_it_ends() -> None:
@@ -87,7 +87,7 @@ def test_a_write_that_hangs_in_the_disk_counts_as_failed_until_it_ends() -> None
     hanging, node.operations = node.operations, deque()
     world.settle(LATE_MS // 1000 + 1)
     assert world.nodes["n1"].written(request).outcome == "committed"  # type: ignore[union-attr]
-    assert any("has not ended" in note for note in node.notes)
+    assert any("has not finished" in note for note in node.notes)
     node.operations = hanging
     world.settle()
     assert failing_by(world, "n1") == {}

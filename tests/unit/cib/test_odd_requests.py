@@ -173,7 +173,7 @@ def test_changes_that_do_not_fit_the_document_are_reported_and_kept(edited: byte
     world.seen.clear()  # the editor has given a version other bytes
     world.restart("n1", power=True)
     world.settle()
-    assert any("do not fit" in note for note in node.notes)
+    assert any("do not apply" in note for note in node.notes)
     assert parse.parse(node.disk.dropped[0]).find("diff//nvpair[@name='later']") is not None
 
 

@@ -222,7 +222,7 @@ def test_a_node_that_is_out_of_the_cluster_refuses_at_once() -> None:
     written = world.nodes["n1"].written(request)
     assert written is not None
     assert (written.outcome, written.rc) == ("refused", Rc.QUORUM)
-    assert "in no cluster" in written.reason
+    assert "not a cluster member" in written.reason
 
 
 def test_a_cib_that_just_started_keeps_a_write_until_ccm_has_spoken() -> None:
@@ -248,7 +248,7 @@ def test_a_write_is_refused_in_time_when_ccm_says_nothing() -> None:
     written = world.nodes["n1"].written(request)
     assert written is not None
     assert (written.outcome, written.rc) == ("refused", Rc.QUORUM)
-    assert "ccm did not say" in written.reason
+    assert "membership is not known yet" in written.reason
 
 
 def test_a_write_waits_for_the_election_of_a_quorate_view() -> None:
@@ -489,7 +489,7 @@ def test_a_query_finds_elements_and_says_when_there_are_none() -> None:
 def test_a_message_that_is_not_for_the_cib_is_noted_and_ignored() -> None:
     world = three()
     world.nodes["n1"].step(Received(Local("attrd"), world.leading("n1")[0]))
-    assert any("not for the cib" in note for note in world.nodes["n1"].notes)
+    assert any("ignoring unexpected message" in note for note in world.nodes["n1"].notes)
 
 
 def test_full_shared_memory_holds_back_what_subscribers_hear() -> None:

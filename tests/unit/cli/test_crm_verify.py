@@ -31,7 +31,7 @@ FENCER = '<primitive id="F" class="stonith" type="fence_null"/>'
 VALID = cib(resources=FENCER + primitive("A"), options={"stonith-enabled": "true"})
 INVALID = {
     "fence device": (cib(resources=primitive("A"), options={"stonith-enabled": "true"}), "there is no fence device"),
-    "identifier": (cib(resources=primitive("A") + primitive("A")), "the id is taken"),
+    "identifier": (cib(resources=primitive("A") + primitive("A")), "the id is already used"),
     "element": (cib(resources='<primitiv id="A"/>'), "<primitiv"),
     "reference": (
         cib(constraints='<rsc_location id="l" rsc="gone" node="n1" score="1"/>'),
@@ -44,7 +44,7 @@ INVALID = {
         cib(resources=primitive("A", meta={"target-role": "Promoted"})),
         "target-role of A: 'Promoted' makes sense for promotable clones only",
     ),
-    "limit": (cib(resources=primitive("A", meta={"memory-max": "lots"})), "A: memory-max='lots' is no size"),
+    "limit": (cib(resources=primitive("A", meta={"memory-max": "lots"})), "A: invalid memory-max 'lots': expected a size"),
     "text": (b"<cib", "line 1"),
     "nothing": (b"", ""),
 }  # fmt: skip

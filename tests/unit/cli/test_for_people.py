@@ -46,7 +46,7 @@ def test_a_sound_configuration_has_no_errors(short_path: Path) -> None:
         ({"ha_cf": "node n1\n"}, "ha.cf"),
         ({"ha_cf": HA_CF + "nonsense 1\n"}, "ha.cf:4"),
         ({"ha_cf": HA_CF + "deadtime never\n"}, "ha.cf:4"),
-        ({"name": "n9"}, "no node line names it"),
+        ({"name": "n9"}, "is not in any node line"),
         ({"keys": "auth 1\n1 crc\n"}, "crc proves nothing"),
         ({"keys": "auth 2\n1 sha1 x\n"}, "authkeys"),
         ({"mode": 0o644}, "chmod 600"),

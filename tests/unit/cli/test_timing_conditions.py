@@ -102,8 +102,8 @@ def test_what_is_assumed_of_the_other_modules_is_so() -> None:
 @pytest.mark.parametrize(
     ("files", "words"),
     [
-        ({"rmd.cf": "reset never\n"}, "reset is one of"),
-        ({"apphbd.cf": "watchdog_timeout_ms 5\n"}, "watchdog_timeout_ms is a number"),
+        ({"rmd.cf": "reset never\n"}, "invalid reset"),
+        ({"apphbd.cf": "watchdog_timeout_ms 5\n"}, "invalid watchdog_timeout_ms"),
         ({"apphbd.cf": "watchdog_device /dev/watchdog\nwatchdog_timeout_ms 2000\n"}, "nobody pets the watchdog"),
         ({"rmd.cf": "pair_deadline_ms 30000\n", "apphbd.cf": "watchdog_device /dev/w\nwatchdog_timeout_ms 20000\n"},
          "nobody pets the watchdog"),

@@ -119,7 +119,7 @@ def test_a_closed_port_bears_a_suspicion_out_and_shortens_nothing_else() -> None
     world.step("a", closed)
     assert world.hosts["a"].state_of("d") == "active"
     assert 500 <= time_of_death(world, "a", "d") <= 720
-    assert "its port is closed" in world.hosts["a"].statuses[-1].evidence
+    assert "confirmed by its closed port" in world.hosts["a"].statuses[-1].evidence
     world = settled()
     world.step("a", closed)
     world.run(5_000)
@@ -153,7 +153,7 @@ def test_all_nodes_tell_their_evidence() -> None:
     answer = world.hosts["a"].replies[-1].message
     assert isinstance(answer, Accusations)
     assert [line.accuser for line in answer.lines if "silent for" in line.evidence] == ["a", "b"]
-    assert all("200, 200 ms apart" in line.links[0] for line in answer.lines)
+    assert all("200, 200 ms" in line.links[0] for line in answer.lines)
     assert answer.silent == []
 
 

@@ -143,7 +143,7 @@ def test_what_cannot_be_answered_says_why(world: World, reqtype: str, fields: di
 
 
 def test_nothing_is_answered_before_sign_on(world: World) -> None:
-    assert ask(world, client(), "nodelist")[0]["failreason"] == "sign on first"
+    assert ask(world, client(), "nodelist")[0]["failreason"] == "the client has not signed on"
 
 
 @pytest.mark.parametrize(("field", "value"), [("pid", "1"), ("uid", "7"), ("gid", "7")])

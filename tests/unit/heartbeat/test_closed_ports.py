@@ -153,4 +153,4 @@ def test_the_accusation_tells_when_the_hint_came(capsys: pytest.CaptureFixture[s
     answer = world.hosts["b"].replies[-1].message
     assert isinstance(answer, Accusations)
     _show(answer.lines[0])
-    assert f"its port is closed, first said {LEAST_MS - 100} ms ago on ucast eth0" in capsys.readouterr().out
+    assert f"port unreachable since {LEAST_MS - 100} ms ago on ucast eth0" in capsys.readouterr().out

@@ -69,7 +69,7 @@ def test_a_bad_file_is_noted_once_and_waited_out(root: Root) -> None:
         loop.pass_time(LOOK_EVERY_MS)
         loop.pass_time(LOOK_EVERY_MS)
     assert len(loop.notes) == 2
-    assert all("stay in force" in note for note in loop.notes)
+    assert all("keeping the current keys" in note for note in loop.notes)
     root.authkeys.unlink()
     loop.pass_time(LOOK_EVERY_MS)
     write(root, BOTH)

@@ -151,7 +151,7 @@ def test_a_busy_port_is_tried_again_and_noted_once() -> None:
     loop.pass_time(RETRY_MS)
     loop.pass_time(RETRY_MS)
     assert loop.readers == {}
-    assert len([note for note in loop.notes if "cannot be opened" in note]) == 1
+    assert len([note for note in loop.notes if "cannot open medium" in note]) == 1
     media.send(Wire("ucast lo", "127.0.0.1:9"), Packet(data=b"lost"))
     squatter.close()
     loop.pass_time(RETRY_MS)
@@ -175,7 +175,7 @@ def test_a_cluster_that_moves_from_one_medium_to_another_has_both_on_one_port(tu
 def test_an_interface_that_does_not_exist_is_tried_again() -> None:
     for line in ("bcast nosuch0", "mcast nosuch0 239.1.2.3 694 1 0", "ucast nosuch0 10.0.0.1"):
         media, loop = opened(f"udpport {free_port()}" if "mcast" not in line else "", line)
-        assert any("cannot be opened" in note for note in loop.notes)
+        assert any("cannot open medium" in note for note in loop.notes)
         assert len(loop.calls) == 1
         media.close()
 

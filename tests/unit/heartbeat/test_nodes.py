@@ -57,7 +57,7 @@ def test_an_absent_node_is_awaited_for_initdead() -> None:
     assert [world.hosts["a"].state_of(n) for n in "abc"] == ["up", "up", "init"]
     world.run(20)
     assert [world.hosts["a"].state_of(n) for n in "abc"] == ["active", "active", "dead"]
-    assert f"not heard since we started ({INITDEAD} ms)" in evidence(world, "a", "c")
+    assert f"no packet received since this node started ({INITDEAD} ms)" in evidence(world, "a", "c")
 
 
 def test_who_joins_an_active_cluster_need_not_wait_for_the_dead() -> None:
@@ -103,7 +103,7 @@ def test_a_booted_node_is_another_life() -> None:
     world.run(500)
     story = [s for s in world.hosts["a"].statuses if s.node == "c"][-3:]
     assert [s.state for s in story] == ["dead", "up", "active"]
-    assert "booted anew" in story[0].evidence
+    assert "rebooted" in story[0].evidence
     assert story[2].boot_id != before.boot_id
     assert story[2].generation > story[0].generation
 
@@ -164,7 +164,7 @@ def test_leaving_needs_no_timeout_and_survives_loss() -> None:
     world.stop("c")
     world.run(5)
     assert world.hosts["a"].statuses[-1].state == "left"
-    assert world.hosts["a"].statuses[-1].evidence == "it said goodbye"
+    assert world.hosts["a"].statuses[-1].evidence == "it shut down cleanly"
     world.run(3_000)
     assert states(world, "a", "c")[-1] == "left"
 
@@ -244,7 +244,7 @@ def test_a_one_way_link_is_no_link_for_either() -> None:
     world.run(DEADTIME + KEEPALIVE + 50)
     assert world.hosts["a"].state_of("b") == "dead"
     assert world.hosts["b"].state_of("a") == "dead"
-    assert "lost us" in world.hosts["b"].statuses[-1].evidence
+    assert "has declared this node dead" in world.hosts["b"].statuses[-1].evidence
     world.run(5_000)
     assert world.hosts["b"].state_of("a") == "dead"
     world.cut.clear()
@@ -260,7 +260,7 @@ def test_a_link_that_was_one_way_from_the_start_never_counts() -> None:
     world.start()
     world.run(INITDEAD + DEADTIME)
     assert states(world, "b", "a") == ["init", "dead"]
-    assert "it does not answer: is the link one-way?" in evidence(world, "b", "a")
+    assert "it does not answer; the link may work in one direction only" in evidence(world, "b", "a")
 
 
 def test_a_partition_heals() -> None:
@@ -281,7 +281,7 @@ def test_a_frozen_node_is_given_up_but_accuses_nobody_on_waking() -> None:
     silent = [s for s in world.hosts["b"].statuses if "silent" in s.evidence]
     world.run(3_000)
     assert [s for s in world.hosts["b"].statuses if "silent" in s.evidence] == silent == []
-    assert any("our own loop was away" in note.text for _, note in world.hosts["b"].notes)
+    assert any("heartbeat was stalled" in note.text for _, note in world.hosts["b"].notes)
     assert world.hosts["a"].state_of("b") == world.hosts["b"].state_of("a") == "active"
 
 
@@ -360,7 +360,7 @@ def test_a_lower_generation_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     world.start("b")
     world.run(3_000)
     assert world.hosts["a"].state_of("b") == "dead"
-    assert any("a replay?" in note.text for _, note in world.hosts["a"].notes)
+    assert any("may be a replay" in note.text for _, note in world.hosts["a"].notes)
 
 
 def test_the_generation_is_durable_before_anything_is_sent() -> None:
@@ -428,7 +428,7 @@ def test_every_accusation_keeps_its_evidence() -> None:
     world.run(DEADTIME + KEEPALIVE + 50)
     own, *_ = [found for found in accusations(world, "a", "b") if found[0] == "a"]
     assert "silent for 1000 ms (deadtime 1000 ms)" in own[1]
-    assert "eth0: up, last heard status" in own[2]
+    assert "eth0: up, last status packet" in own[2]
     assert accusations(world, "c", "b") == accusations(world, "a", "b")
     assert [found[0] for found in accusations(world, "b", "a")] == ["b"]
     world.run(10_000)
@@ -440,7 +440,9 @@ def test_every_accusation_keeps_its_evidence() -> None:
     assert [found[0] for found in accusations(world, "a", "b")].count("a") == 2
     assert [found[0] for found in accusations(world, "c", "b")].count("c") == 1
     world.kill("a")
-    assert [found[1] for found in accusations(world, "c", "b") if found[0] == "a"] == ["its status says so"] * 2
+    assert [found[1] for found in accusations(world, "c", "b") if found[0] == "a"] == [
+        "reported in its status packet"
+    ] * 2
 
 
 def test_ccm_hears_at_once_how_everybody_is() -> None:

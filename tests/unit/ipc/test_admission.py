@@ -32,12 +32,12 @@ def test_root_and_who_runs_the_node_come_in_by_the_table_of_links(uid: int) -> N
     peer = Peer(pid=1, uid=uid, gid=uid)
     assert refusal(hello("worker", "crmd"), peer, "lrmd") == ""
     assert refusal(hello("program", "cibadmin"), peer, "cib") == ""
-    assert refusal(hello("worker", "pengine"), peer, "lrmd") == "pengine may not link to lrmd"
+    assert refusal(hello("worker", "pengine"), peer, "lrmd") == "pengine may not connect to lrmd"
 
 
 def test_a_stranger_is_neither_worker_nor_program(stranger: Peer) -> None:
     for peer in (stranger, Peer(pid=1, uid=4_000_000_000, gid=0)):
-        assert refusal(hello("worker", "crmd"), peer, "lrmd") == f"uid {peer.uid} may not be a worker"
+        assert refusal(hello("worker", "crmd"), peer, "lrmd") == f"uid {peer.uid} may not connect as a worker"
         told = refusal(hello("program", "cibadmin"), peer, "cib")
         assert told == f"uid {peer.uid} is neither root nor in group haclient"
 
@@ -45,7 +45,7 @@ def test_a_stranger_is_neither_worker_nor_program(stranger: Peer) -> None:
 def test_the_clusters_group_makes_a_program_and_no_worker(stranger: Peer, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(credentials, "CLUSTER_GROUP", grp.getgrgid(stranger.gid).gr_name)
     assert refusal(hello("program", "cibadmin"), stranger, "cib") == ""
-    assert refusal(hello("worker", "crmd"), stranger, "cib") == f"uid {stranger.uid} may not be a worker"
+    assert refusal(hello("worker", "crmd"), stranger, "cib") == f"uid {stranger.uid} may not connect as a worker"
 
 
 def test_the_clusters_user_may_be_a_worker(stranger: Peer, monkeypatch: pytest.MonkeyPatch) -> None:

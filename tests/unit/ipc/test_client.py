@@ -110,7 +110,7 @@ def test_a_successor_is_asked_the_same_again(short_path: Path) -> None:
 
 def test_a_request_that_kills_every_worker_ends(short_path: Path) -> None:
     answer, _ = ask_mortals(Root.choose(short_path), ["dies"] * (1 + MAX_SUCCESSORS), value="5")
-    assert "hung up" in str(answer)
+    assert "closed the connection" in str(answer)
 
 
 @pytest.mark.parametrize("value", ["value++", "a+=3"])

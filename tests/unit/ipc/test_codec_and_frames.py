@@ -65,7 +65,7 @@ def test_frames_survive_any_cut_of_the_stream(bodies: list[bytes], step: int) ->
 
 
 def test_a_frame_over_the_limit_is_refused_by_its_header_alone() -> None:
-    with pytest.raises(FrameError, match="over the link's limit"):
+    with pytest.raises(FrameError, match="exceeds the limit"):
         FrameReader(LIMIT).feed((LIMIT + 1).to_bytes(4, "big"))
     with pytest.raises(FrameError):
         frame(b"x" * (LIMIT + 1), LIMIT)

@@ -13,7 +13,7 @@ def test_the_first_lines_are_told_and_the_rest_counted() -> None:
     links = Moderation("links refused", max_lines=2, period_ms=1000)
     assert [links.admits(5) for _ in range(5)] == [True, True, False, False, False]
     assert links.summary(1004) == ""
-    assert links.summary(1005) == "3 more lines in 1 s are left out: links refused"
+    assert links.summary(1005) == "suppressed 3 more log lines in 1 s: links refused"
     assert links.summary(1006) == ""
     assert links.admits(1006)
 
@@ -21,7 +21,7 @@ def test_the_first_lines_are_told_and_the_rest_counted() -> None:
 def test_what_was_left_out_is_told_before_a_new_period_begins() -> None:
     links = Moderation("links refused", max_lines=1, period_ms=1000)
     assert [links.admits(0), links.admits(0), links.admits(5000)] == [True, False, False]
-    assert links.summary(5000).startswith("2 more lines")
+    assert links.summary(5000).startswith("suppressed 2 more log lines")
 
 
 def test_few_lines_have_no_summary() -> None:

@@ -39,7 +39,7 @@ def test_what_has_no_effect_is_named() -> None:
 @pytest.mark.parametrize(
     ("text", "mistake"),
     [
-        ("logfile relative", "logfile is an absolute path"),
+        ("logfile relative", "invalid logfile"),
         ("logfacility local9", "logfacility is none or one of"),
         ("logformat xml", "text or json, not 'xml'"),
         ("logmode 0999", "octal mode"),
@@ -55,7 +55,7 @@ def test_mistakes_name_file_line_and_mistake(text: str, mistake: str) -> None:
 
 
 def test_a_huge_file_is_refused() -> None:
-    with pytest.raises(ConfigError, match="larger than"):
+    with pytest.raises(ConfigError, match="too large"):
         read_ha_cf("x" * 2_000_000, "ha.cf", Settings())
 
 

@@ -90,7 +90,7 @@ def test_a_flood_is_bounded_and_what_is_left_out_is_counted() -> None:
     effects: list[Effect] = []
     for number in range(MAX_PARALLEL + MAX_WAITING + 3):
         effects += machine.step(Received(CRMD, alert(number)), 2)
-    assert notes(effects) == [f"alert pager is left out: {MAX_WAITING} calls of alert agents wait"]
+    assert notes(effects) == [f"dropping alert pager: {MAX_WAITING} calls of alert agents are already queued"]
     running = list(calls(effects))
     done = 0
     said: list[str] = []
@@ -98,9 +98,9 @@ def test_a_flood_is_bounded_and_what_is_left_out_is_counted() -> None:
         effects = machine.step(Finished(running.pop(0), AgentResult(rc=0)), 3)
         done += 1
         running += calls(effects)
-        said += [text for text in notes(effects) if "left out" in text]
+        said += [text for text in notes(effects) if "dropped" in text]
     assert done == MAX_PARALLEL + MAX_WAITING
-    assert said == ["3 calls of alert agents were left out: too many at once"]
+    assert said == ["3 calls of alert agents were dropped because the queue was full"]
 
 
 @pytest.mark.parametrize(

@@ -48,7 +48,7 @@ def test_a_timeout_climbs_too() -> None:
 def test_a_second_stop_that_fails_is_told() -> None:
     world = stopping([FAILED, FAILED], meta=ALLOWED)
     assert told(world) == ["web stop 1 done"]
-    assert "not stopped, though" in world.results()[0].exit_reason
+    assert "not stopped, although" in world.results()[0].exit_reason
 
 
 @pytest.mark.parametrize("said", [DONE, FAILED, AgentResult(rc=1, status="timeout"), AgentResult(rc=8)])
@@ -63,7 +63,7 @@ def test_who_cannot_be_killed_is_not_stopped() -> None:
     world.crmd_says(order("web", "stop", meta=ALLOWED))
     world.advance(60_000)
     assert told(world) == ["web stop 1 done"]
-    assert any("cannot all be killed" in note.text for note in world.notes if isinstance(note, Note))
+    assert any("cannot kill all processes" in note.text for note in world.notes if isinstance(note, Note))
 
 
 def test_without_processes_it_is_stopped_once_more_all_the_same() -> None:

@@ -111,7 +111,7 @@ def test_why_there_is_no_limit_is_said(tmp_path: Path, monkeypatch: pytest.Monke
     assert set(refused) == {"memory", "cpu"} and "not available" in refused["cpu"]
     monkeypatch.setenv(cgroups.SWITCH, "no")
     assert Cgroups(Root.choose("/r"), "n1").limit("db", {"pids.max": "8"}) == [
-        "pids.max: there are no control groups (HA_CGROUPS=no)"
+        "pids.max: control groups are not available (HA_CGROUPS=no)"
     ]
 
 

@@ -372,7 +372,7 @@ def test_too_many_waiting_operations_are_refused() -> None:
     world.crmd_says(*(order("web", "start", f"k{n}", parameters={"n": str(n)}) for n in range(110)))
     refused = [result for result in world.results() if result.status == "invalid"]
     assert len(refused) == 9
-    assert "wait already" in refused[0].exit_reason
+    assert "already queued" in refused[0].exit_reason
 
 
 def test_nonsense_and_strangers_are_ignored_with_a_note() -> None:

@@ -57,7 +57,7 @@ def test_names(name: str, unit: str) -> None:
 
 @pytest.mark.parametrize("name", ["", "../x", "a b", "x/y", ".hidden", "a" * 300, "a\n"])
 def test_what_is_no_name(name: str) -> None:
-    with pytest.raises(ValueError, match="no name of a systemd unit"):
+    with pytest.raises(ValueError, match="invalid systemd unit name"):
         unit_name(name)
 
 

@@ -67,7 +67,7 @@ def test_rmd_cf() -> None:
         ("reset hard", "none, watchdog, sysrq, reboot"),
         ("pair_interval_ms 5", "from 10"),
         ("pair_interval_ms 200\npair_deadline_ms 300", "less than twice"),
-        ("nonsense 1", "no directive of rmd.cf"),
+        ("nonsense 1", "unknown directive"),
     ],
 )
 def test_mistakes_in_rmd_cf_are_named(text: str, mistake: str) -> None:

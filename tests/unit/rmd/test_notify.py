@@ -37,14 +37,14 @@ def test_what_a_stanza_says(environment: dict[str, str], settings: NotifySetting
 @pytest.mark.parametrize(
     ("environment", "complaint"),
     [
-        ({"HA_NOTIFY": "yes"}, "player: HA_NOTIFY is main, all or none, not 'yes'"),
-        ({"HA_WATCHDOG_MS": "3s"}, "player: HA_WATCHDOG_MS is 0 to 86400000, not '3s'"),
-        ({"HA_WATCHDOG_MS": "-1"}, "HA_WATCHDOG_MS is 0 to"),
-        ({"HA_WATCHDOG_MS": "\u0663"}, "HA_WATCHDOG_MS is 0 to"),
+        ({"HA_NOTIFY": "yes"}, "player: invalid HA_NOTIFY 'yes': expected main, all or none"),
+        ({"HA_WATCHDOG_MS": "3s"}, "player: invalid HA_WATCHDOG_MS '3s': expected 0 to 86400000"),
+        ({"HA_WATCHDOG_MS": "-1"}, "invalid HA_WATCHDOG_MS"),
+        ({"HA_WATCHDOG_MS": "\u0663"}, "invalid HA_WATCHDOG_MS"),
         ({"HA_WATCHDOG_MS": "99"}, "at least 100, not 99"),
-        ({"HA_WATCHDOG_MS": "100", "HA_NOTIFY": "none"}, "it cannot keep"),
+        ({"HA_WATCHDOG_MS": "100", "HA_NOTIFY": "none"}, "cannot be combined"),
         ({"HA_WATCHDOG_MS": "100", "HA_START_DEADLINE_MS": "0"}, "would never begin"),
-        ({"HA_START_DEADLINE_MS": "600001"}, "HA_START_DEADLINE_MS is 0 to 600000"),
+        ({"HA_START_DEADLINE_MS": "600001"}, "invalid HA_START_DEADLINE_MS '600001': expected 0 to 600000"),
     ],
 )
 def test_mistakes_are_named(environment: dict[str, str], complaint: str) -> None:
@@ -54,7 +54,7 @@ def test_mistakes_are_named(environment: dict[str, str], complaint: str) -> None
 
 def test_a_worker_is_told_that_it_beats_by_itself() -> None:
     refuse_for_worker({"HA_START_DEADLINE_MS": "1"}, "cib")
-    with pytest.raises(ConfigError, match="cib: HA_WATCHDOG_MS is for programs"):
+    with pytest.raises(ConfigError, match="cib: HA_WATCHDOG_MS applies only to external programs"):
         refuse_for_worker({"HA_WATCHDOG_MS": "1000"}, "cib")
 
 
@@ -63,7 +63,7 @@ def test_a_user_that_is_not_there_is_named_where_rmd_could_have_obeyed() -> None
     if os.geteuid() != 0:
         assert owner_of(settings, "player", None) == os.geteuid()
         return
-    with pytest.raises(ConfigError, match="player: HA_NOTIFY_USER: there is no user 'no-such-user'"):
+    with pytest.raises(ConfigError, match="player: HA_NOTIFY_USER: unknown user 'no-such-user'"):
         owner_of(settings, "player", None)
     assert owner_of(NotifySettings(), "player", 17) == 17
     assert owner_of(NotifySettings(), "player", None) == 0

@@ -103,7 +103,7 @@ def test_what_does_not_end_is_not_started_again() -> None:
     world.hear(event())
     assert world.core.due == world.now + KILL_TIMEOUT_MS
     assert world.wait() == []
-    assert "nothing is started in its place" in world.told()[-1]
+    assert "not starting a replacement" in world.told()[-1]
     assert world.ended() == [], "it ends late: whoever freed it is there already"
 
 
@@ -165,7 +165,7 @@ def test_what_is_remembered_is_bounded_and_the_busy_are_not_forgotten() -> None:
     for number in range(MAX_TRACKED):
         assert len(world.hear(event(instance=str(number), pid=number + 1))) == 1
     assert world.hear(event(instance="one too many")) == []
-    assert "is not recovered" in world.told()[-1]
+    assert "cannot recover" in world.told()[-1]
     world.ended("3")
     world.finished(instance="3")
     assert len(world.hear(event(instance="one too many"))) == 1
@@ -189,7 +189,7 @@ def test_never_two_scripts_of_one_instance_and_never_one_beside_what_it_replaces
                 orders = world.wait() if world.core.due is not None else []
             case _:
                 orders = world.hear(event(word, pid))  # type: ignore[arg-type]
-        if word == "wait" and "does not end" in (world.told() or [""])[-1]:
+        if word == "wait" and "has not exited" in (world.told() or [""])[-1]:
             killing = False
         for order in orders:
             match order:
@@ -222,7 +222,7 @@ def test_a_node_that_stops_begins_nothing_and_does_not_turn_for_it() -> None:
     node = StoppingNode()
     runner = RecoveryRunner(node, [action()])  # type: ignore[arg-type]
     runner.heard(event())
-    assert node.said == ["left undone, for the node stops: KillProcess one"]
+    assert node.said == ["skipping KillProcess for one: this node is stopping"]
     assert runner.due is None
     runner.turn()
     node.accepts_starts = True
@@ -246,11 +246,11 @@ def test_a_script_that_others_could_have_written_is_not_run(tmp_path: Path) -> N
     me = Account("me", os.geteuid(), os.getegid(), (), "/", "/bin/sh")
     script = tmp_path / "player"
     assert _why_not(str(script), me) == "No such file or directory"
-    assert _why_not(str(tmp_path), me) == "it is no file"
+    assert _why_not(str(tmp_path), me) == "it is not a regular file"
     script.touch(mode=0o755)
     assert _why_not(str(script), me) == ""
     script.chmod(0o757)
-    assert _why_not(str(script), me) == "others may write to it"
+    assert _why_not(str(script), me) == "it is writable by other users"
     if os.geteuid() == 0:
         script.chmod(0o755)
         os.chown(script, 65_533, 0)

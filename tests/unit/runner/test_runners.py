@@ -267,7 +267,7 @@ def test_a_fork_server_that_is_slow_but_at_work_is_not_stuck(tmp_path: Path) -> 
         hours.readable()
     assert ends == ["not started"] * 4
     assert not server.killed
-    with pytest.raises(ChildProcessError, match="no runner for j4"):
+    with pytest.raises(ChildProcessError, match="cannot start a runner for j4"):
         for _ in range(FORK_STRIKES + 1):
             hours.advance(FORK_PATIENCE_MS)
     assert server.killed

@@ -89,9 +89,9 @@ def test_garbage_is_named_and_left_alone(spool: Spool, garbage: bytes) -> None:
 
 
 def test_limits(spool: Spool) -> None:
-    with pytest.raises(SpoolError, match="bytes are more than"):
+    with pytest.raises(SpoolError, match="bytes exceed the limit"):
         spool.keep("big", bytes(MAX_RECORD_BYTES + 1))
-    with pytest.raises(SpoolError, match="bytes are more than"):
+    with pytest.raises(SpoolError, match="bytes exceed the limit"):
         spool.write_job(job("j", stdin=bytes(5_000_000)))
     with open(spool.directory / "j.result", "wb") as stream:
         stream.truncate(9_000_000)

@@ -236,7 +236,7 @@ def test_a_graph_that_waits_in_a_circle_ends_as_failed() -> None:
     bench = Bench()
     bench.start(graph((rsc(1, "start"), (2,)), (rsc(2, "start", "B"), (1,))))
     end = bench.end()
-    assert end is not None and end.outcome == "failed" and "will never come" in end.reason
+    assert end is not None and end.outcome == "failed" and "can never run" in end.reason
 
 
 def test_the_loss_of_the_crmd_drops_the_transition_and_its_timers() -> None:
@@ -262,7 +262,7 @@ def test_the_loss_of_the_crmd_drops_the_transition_and_its_timers() -> None:
         (graph(('<pseudo_event id="x" operation="start"/>', ())), "number"),
         (graph(('<pseudo_event operation="start"/>', ())), "no id"),
         (graph(('<pseudo_event id="1"/>', ())), "operation"),
-        (graph(("<shell id='1' operation='rm'/>", ())), "no action"),
+        (graph(("<shell id='1' operation='rm'/>", ())), "invalid action element"),
         ('<transition_graph cluster-delay="soon"/>', "duration"),
         (graph((pseudo(1), ())).replace('synapse id="0"', 'synapse id="a"'), "number"),
         ("<!DOCTYPE a [<!ENTITY b 'c'>]><transition_graph cluster-delay='&b;'/>", "duration"),

@@ -133,7 +133,7 @@ class SystemBus:
             self._reloads.on_stop_begun(talk)
 
         def give_up() -> None:
-            self._end(talk, BusFailure(f"no end while {talk.doing}", late=True))
+            self._end(talk, BusFailure(f"timed out while {talk.doing}", late=True))
 
         self._watcher.call_at(self._watcher.now() + timeout_ms, give_up)
         self._go_on(talk, None)
@@ -172,13 +172,13 @@ class SystemBus:
     def _do(self, talk: Talk, step: Step) -> None:
         match step:
             case Ask():
-                talk.doing = f"asking systemd to {step.method}"
+                talk.doing = f"calling systemd's {step.method}"
                 self._ask(talk, step)
             case WriteDropIn(unit, text):
                 try:
                     write_drop_in(self._drop_ins, unit, text)
                 except OSError as error:
-                    return self._end(talk, BusFailure(f"the drop-in of {unit} cannot be written: {error}"))
+                    return self._end(talk, BusFailure(f"cannot write the drop-in of {unit}: {error}"))
                 self._go_on(talk, None)
             case RemoveDropIn(unit):
                 try:
@@ -188,11 +188,11 @@ class SystemBus:
                     self._note("warning", f"{unit} is stopped, but its drop-in cannot be removed: {error}")
                 self._go_on(talk, None)
             case AwaitReload():
-                talk.doing = "waiting for systemd to Reload"
+                talk.doing = "waiting for systemd to reload"
                 self._reloads.request(talk, self._watcher.now())
                 self._schedule_reload()
             case AwaitJob(job, timeout_ms):
-                talk.doing = f"waiting for the end of systemd's job {job.rpartition('/')[2]}"
+                talk.doing = f"waiting for systemd's job {job.rpartition('/')[2]} to finish"
                 if job in self._removed:
                     return self._go_on(talk, self._removed.pop(job))
                 talk.awaited_job = job
@@ -304,14 +304,14 @@ class SystemBus:
 
     def _connect(self, talk: Talk) -> bool:
         if self._address is None:
-            self._end(talk, BusFailure("there is no system bus for this node", absent=True))
+            self._end(talk, BusFailure("this node has no system bus", absent=True))
             return False
         stream = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
         try:
             stream.connect(self._address)
         except OSError as error:
             stream.close()
-            self._end(talk, BusFailure(f"the system bus cannot be reached at {self._address}: {error}"))
+            self._end(talk, BusFailure(f"cannot connect to the system bus at {self._address}: {error}"))
             return False
         self._link = link = Link(stream, Authenticator())
         self._watcher.watch(stream.fileno(), lambda: self._readable(link))
@@ -330,9 +330,9 @@ class SystemBus:
                 del link.unsent[: link.socket.send(link.unsent)]
         except BlockingIOError:
             if len(link.unsent) > MAX_BUFFERED_BYTES:
-                return self._lose(link, f"the bus does not take {len(link.unsent)} bytes")
+                return self._lose(link, f"the system bus is not reading; {len(link.unsent)} bytes are queued")
         except OSError as error:
-            return self._lose(link, f"the bus hung up: {error}")
+            return self._lose(link, f"the system bus closed the connection: {error}")
         return self._watcher.watch_writable(link.socket.fileno(), (lambda: self._flush(link)) if link.unsent else None)
 
     def _readable(self, link: Link) -> None:
@@ -341,13 +341,13 @@ class SystemBus:
         except BlockingIOError:
             return None
         except OSError as error:
-            return self._lose(link, f"the bus hung up: {error}")
+            return self._lose(link, f"the system bus closed the connection: {error}")
         if not data:
-            return self._lose(link, "the bus hung up")
+            return self._lose(link, "the system bus closed the connection")
         try:
             messages = self._parse(link, data)
         except Exception as error:  # whatever a parser makes of arbitrary bytes
-            return self._lose(link, f"the bus said what is no D-Bus: {type(error).__name__} {error}"[:200])
+            return self._lose(link, f"invalid D-Bus message from the system bus: {type(error).__name__} {error}"[:200])
         for message in messages:
             if self._link is link:
                 self._heard(link, message)
@@ -378,7 +378,7 @@ class SystemBus:
 
         def named(message: Message) -> None:
             if message.header.message_type is MessageType.error:
-                return self._lose(link, f"the bus gives us no name: {_refusal(message)}")
+                return self._lose(link, f"the system bus rejected the connection: {_refusal(message)}")
             self._call(link, new_method_call(BUS, "GetNameOwner", "s", (DESTINATION,)), owned)
             manager = DBusAddress(MANAGER_PATH, bus_name=DESTINATION, interface=MANAGER)
             self._call(link, new_method_call(BUS, "AddMatch", "s", (JOB_REMOVED,)), self._complain)
@@ -390,7 +390,7 @@ class SystemBus:
 
     def _complain(self, message: Message) -> None:
         if message.header.message_type is MessageType.error:
-            self._note("warning", f"systemd does not tell when its jobs end, and is asked: {_refusal(message)}")
+            self._note("warning", f"cannot subscribe to systemd's job signals; polling instead: {_refusal(message)}")
 
     def _heard(self, link: Link, message: Message) -> None:
         fields = message.header.fields
@@ -415,7 +415,7 @@ class SystemBus:
                 if len(self._removed) > MAX_REMEMBERED_JOBS:
                     self._removed.popitem(last=False)
             case _:
-                self._note("warning", f"a JobRemoved that is none is ignored: {str(body)[:MAX_ERROR_TEXT_LENGTH]}")
+                self._note("warning", f"ignoring an invalid JobRemoved signal: {str(body)[:MAX_ERROR_TEXT_LENGTH]}")
         return None
 
     def _lose(self, link: Link, reason: str) -> None:

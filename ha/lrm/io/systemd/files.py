@@ -32,7 +32,7 @@ def bus_address(root: Root, environment: Mapping[str, str] = os.environ) -> str 
             return fields["path"]
         if kind == "unix" and fields.get("abstract"):
             return "\0" + fields["abstract"]
-    raise ValueError(f"{ADDRESS_VARIABLE}={address!r} names no unix socket by path or abstract")
+    raise ValueError(f"invalid {ADDRESS_VARIABLE}={address!r}: expected unix:path=... or unix:abstract=...")
 
 
 def write_drop_in(directory: Path, unit: str, text: str) -> None:
