@@ -329,10 +329,18 @@ def _erase(transaction: Transaction, write: Write, operand: etree._Element | Non
     reconcile(transaction, root, empty)
 
 
+def _fits(source: etree._Element, present: Version) -> bool:
+    """Return True if a patch's source is the present version. With ignore-status, num_updates does not count."""
+    made_for = version_of(source)
+    if source.get("ignore-status") == "true":
+        return (made_for.admin_epoch, made_for.epoch) == (present.admin_epoch, present.epoch)
+    return made_for == present
+
+
 def _patch(transaction: Transaction, write: Write, operand: etree._Element | None) -> None:
     operand = _required(write, operand)
     source = operand.find("version/source")
-    if source is not None and version_of(source) != transaction.before:
+    if source is not None and not _fits(source, transaction.before):
         present, made_for = transaction.before, version_of(source)
         raise Refusal(Rc.OLD, f"the patch was made for version {made_for}; the CIB has {present}")
     own = counters(transaction.before)

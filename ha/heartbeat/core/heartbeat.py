@@ -539,6 +539,7 @@ class Heartbeat:
                 kind="normal",
                 state=node.state,
                 links={link.name: link.up for link in node.links.values()},
+                long_silence=node.silence.longest_recent(self.context.now, self.context.times),
             )
             for node in self.peers.nodes.values()
         ]

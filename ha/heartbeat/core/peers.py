@@ -179,6 +179,7 @@ class Peers:
         link_name = context.transmitter.links.get(wire.medium, wire.medium)
         init_deadline = node.silence.deadline
         silent_ms = node.silence.heard(context.now, context.times, link_name)
+        node.silence.record(silent_ms, context.now, context.times, is_alive=node.alive)
         if node.state == "init":
             node.silence.deadline = init_deadline  # it must prove itself by then, however often it is heard
         elif node.alive and silent_ms > context.times.warntime_ms:
@@ -333,6 +334,7 @@ class Peers:
         node.sequence.restart()
         node.held.clear()
         node.forget_addresses()
+        node.silence.restarted = True
         for link in node.links.values():
             link.last_seq = 0
         same_boot = ours and boot_id == old_boot_id

@@ -81,8 +81,9 @@ class Alerts:
         """The guard's time is up: the runner is stuck."""
         if job not in self._running:
             return []  # the timer had run out when it was disarmed
-        text = f"alert {self._running[job].alert}: its runner is silent {GUARD_MARGIN_MS} ms after the timeout and is "
-        return [Note("error", text + "killed"), Execute(f"kill {job}", KillAgent(job=job))]
+        alert = self._running[job].alert
+        text = f"alert {alert}: killing its runner, which has not responded {GUARD_MARGIN_MS} ms after the timeout"
+        return [Note("error", text), Execute(f"kill {job}", KillAgent(job=job))]
 
 
 def _verdict(message: RunAlert, outcome: AgentResult) -> Note:

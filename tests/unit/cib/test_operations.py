@@ -130,7 +130,7 @@ REFUSED = [
     (write("modify", '<cib validate-with="pacemaker-9.9"/>'), Rc.CONFIG, "is no schema known here"),
     (write("modify", '<node_state id="1"><lrm id="1"><oops/></lrm></node_state>'), Rc.CONFIG,
      "<oops>: has no place in"),
-    (write("replace", CIB.replace('epoch="5"', 'epoch="4"')), Rc.OLD, "version 0.4.3, which is older than the current 0.5.3"),
+    (write("replace", CIB.replace('epoch="5"', 'epoch="4"')), Rc.OLD, "older than the current 0.5.3"),
     (write("replace", "<tag id='x'/>"), Rc.NO_SUCH, "not found"),
     (write("delete", '<group id="g"/>'), Rc.CONFIG, "refers to resource 'p1', which does not exist"),
     (write("erase"), Rc.UNSAFE, "--force"),

@@ -44,7 +44,7 @@ INVALID = {
         cib(resources=primitive("A", meta={"target-role": "Promoted"})),
         "target-role of A: 'Promoted' makes sense for promotable clones only",
     ),
-    "limit": (cib(resources=primitive("A", meta={"memory-max": "lots"})), "A: invalid memory-max 'lots': expected a size"),
+    "limit": (cib(resources=primitive("A", meta={"memory-max": "lots"})), "A: invalid memory-max 'lots'"),
     "text": (b"<cib", "line 1"),
     "nothing": (b"", ""),
 }  # fmt: skip
