@@ -6,7 +6,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Iterator
 
-from ha.cib.language.values import integer
+from ha.cib.language.values import integer, is_true
 from ha.pe.model.roles import Role
 
 TYPE_CHECKING = False
@@ -72,6 +72,11 @@ def is_there(node: Node) -> bool:
     """Of a node out of reach the engine may think as of one online: it may still run what it ran. To people it is
     offline."""
     return node.online and not node.out_of_reach
+
+
+def is_in_maintenance(node: Node) -> bool:
+    """Return the operator's setting. The scheduler also treats an unreachable node as if it were in maintenance."""
+    return is_true(node.attributes.get("maintenance")) if node.out_of_reach else node.maintenance
 
 
 def instances(resource: Resource) -> Iterator[Resource]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 
 from ha.cli.entry import is_text
+from ha.cli.ha.start import status_options
 
 SERVED = frozenset((
     "attrd_updater", "cibadmin", "crm_attribute", "crm_diff", "crm_error", "crm_failcount", "crm_master", "crm_mon",
@@ -37,7 +38,7 @@ def is_served(command: str, arguments: list[str], cib_file: str = "") -> bool:
     if not all(map(is_text, arguments)):  # the caller's locale may be able to decode them
         return False
     if command == "ha":
-        return arguments == ["status"]
+        return status_options(arguments) is not None
     if command != "crm_mon":
         return True
     return any(argument.startswith(ONCE) for argument in arguments) and not any(map(DAEMON.match, arguments))

@@ -11,7 +11,7 @@ from ha.toolsd.calls import SERVED
 
 SHARED_PACKAGES = ("ha.cli.render.monitor", "ha.client.source")
 MODULES = (
-    "ha.cli.render.findings", "ha.cli.render.help", "ha.cli.render.people", "ha.cli.render.xml_result",
+    "ha.cli.render.help", "ha.cli.render.people", "ha.cli.render.xml_result",
     "ha.pe.simulate.play", "ha.pe.simulate.summary",
     "ha.cib.io.glance", "ha.config.cib_findings", "ha.cli.compat.daemon_metadata", "ha.pe.explain.account",
     "ha.pe.explain.trial", "ha.client.fencing.history", "ha.cli.ha.status", "ha.ipc.dialect", "ha.pe.core.graph.causes",

@@ -24,5 +24,5 @@ def test_a_resource_whose_parameter_keeps_changing_is_named():
         (home,) = c.where("restless")
         for node in c.layout.nodes:
             assert f"restless keeps restarting on {home}: 3 times" in c.run(node, "ha", "status").stdout
-            (loop,) = json.loads(c.run(node, "ha", "status", "--json").stdout)["restarting"]
+            (loop,) = json.loads(c.run(node, "ha", "status", "--output-as", "json").stdout)["restarting"]
             assert (loop["resource"], loop["node"], loop["restarts"]) == ("restless", home, 3)

@@ -47,7 +47,6 @@ CALLS = (
     ("crm_resource --list", "Full List of Resources:"),
     ("crm_mon -1", "Cluster Summary:"),
     ("crm_simulate -L", "Current cluster status:"),
-    ("ha status", "DC n1, with quorum"),
 )
 """Calls with what their output begins with."""
 
@@ -85,3 +84,11 @@ def test_a_common_call_imports_nothing_dear(node: dict[str, str], call: str, ans
     imported = {line.rpartition("|")[2].strip() for line in done.stderr.split("\n") if line.startswith("import time:")}
     assert done.returncode == 0 and done.stdout.startswith(answer), done
     assert "ha.cli.entry" in imported and not imported & DEAR, imported & DEAR
+
+
+def test_the_status_needs_neither_click_nor_rich_nor_the_scheduler(node: dict[str, str]) -> None:
+    environment = {**os.environ, **node, "PYTHONPROFILEIMPORTTIME": "1", "HA_TOOLSD": "off"}
+    command = [BIN / "ha", "status", "--output-as", "json"]
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60, check=True)
+    imported = {line.rpartition("|")[2].strip() for line in done.stderr.split("\n") if line.startswith("import time:")}
+    assert "ha.client.status.reading" in imported and not imported & {"click", "rich", "ha.pe.core.engine"}

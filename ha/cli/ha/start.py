@@ -1,21 +1,37 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How `ha` begins. `ha status` is asked again and again, and click takes longer to load than it to answer: without
-options it does without. All else, and its help, is click's (`ha.cli.ha.root_group`)."""
+"""The entry point of `ha`.
+
+Monitoring calls `ha status` often, and toolsd serves it without click. Everything else goes to `ha.cli.ha.root_group`.
+"""
 
 from __future__ import annotations
 
 import sys
+from collections.abc import Sequence
+
+_FLAGS = {"--check": "check", "--full": "full", "--output-as=json": "as_json"}
+
+
+def status_options(arguments: Sequence[str]) -> dict[str, bool] | None:
+    """Return the options of an `ha status` that needs no option parser, or None for any other command line."""
+    words = "\0".join(arguments).replace("\0--output-as\0json", "\0--output-as=json").split("\0")
+    if words[0] != "status" or not all(word in _FLAGS for word in words[1:]):
+        return None
+    return {_FLAGS[word]: True for word in words[1:]}
 
 
 def main() -> int | None:
-    if sys.argv[1:] == ["status"]:
+    if (options := status_options(sys.argv[1:])) is not None:
         from ha.cli.ha.status import show
         from ha.root import Root, RootError
 
         try:
-            return show(Root.choose())
-        except RootError:
-            pass  # click's says it
+            return show(Root.choose(), **options)
+        except RootError as error:
+            from ha.client.exit_codes import Exit
+
+            print(f"ha: {error}", file=sys.stderr)
+            return Exit.USAGE
     from ha.cli.ha.root_group import main as by_click
 
     by_click()

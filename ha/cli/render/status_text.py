@@ -20,7 +20,7 @@ from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE, Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role, parse_role
-from ha.pe.view import is_there
+from ha.pe.view import is_in_maintenance, is_there
 
 _PENDING_STATES = {
     "start": "Starting", "stop": "Stopping", "migrate_to": "Migrating", "migrate_from": "Migrating",
@@ -168,11 +168,6 @@ def node_state(node: Node) -> str:
     if node.maintenance:
         return "maintenance" if node.online else "OFFLINE (maintenance)"
     return "online" if node.online else "OFFLINE"
-
-
-def is_in_maintenance(node: Node) -> bool:
-    """The scheduler treats an unreachable node as if it were in maintenance; only the operator's setting is shown."""
-    return is_true(node.attributes.get("maintenance")) if node.out_of_reach else node.maintenance
 
 
 def _is_remarkable(cluster: Cluster, node: Node) -> bool:

@@ -16,13 +16,16 @@ from pathlib import Path
 from msgspec import Struct
 
 from ha import __version__
-from ha.cli.ha.status import describe
 from ha.cli.render.monitor.sections import ALL, Sections
 from ha.cli.render.monitor.text_report import report
+from ha.cli.render.screen import Screen
+from ha.cli.render.status import status_lines
 from ha.cli.render.status_text import Style
 from ha.cli.report.masking import MASK, mask_cib, mask_text, masked_ha_cf, masked_keys, secrets_of, secrets_of_stanza
 from ha.client.check import examine
+from ha.client.errors import ClientError
 from ha.client.source.cib import SourceError, connect
+from ha.client.status.reading import live_status
 from ha.client.timeline.log_lines import own_logs
 from ha.directives import ConfigError, decoded_with_raw_bytes
 from ha.pe.io.saved_inputs import folder_of, newest_first
@@ -229,14 +232,14 @@ def _text(found: Evidence, path: Path, name: str, secrets: set[str]) -> None:
 def _told(found: Evidence, name: str, root: Root, tell: Callable[[Root], Iterator[str]], secrets: set[str]) -> None:
     try:
         lines = list(tell(root))
-    except (SourceError, CibError, RootError, OSError) as error:
+    except (ClientError, CibError, RootError, OSError) as error:
         found.remarks.append(f"{name}: {error}")
         return
     found.add(name, (mask_text("\n".join(lines), secrets) + "\n").encode())
 
 
 def _status(root: Root) -> Iterator[str]:
-    yield from describe(view_of(connect(root, "report", 500).read(), int(time.time())))
+    yield from status_lines(live_status(root, connect(root, "report", 500).read()), Screen(), full=True)
 
 
 def _crm_mon(root: Root) -> Iterator[str]:

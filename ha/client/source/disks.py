@@ -31,5 +31,5 @@ def disk_findings(root: Root) -> Iterator[tuple[str, str]]:
     for node, reason in sorted(vars(answer.failing).items()) if isinstance(answer, Storage) else ():
         yield (
             f"{node} cannot write the CIB to its disk: {reason}",
-            f"free the disk of {node}, or mount it writable: until then changes are safe on the other nodes only",
+            f"free disk space on {node}, or mount the disk writable; until then only the other nodes store changes",
         )

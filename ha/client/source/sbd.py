@@ -14,5 +14,5 @@ def sbd_node_findings(cluster: Cluster) -> Iterator[tuple[str, str]]:
         if node.online and node.lacks_sbd:
             yield (
                 f"no sbd daemon on {node.name} watches the fencing disk: no resources start there",
-                "ha fencing status shows how to start it",
+                "to see how to start it: ha fencing status",
             )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Why nodes that speak are not heard here: the CIB of a node that is alone cannot tell."""
+"""Why this node rejects other nodes' packets, which its CIB cannot show."""
 
 from __future__ import annotations
 
@@ -33,10 +33,10 @@ def stranger_findings(root: Root) -> Iterator[tuple[str, str]]:
     if answer.deleted:
         yield (
             "this node was deleted from the cluster",
-            "ha node add, given on one of its nodes, takes it back; else: systemctl disable --now heartbeat",
+            "to take it back, run `ha node add` on a member; otherwise: systemctl disable --now heartbeat",
         )
     if answer.unopened:
         yield (
-            f"packets come from {', '.join(answer.unopened)} that no key of this node opens",
-            f"if that is a missing node: the same {root.authkeys} on both; it is in force within two seconds",
+            f"packets from {', '.join(answer.unopened)} fail authentication",
+            f"check that {root.authkeys} is the same on all nodes; a change takes effect within two seconds",
         )

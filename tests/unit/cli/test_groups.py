@@ -5,12 +5,15 @@ from __future__ import annotations
 
 from ha.cli.render import groups
 from ha.cli.render.metrics.openmetrics import render
+from ha.cli.render.screen import Screen
+from ha.cli.render.status import status_lines
+from ha.client.status.haresources import status_of_pair
 from ha.haresources.msg import GetHolding, Holding
 from ha.machine import Client, Received, Reply
 from tests.unit.cli.openmetrics_checker import check
 from tests.unit.haresources.pair_world import PairWorld
 
-LOST = "beta is lost and may still run its resources: they are started nowhere else"
+LOST = "beta is lost and may still run its resources, so they are not recovered"
 
 
 def holding(world: PairWorld, name: str = "alpha") -> Holding:
@@ -30,11 +33,18 @@ def started(**options: bool) -> PairWorld:
 
 
 def test_all_is_well() -> None:
-    assert list(groups.describe(holding(started()))) == [
-        "two nodes without a CRM (haresources)",
+    status = status_of_pair(holding(started()), "pair")
+    assert status.passes_check
+    assert list(status_lines(status, Screen())) == [
+        "Cluster pair: 2 of 2 nodes online, without a CRM (haresources)",
         "",
-        "  alpha            this node  local       ip::1",
-        "  beta             active     local       ip::2",
+        "NODE   STATE   RESOURCES",
+        "alpha  online  1",
+        "beta   online  1",
+        "",
+        "RESOURCE  STATE    NODES",
+        "ip::1     started  alpha",
+        "ip::2     started  beta",
         "",
         "All is well.",
     ]
@@ -45,12 +55,14 @@ def test_what_is_wrong_comes_with_its_remedy() -> None:
     world.nodes["alpha"].broken.add(("ip::1", "stop"))
     world.standby("alpha")
     world.run(20_000)
-    assert [what for what, _ in groups.problems(holding(world))] == [
-        "nothing can fence beta: should it be lost, its resources wait for an operator", "ip::1 cannot be stopped",
+    assert [problem.text for problem in status_of_pair(holding(world), "pair").problems] == [
+        "no device can fence beta: if it is lost, its resources wait for an operator", "ip::1 cannot be stopped",
     ]  # fmt: skip
     world.cut_network(True)
     world.run(5_000)
-    assert dict(groups.problems(holding(world)))[LOST] == "make sure that it is off, then: hb_takeover --dead beta"
+    status = status_of_pair(holding(world), "pair")
+    assert (status.nodes[1].state, status.passes_check) == ("unclean", False)
+    assert status.problems[0].text == LOST and status.problems[0].remedy.endswith("then: hb_takeover --dead beta")
 
 
 def test_metrics() -> None:

@@ -5,7 +5,9 @@ from __future__ import annotations
 
 import pytest
 
-from ha.cli.ha import status
+from ha.cli.render.screen import Screen
+from ha.cli.render.status import status_lines
+from ha.client.status.from_cib import status_of
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import view_of
 from ha.stonith.msg import FenceEvent
@@ -46,19 +48,27 @@ def cluster_of(*, failure: str = "", **parts: str) -> Cluster:
     return view_of(CIB.format(**values).encode(), 1000)
 
 
+def problems(cluster, fences=None):
+    return [(problem.text, problem.remedy) for problem in status_of(cluster, fences).problems]
+
+
+def rows(cluster):
+    return [line.split() for line in status_lines(status_of(cluster), Screen())]
+
+
 def said(**parts: str) -> list[str]:
-    return [f"{what} | {remedy}" for what, remedy in status.problems(cluster_of(**parts))]
+    return [f"{what} | {remedy}" for what, remedy in problems(cluster_of(**parts))]
 
 
 @pytest.mark.parametrize(
     ("parts", "words"),
     [
         ({"dc": ""}, "there is no DC"),
-        ({"device": ""}, "no fence device: no resource is started | configure one"),
+        ({"device": ""}, "no fence device, so no resource is started | choose an agent"),
         ({"option": '<nvpair id="m" name="maintenance-mode" value="true"/>'}, "in maintenance mode"),
         (
             {"meta": '<meta_attributes id="w"><nvpair id="w-m" name="is-managed" value="false"/></meta_attributes>'},
-            "web is not managed: the cluster leaves it as it is | crm_resource -r web --meta -d is-managed",
+            "recover it | ha resource set web --meta is-managed=true",
         ),
         (
             {
@@ -66,15 +76,15 @@ def said(**parts: str) -> list[str]:
                 "</meta_attributes>",
                 "end": "</clone>",
             },
-            "webs is not managed: the cluster leaves it as it is | crm_resource -r webs --meta -d maintenance",
+            "recover it | ha resource set webs --meta maintenance=false",
         ),
         (
             {"n2": NODE.format("n2", "").replace("<node_state", '<node_state awaited="maintenance"')},
-            "n2 is out of reach and may still run what it ran (maintenance)",
+            "n2 is unreachable and may still run its resources (maintenance)",
         ),
         (
             {"constraint": '<rsc_location id="cli-ban-web-on-n1" rsc="web" node="n1" score="-INFINITY"/>'},
-            "web is kept away from n1 by hand (cli-ban-web-on-n1) | when that is over: crm_resource --clear",
+            "web is banned from n1 by hand (cli-ban-web-on-n1) | when that is no longer needed: ha resource clear web",
         ),
     ],
 )
@@ -91,7 +101,7 @@ def test_the_same_failure_on_several_nodes_is_one_line(reason: str, told: str) -
     failure = FAILED.format(rc=5, status=5, reason=reason)
     lines = [line for line in said(failure=failure) if "failed" in line]
     assert lines == [
-        f"monitor of web failed on n1, n2: {told} | mend the cause, then: crm_resource --cleanup --resource web"
+        f"monitor of web failed on n1, n2: {told} | fix the cause, then: ha resource cleanup web"
     ]
 
 
@@ -103,7 +113,7 @@ NOWHERE = '<rsc_location id="never" rsc="webs" score="-INFINITY"><rule id="r" sc
 @pytest.mark.parametrize(("begin", "end"), [GROUP, CLONE])
 def test_a_group_or_clone_that_runs_nowhere_is_not_well(begin: str, end: str) -> None:
     stopped = '<meta_attributes id="s"><nvpair id="s-r" name="target-role" value="Stopped"/></meta_attributes>'
-    line = "webs does not run anywhere | crm_resource --why --resource webs"
+    line = "web is not running | to see why: ha explain web"
     assert line in said(clone=begin, end=end, constraint=NOWHERE)
     assert line not in said(clone=begin + stopped, end=end)
 
@@ -112,7 +122,7 @@ def test_of_a_group_the_first_member_that_is_missing_is_named() -> None:
     first = '<primitive id="address" class="ocf" provider="heartbeat" type="Dummy"/>'
     runs = NODE.format("n1", RUNS.format(0).replace("web", "address"))
     lines = said(clone=GROUP[0] + first, end=GROUP[1], n1=runs)
-    assert "web does not run anywhere | crm_resource --why --resource web" in lines
+    assert "web is not running | to see why: ha explain web" in lines
 
 
 def test_what_leaves_services_alone_is_named_where_it_is_set() -> None:
@@ -122,18 +132,18 @@ def test_what_leaves_services_alone_is_named_where_it_is_set() -> None:
     values = {"dc": 'dc-uuid="n1"', "option": "", "device": DEVICE, "meta": "", "constraint": "", "clone": "",
               "end": "", "n1": runs, "n2": NODE.format("n2", "")}  # fmt: skip
     cib = CIB.format(**values)
-    found = dict(status.problems(view_of(cib.replace(node, node.replace("/>", ">") + wish).encode(), 1000)))
-    assert found["n1 is in maintenance: the cluster leaves what runs there as it is"].endswith(
-        "crm_attribute --node n1 --name maintenance --delete"
+    found = dict(problems(view_of(cib.replace(node, node.replace("/>", ">") + wish).encode(), 1000)))
+    assert found["n1 is in maintenance: the cluster does not manage the resources there"].endswith(
+        "ha node maintenance n1 --off"
     )
     assert not any("not managed" in what for what in found)
     defaults = (
         '<rsc_defaults><meta_attributes id="d"><nvpair id="d-m" name="is-managed" value="false"/></meta_attributes>'
         "</rsc_defaults></configuration>"
     )
-    found = dict(status.problems(view_of(cib.replace("</configuration>", defaults).encode(), 1000)))
+    found = dict(problems(view_of(cib.replace("</configuration>", defaults).encode(), 1000)))
     remedy = "crm_attribute --type rsc_defaults --name is-managed --delete"
-    assert found["all that rsc_defaults covers is not managed: the cluster leaves it as it is"] == remedy
+    assert found["resources are not managed, because is-managed is set in the resource defaults"] == remedy
 
 
 RUNS = (
@@ -146,7 +156,7 @@ RUNS = (
 
 def test_a_primitive_may_run_once_and_a_clone_on_each_node() -> None:
     both = {"n1": NODE.format("n1", RUNS.format(0)), "n2": NODE.format("n2", RUNS.format(0))}
-    assert "web runs on n1, n2 | the cluster stops the copies; see ha-log" in said(**both)
+    assert "web is active on several nodes: n1, n2 | to see what the cluster does: ha explain web" in said(**both)
     assert not [line for line in said(clone="<clone id='webs'>", end="</clone>", **both) if "web" in line]
 
 
@@ -155,14 +165,11 @@ def test_of_a_promotable_clone_it_is_told_who_is_promoted() -> None:
     assert any("no instance of dbs is promoted" in line for line in said(**clone, n1=NODE.format("n1", "")))
     promoted = {**clone, "n1": NODE.format("n1", RUNS.format(8))}
     assert not [line for line in said(**promoted) if "dbs" in line]
-    assert [line.split()[-2:] for line in status.describe(cluster_of(**promoted)) if "online" in line] == [
-        ["web", "(promoted)"], ["online", "web"],
-    ]  # fmt: skip
+    assert ["web", "dbs", "started", "n1", "(promoted),", "n2"] in rows(cluster_of(**promoted))
 
 
-def test_a_resource_that_failed_is_not_named_twice() -> None:
+def test_a_resource_that_failed_is_named_with_the_reason() -> None:
     lines = said(failure=FAILED.format(rc=1, status=4, reason="no such disk"))
-    assert not [line for line in lines if "web does not run anywhere" in line]
     assert [line for line in lines if "no such disk" in line]
 
 
@@ -172,7 +179,7 @@ def test_a_clones_failure_is_told_once_and_by_the_name_that_commands_take() -> N
         'value="INFINITY"/></instance_attributes></transient_attributes></node_state>'
     )
     failed = NODE.format("n1", FAILED.format(rc=1, status=4, reason="no disk")).replace("</node_state>", count)
-    lines = [line for line in said(clone="<clone id='webs'>", end="</clone>", n1=failed) if "--cleanup" in line]
+    lines = [line for line in said(clone="<clone id='webs'>", end="</clone>", n1=failed) if "cleanup" in line]
     assert len(lines) == 2 and not any("web:" in line for line in lines), lines
 
 
@@ -181,11 +188,9 @@ def test_a_node_out_of_reach_is_offline_and_keeps_what_it_may_still_run() -> Non
         FAILED.format(rc=0, status=0, reason="").replace("web_last_failure_0", "web_last_0").replace("monitor", "start")
     )
     gone = NODE.format("n2", last).replace("<node_state", '<node_state awaited="takeover-grace"')
-    lines = list(status.describe(cluster_of(n2=gone)))
-    assert [line.split() for line in lines if line.startswith(("  n1", "  n2"))] == [
-        ["n1", "online", "-"], ["n2", "OFFLINE", "pending-recovery", "web"],
-    ]  # fmt: skip
-    assert not any("not managed" in line for line in lines)
+    shown = rows(cluster_of(n2=gone))
+    assert ["n2", "offline,", "pending-recovery", "1"] in shown and ["web", "unknown", "n2"] in shown
+    assert not any("not managed" in line for line in said(n2=gone))
 
 
 @pytest.mark.parametrize("is_fenced", [True, False])
@@ -196,12 +201,12 @@ def test_a_node_that_waits_for_the_only_other_one_says_for_whom_and_the_way_out(
                      n1=NODE.format("n1", ""), n2=lost).replace('have-quorum="1"', 'have-quorum="0"')  # fmt: skip
     cib = cib if is_fenced else cib.replace('"stonith-enabled" value="true"', '"stonith-enabled" value="false"')
     cluster = view_of(cib.encode(), 1000)
-    assert any(line.split()[:2] == ["n2", "OFFLINE"] for line in status.describe(cluster))
-    found = [f"{what} | {remedy}" for what, remedy in status.problems(cluster)]
-    assert any("the one that is left takes nothing over" in line for line in found) is not is_fenced
+    assert status_of(cluster).nodes[1].lost
+    found = [f"{what} | {remedy}" for what, remedy in problems(cluster)]
+    assert any("the other takes nothing over" in line for line in found) is not is_fenced
     assert [line for line in found if "n2" in line] == [
-        "there is no quorum: this node waits for n2, or for the proof that it is off | start n2, or mend the network; "
-        "if it is off and cannot come back: ha membership go-on-without n2"
+        "there is no quorum: this node waits for n2, or for proof that it is powered off | start n2 or repair the "
+        "network; if it is off and cannot return: ha membership go-on-without n2"
     ]
 
 
@@ -210,20 +215,20 @@ def test_who_lost_the_other_node_in_maintenance_is_told_the_way_out() -> None:
     option = '<nvpair id="m" name="maintenance-mode" value="true"/>'
     cib = CIB.format(dc='dc-uuid="n1"', option=option, device=DEVICE, meta="", constraint="", clone="", end="",
                      n1=NODE.format("n1", ""), n2="").replace('have-quorum="1"', 'have-quorum="0"')  # fmt: skip
-    remedies = [remedy for what, remedy in status.problems(view_of(cib.encode(), 1000)) if "no quorum" in what]
-    assert [remedy.rpartition(": ")[2] for remedy in remedies] == ["stonith_admin --reboot n2"]
+    remedies = [remedy for what, remedy in problems(view_of(cib.encode(), 1000)) if "no quorum" in what]
+    assert [remedy.rpartition(": ")[2] for remedy in remedies] == ["ha fencing fence n2"]
 
 
 def test_who_lost_the_majority_is_told_the_way_out() -> None:
     n3 = '<node id="n3" uname="n3" type="member"/></nodes>'
     cib = CIB.format(dc='dc-uuid="n1"', option="", device=DEVICE, meta="", constraint="", clone="", end="",
                      n1=NODE.format("n1", ""), n2="").replace("</nodes>", n3)  # fmt: skip
-    remedies = [remedy for what, remedy in status.problems(view_of(cib.encode(), 1000))]
+    remedies = [remedy for what, remedy in problems(view_of(cib.encode(), 1000))]
     assert not any("go-on-without" in remedy for remedy in remedies)
     cib = cib.replace('have-quorum="1"', 'have-quorum="0"')
-    remedies = [remedy for what, remedy in status.problems(view_of(cib.encode(), 1000)) if "no quorum" in what]
+    remedies = [remedy for what, remedy in problems(view_of(cib.encode(), 1000)) if "no quorum" in what]
     assert len(remedies) == 1
-    assert remedies[0].endswith("if those that are away are off for good: ha membership go-on-without n2 n3")
+    assert remedies[0].endswith("if they are permanently off: ha membership go-on-without n2 n3")
 
 
 def test_an_offline_node_is_named_with_its_last_fence() -> None:
@@ -232,14 +237,14 @@ def test_an_offline_node_is_named_with_its_last_fence() -> None:
         target="n2", action="reboot", client="crmd", origin="n1", device="fence", executor="n1", state="success",
         at_s=1000, cause="web failed there",
     )  # fmt: skip
-    lines = [what for what, _ in status.problems(cluster_of(n2=gone), {"n2": fence}) if "n2" in what]
+    lines = [what for what, _ in problems(cluster_of(n2=gone), {"n2": fence}) if "n2" in what]
     assert len(lines) == 1
     assert lines[0].startswith("n2 is offline; last fenced at 1970-01-01")
     assert lines[0].endswith(", because web failed there")
 
     stopped = gone.replace("<node_state", '<node_state crm-debug-origin="left"')
-    lines = [what for what, _ in status.problems(cluster_of(n2=stopped), {"n2": fence}) if "n2" in what]
-    assert lines == ["n2 is offline: it was stopped in good order"], "it was fenced long before"
+    lines = [what for what, _ in problems(cluster_of(n2=stopped), {"n2": fence}) if "n2" in what]
+    assert lines == ["n2 is offline: it was shut down cleanly"], "it was fenced long before"
 
 
 @pytest.mark.parametrize("is_set", [False, True])
@@ -248,7 +253,7 @@ def test_a_node_pending_recovery_is_in_maintenance_only_if_that_is_set(is_set: b
     transient = f'<transient_attributes id="n2"><instance_attributes id="t">{pair}</instance_attributes>'
     lost = NODE.format("n2", "").replace("<node_state", '<node_state awaited="takeover-grace"')
     cluster = cluster_of(n2=lost.replace("</lrm>", f"</lrm>{transient}</transient_attributes>"))
-    assert status.node_state(cluster.nodes[1]) == f"OFFLINE {'maintenance ' * is_set}pending-recovery"
+    assert status_of(cluster).nodes[1].flags == ("maintenance",) * is_set + ("pending-recovery",)
 
 
 def test_one_of_two_nodes_that_ignores_quorum_is_not_said_to_wait() -> None:
@@ -256,6 +261,6 @@ def test_one_of_two_nodes_that_ignores_quorum_is_not_said_to_wait() -> None:
         dc='dc-uuid="n1"', option='<nvpair id="q" name="no-quorum-policy" value="ignore"/>', device=DEVICE, meta="",
         constraint="", clone="", end="", n1=NODE.format("n1", ""), n2="",
     )  # fmt: skip
-    problems = [problem for problem, _ in status.problems(view_of(text.encode(), 1000))]
-    assert problems[0] == "this partition has no quorum and runs resources anyway (no-quorum-policy is ignore)"
-    assert not [problem for problem in problems if "waits for" in problem]
+    texts = [problem for problem, _ in problems(view_of(text.encode(), 1000))]
+    assert texts[0].startswith("this partition has no quorum and runs resources anyway (no-quorum-policy is ignore)")
+    assert not [problem for problem in texts if "waits for" in problem]

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from ha.cli.ha.status import restart_findings
+from ha.client.status.local import restart_problems
 from ha.crm.core.restarts import Restarts
 from ha.lrm.msg import OperationResult, Resource
 
@@ -59,7 +59,7 @@ def test_moves_between_nodes_count_only_after_failures(failing):
         report(restarts, at_ms, "start", node=node)
         report(restarts, at_ms + 119_000, "monitor", rc=7 if failing else 0, node=node)
         report(restarts, at_ms + 119_500, "stop", node=node)
-    problems = [problem for problem, _ in restart_findings(restarts.loops(960_000))]
+    problems = [problem.text for problem in restart_problems(restarts.loops(960_000))]
     assert problems == ["web keeps restarting on n1, n2: 6 times in 721 s, last after a failed monitor"] * failing
 
 

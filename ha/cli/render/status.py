@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The text of `ha status`."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+
+from ha.cli.render.screen import Screen
+from ha.cli.render.terminal import Part, Style, Styled
+from ha.client.status.model import NodeStatus, Problem, ResourceStatus, Status
+
+MAX_RESOURCES = 40
+"""With more resources, those that run as they should are only counted, and at most this many others are listed."""
+MAX_PROBLEMS = 15
+MAX_NAMED_NODES = 8
+"""A resource that runs on every one of more nodes than this is shown with their number."""
+
+
+def status_lines(status: Status, screen: Screen, *, full: bool = False) -> Iterator[str]:
+    """Yield the lines of the status. Unless `full`, long lists are shortened."""
+    yield from screen.text(*_summary(status))
+    yield ""
+    yield from screen.table(("NODE", "STATE", "RESOURCES"), [_node_row(node) for node in status.nodes])
+    yield ""
+    yield from _resources(status, screen, full)
+    yield ""
+    yield from _problems(status.problems, screen, full)
+    if status.waiting:
+        yield ""
+        yield from screen.text(Styled("The DC is waiting:", "bold"))
+        for wait in status.waiting:
+            yield from screen.text("-", wait, indent=2)
+
+
+def _summary(status: Status) -> Iterator[Part]:
+    online = sum(node.state in ("online", "standby", "maintenance") for node in status.nodes)
+    yield Styled(f"Cluster {status.cluster}:" if status.cluster else "Cluster:", "bold")
+    yield f"{online} of {len(status.nodes)} {'node' if len(status.nodes) == 1 else 'nodes'} online,"
+    if status.mode == "haresources":
+        yield "without a CRM (haresources)"
+        return
+    yield "with quorum," if status.quorum else Styled("WITHOUT quorum,", "bad")
+    yield f"DC {status.dc}" if status.dc else Styled("no DC", "bad")
+
+
+def _node_row(node: NodeStatus) -> Sequence[Part]:
+    style: Style = "bad" if node.lost else "good" if node.state == "online" and not node.flags else "warning"
+    return node.name, Styled(", ".join((node.state, *node.flags)), style), str(len(node.resources))
+
+
+def _resources(status: Status, screen: Screen, full: bool) -> Iterator[str]:
+    if not status.resources:
+        yield from screen.text("No resources are configured.")
+        return
+    shown = status.resources
+    if not full and len(shown) > MAX_RESOURCES:
+        remarkable = (resource for resource in shown if _state(resource).style != "good")
+        shown = tuple(sorted(remarkable, key=lambda resource: not resource.is_missing))[:MAX_RESOURCES]
+    rows = [(each.id, each.parent or "", _state(each), _places(each, len(status.nodes))) for each in shown]
+    if any(each.parent for each in shown):
+        yield from screen.table(("RESOURCE", "PART OF", "STATE", "NODES"), rows)
+    elif rows:
+        yield from screen.table(("RESOURCE", "STATE", "NODES"), [(row[0], *row[2:]) for row in rows])
+    if len(shown) < len(status.resources):
+        started = sum(each.state == "started" and not each.is_missing for each in status.resources)
+        yield from screen.text(
+            f"{started} of {len(status.resources)} resources are started. To list them all: ha status --full"
+        )
+
+
+def _state(resource: ResourceStatus) -> Styled:
+    text: str = resource.state
+    if resource.is_missing and resource.running:
+        text += f" ({resource.running} of {resource.wanted})"
+    elif not resource.wanted and resource.state == "stopped":
+        text += " (disabled)"
+    if not resource.managed:
+        text += ", unmanaged"
+    if resource.is_missing or resource.state == "blocked":
+        return Styled(text, "bad")
+    return Styled(text, "good" if text == "started" else "dim" if not resource.wanted else "warning")
+
+
+def _places(resource: ResourceStatus, node_count: int) -> str:
+    if len(resource.nodes) == node_count > MAX_NAMED_NODES:
+        return ", ".join((f"all {node_count} nodes", *(f"{name} (promoted)" for name in resource.promoted)))
+    return ", ".join(f"{name} (promoted)" if name in resource.promoted else name for name in resource.nodes) or "-"
+
+
+def _problems(problems: Sequence[Problem], screen: Screen, full: bool) -> Iterator[str]:
+    if not problems:
+        yield from screen.text(Styled("All is well.", "good"))
+        return
+    yield from screen.text(Styled("Problems:", "bold"))
+    shown = problems if full else problems[:MAX_PROBLEMS]
+    for problem in shown:
+        label = Styled(f"{problem.severity}:", "bad" if problem.severity == "error" else "warning")
+        age = "" if problem.checked_at_s is None else f"(checked {_age(int(time.time()) - problem.checked_at_s)} ago)"
+        yield from screen.text(label, problem.text, Styled(age, "dim"), indent=2)
+        yield from screen.text("->", problem.remedy, indent=4, hang=3)
+    if len(shown) < len(problems):
+        yield from screen.text(f"and {len(problems) - len(shown)} more. To list them all: ha status --full", indent=2)
+
+
+def _age(seconds: int) -> str:
+    for unit, length in (("days", 86_400), ("h", 3_600), ("min", 60)):
+        if seconds >= 2 * length:
+            return f"{seconds // length} {unit}"
+    return f"{max(seconds, 0)} s"

@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Problems of the cluster as a whole: DC, quorum, fencing, maintenance."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ha.client.fencing.arming import disarmed_for_s
+from ha.client.status.model import Problem, error, warning
+from ha.config.cib_findings import fences
+from ha.pe.model.cluster import Cluster
+from ha.pe.view import is_there
+
+NO_FENCE_DEVICE = "no fence device"
+ADD_FENCE_DEVICE = "ha fencing add NAME AGENT KEY=VALUE..."
+
+
+def cluster_problems(cluster: Cluster) -> Iterator[Problem]:
+    """Yield the problems that concern every resource."""
+    if cluster.dc is None:
+        yield error(
+            "there is no DC, so no resource is started or stopped",
+            "an election takes a few seconds; if it takes longer, see: ha membership",
+        )
+    if not cluster.quorate:
+        yield _no_quorum(cluster)
+    yield from _fencing_problems(cluster)
+    if cluster.in_maintenance:
+        yield warning(
+            "the cluster is in maintenance mode: it does not start, stop or monitor resources",
+            "when the work is done: ha option unset maintenance-mode",
+        )
+    if cluster.stop_all:
+        yield warning("stop-all-resources is set, so no resource runs", "ha option unset stop-all-resources")
+
+
+def awaited_peer(cluster: Cluster) -> str:
+    """Return the missing node of a two-node cluster that has no quorum without it, or ""."""
+    missing = _missing_members(cluster)
+    needs_quorum = not cluster.quorate and cluster.no_quorum_policy != "ignore"
+    return missing[0] if needs_quorum and _member_count(cluster) == 2 and len(missing) == 1 else ""
+
+
+def _member_count(cluster: Cluster) -> int:
+    return sum(not node.is_remote_kind for node in cluster.nodes)
+
+
+def _missing_members(cluster: Cluster) -> list[str]:
+    return [node.name for node in cluster.nodes if not node.is_remote_kind and not is_there(node)]
+
+
+def _no_quorum(cluster: Cluster) -> Problem:
+    if peer := awaited_peer(cluster):
+        if cluster.in_maintenance and cluster.fencing_enabled:
+            return error(
+                f"there is no quorum: {peer} is not fenced in maintenance mode, which cannot be ended without quorum",
+                f"start {peer} or repair the network; or fence it: ha fencing fence {peer}",
+            )
+        return error(
+            f"there is no quorum: this node waits for {peer}, or for proof that it is powered off",
+            f"start {peer} or repair the network; if it is off and cannot return: ha membership go-on-without {peer}",
+        )
+    missing = " ".join(_missing_members(cluster))
+    last_resort = f"; if they are permanently off: ha membership go-on-without {missing}" if missing else ""
+    remedy = f"start the missing nodes or repair the network{last_resort}"
+    if cluster.no_quorum_policy == "ignore":
+        return warning(
+            "this partition has no quorum and runs resources anyway (no-quorum-policy is ignore); "
+            "if only the network has failed, the other nodes may be running them too",
+            remedy,
+        )
+    return error(f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy})", remedy)
+
+
+def _fencing_problems(cluster: Cluster) -> Iterator[Problem]:
+    if not cluster.fencing_enabled:
+        if _member_count(cluster) == 2 and cluster.no_quorum_policy != "ignore":
+            consequence = "if one of the two nodes is lost, the other takes nothing over without a tie_breaker"
+        else:
+            consequence = "a lost node's resources are recovered without proof that it is off"
+        yield warning(
+            f"fencing is disabled: {consequence}", f"{ADD_FENCE_DEVICE}, then: ha option set stonith-enabled=true"
+        )
+    elif not fences(cluster):
+        yield error(
+            f"fencing is enabled and there is {NO_FENCE_DEVICE}, so no resource is started",
+            f"choose an agent from `ha agent list`, then: {ADD_FENCE_DEVICE}",
+        )
+    if left_s := disarmed_for_s(cluster.options, cluster.now):
+        yield warning(
+            f"FENCING IS DISARMED for another {left_s} s: the resources of a lost node are not recovered",
+            "ha fencing arm",
+        )

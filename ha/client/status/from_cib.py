@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The status as far as the CIB shows it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ha.client.status.cluster import awaited_peer, cluster_problems
+from ha.client.status.model import Status
+from ha.client.status.nodes import node_problems, node_statuses
+from ha.client.status.resources import resource_problems, resource_statuses
+from ha.pe.model.cluster import Cluster
+from ha.stonith.msg import FenceEvent
+
+
+def status_of(cluster: Cluster, fences: Mapping[str, FenceEvent] | None = None) -> Status:
+    """Return the status of a cluster that `ha.pe.view.view_of` has read.
+
+    `fences` has the last confirmed fencing of each offline node. Causes are listed before their consequences.
+    """
+    nodes, resources = node_statuses(cluster), resource_statuses(cluster)
+    problems = (
+        *cluster_problems(cluster),
+        *node_problems(cluster, fences or {}, skip=awaited_peer(cluster)),
+        *resource_problems(cluster, resources),
+    )
+    return Status(
+        cluster=cluster.options.get("cluster-name", ""),
+        quorum=cluster.quorate,
+        dc=cluster.dc.name if cluster.dc else None,
+        nodes=nodes,
+        resources=resources,
+        problems=tuple(dict.fromkeys(problems)),
+    )

@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""How many instances of a clone should run.
+
+A clone is configured with one instance for each node, but not every node is meant to run one. An instance is wanted
+on each reachable node that is not in standby and that the configuration does not exclude. A node that is excluded only
+by a failure, or by a rule on a measured attribute such as connectivity, still counts: its instance is missing.
+"""
+
+from __future__ import annotations
+
+from ha.cib.language.scores import INFINITY, add
+from ha.pe.core.constraints.section import read_constraints
+from ha.pe.core.kinds.clone import Clone
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.node import Node
+from ha.pe.model.resource import Resource
+from ha.pe.model.roles import Role
+from ha.pe.view import is_there, primitives
+
+
+class WantedInstances:
+    """Counts the wanted instances of a cluster's clones. Constraints are read only if an instance is missing."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._usable = [
+            node
+            for node in cluster.nodes
+            if is_there(node) and not (node.standby or node.shutdown or node.unclean or node.is_bundle_node)
+        ]
+        self._measured: set[str] | None = None
+
+    def count(self, clone: Clone, running: int) -> int:
+        """Return how many instances should run. A clone that can run nowhere still wants one."""
+        most = min(clone.clone_max, max(1, len(self._usable) * clone.clone_node_max))
+        if running >= most:
+            return most
+        return min(most, max(1, len(self._permitted(clone)) * clone.clone_node_max))
+
+    def _permitted(self, clone: Clone) -> list[Node]:
+        if self._measured is None:
+            read_constraints(self._cluster)
+            self._measured = _measured_locations(self._cluster)
+        scores = dict.fromkeys(self._usable, 0) if self._cluster.symmetric else {}
+        inner = clone.children[0]
+        for resource in dict.fromkeys((clone, inner, *primitives([inner]))):
+            for location in resource.locations:
+                for place in location.candidates if location.role is not Role.PROMOTED else ():
+                    is_measured = location.id in self._measured and place.score < 0
+                    scores[place.node] = add(scores.get(place.node, 0), 0 if is_measured else place.score)
+        return [node for node in self._usable if scores.get(node, -1) >= 0 and _colocations_permit(clone, node)]
+
+
+def _measured_locations(cluster: Cluster) -> set[str]:
+    """Return the ids of location constraints and their rules that test an attribute which is not configured."""
+    root = cluster.document.root
+    configured = {pair.get("name") for pair in root.iterfind("configuration/nodes/node/instance_attributes/nvpair")}
+    found: set[str] = set()
+    for location in root.iterfind("configuration/constraints/rsc_location"):
+        names = {expression.get("attribute", "") for expression in location.iter("expression")}
+        if any(not name.startswith("#") for name in names - configured):
+            found.update(element.get("id", "") for element in (location, *location.iter("rule")))
+    return found
+
+
+def _colocations_permit(clone: Resource, node: Node) -> bool:
+    for colocation in clone.this_with:
+        if abs(colocation.score) < INFINITY or colocation.dependent_role is Role.PROMOTED:
+            continue
+        attribute = colocation.node_attribute
+        places = {
+            host.attributes.get(attribute)
+            for part in primitives([colocation.primary])
+            if colocation.primary_role is not Role.PROMOTED or part.orig_role is Role.PROMOTED
+            for host in part.active
+        }
+        if (node.attributes.get(attribute) in places) != (colocation.score > 0):
+            return False
+    return True

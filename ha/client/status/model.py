@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The records of a cluster's status. Their fields are the JSON of `ha status --output-as json`."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+Severity = Literal["error", "warning"]
+NodeState = Literal["online", "standby", "maintenance", "pending", "offline", "unclean"]
+ResourceState = Literal["started", "starting", "stopping", "stopped", "failed", "blocked", "unknown"]
+
+
+class Problem(Struct, frozen=True, omit_defaults=True):
+    """Something that needs the operator's attention."""
+
+    severity: Severity
+    text: str
+    remedy: str
+    checked_at_s: int | None = None
+    """For the kept result of a slow check: when it was made, in seconds since the epoch."""
+
+
+def error(text: str, remedy: str) -> Problem:
+    """Return a problem that stops or endangers a service."""
+    return Problem("error", text, remedy)
+
+
+def warning(text: str, remedy: str) -> Problem:
+    """Return a problem with which the services still run as the operator asked."""
+    return Problem("warning", text, remedy)
+
+
+class NodeStatus(Struct, frozen=True):
+    """One node."""
+
+    name: str
+    state: NodeState
+    flags: tuple[str, ...] = ()
+    """What holds besides the state: standby, maintenance, shutdown, pending-recovery."""
+    lost: bool = False
+    """The node is missing and was not shut down cleanly."""
+    resources: tuple[str, ...] = ()
+    """The primitives that are active there."""
+
+
+class ResourceStatus(Struct, frozen=True):
+    """One primitive, by its configured name, with all its instances."""
+
+    id: str
+    state: ResourceState
+    """`unknown`: it was last seen only on nodes that are now unreachable."""
+    nodes: tuple[str, ...]
+    """Where it is active."""
+    promoted: tuple[str, ...] = ()
+    """Where it is promoted."""
+    agent: str = ""
+    parent: str | None = None
+    """The outermost group, clone or bundle that contains it."""
+    running: int = 0
+    """How many instances run on reachable nodes."""
+    wanted: int = 1
+    """How many instances should run. 0 for a resource that the operator has stopped."""
+    managed: bool = True
+
+    @property
+    def is_missing(self) -> bool:
+        """True if fewer instances run than should."""
+        return self.running < self.wanted
+
+
+class Restarting(Struct, frozen=True):
+    """A resource that keeps restarting on one node."""
+
+    resource: str
+    node: str
+    restarts: int
+    within_ms: int
+    failed_operation: str | None
+
+
+class Status(Struct, frozen=True):
+    """A cluster as one node sees it."""
+
+    cluster: str
+    quorum: bool
+    """Always true in haresources mode, which needs no quorum."""
+    dc: str | None
+    nodes: tuple[NodeStatus, ...]
+    resources: tuple[ResourceStatus, ...]
+    problems: tuple[Problem, ...]
+    """Errors first."""
+    mode: Literal["crm", "haresources"] = "crm"
+    restarting: tuple[Restarting, ...] = ()
+    waiting: tuple[str, ...] = ()
+    """What keeps the DC from being idle."""
+
+    @property
+    def passes_check(self) -> bool:
+        """False if a node is lost, a wanted resource is not running, or a problem is an error."""
+        return not (
+            any(node.lost for node in self.nodes)
+            or any(resource.is_missing for resource in self.resources)
+            or any(problem.severity == "error" for problem in self.problems)
+        )

@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The state and the problems of each node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from ha.cib.language.node_names import node_key
+from ha.client.fencing import history
+from ha.client.source.sbd import sbd_node_findings
+from ha.client.status.model import NodeState, NodeStatus, Problem, error, warning
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.node import Node
+from ha.pe.view import disabled, is_in_maintenance, is_there
+from ha.stonith.msg import FenceEvent
+
+START = "ha cluster start"
+
+
+def node_statuses(cluster: Cluster) -> tuple[NodeStatus, ...]:
+    """Return every node except the containers of bundles."""
+    left = _cleanly_left(cluster)
+    return tuple(_status(node, left) for node in cluster.nodes if not node.is_bundle_node)
+
+
+def _status(node: Node, left: set[str]) -> NodeStatus:
+    state = _state(node)
+    flags = {
+        "standby": node.standby,
+        "maintenance": is_in_maintenance(node),
+        "shutdown": node.shutdown and is_there(node),
+        "pending-recovery": node.out_of_reach,
+    }
+    return NodeStatus(
+        name=node.name,
+        state=state,
+        flags=tuple(flag for flag, is_set in flags.items() if is_set and flag != state),
+        lost=state == "unclean" or (state == "offline" and not _was_shut_down(node, left)),
+        resources=tuple(dict.fromkeys(resource.xml_id for resource in node.running)),
+    )
+
+
+def _state(node: Node) -> NodeState:
+    if node.unclean:
+        return "unclean"
+    if node.pending:
+        return "pending"
+    if not is_there(node):
+        return "offline"
+    return "maintenance" if node.maintenance else "standby" if node.standby else "online"
+
+
+def _cleanly_left(cluster: Cluster) -> set[str]:
+    states = cluster.document.root.iterfind("status/node_state")
+    return {node_key(state.get("uname") or "") for state in states if state.get("crm-debug-origin") == "left"}
+
+
+def _was_shut_down(node: Node, left: set[str]) -> bool:
+    if node.remote is not None:
+        return disabled(node.remote.launcher or node.remote)
+    return node_key(node.name) in left and not node.out_of_reach
+
+
+def node_problems(cluster: Cluster, fences: Mapping[str, FenceEvent], *, skip: str) -> Iterator[Problem]:
+    """Yield the problems of all nodes except `skip`, whose absence is reported as the cause of lost quorum."""
+    yield from _pending_recoveries(cluster)
+    left = _cleanly_left(cluster)
+    for node in cluster.nodes:
+        if node.name != skip and not node.is_bundle_node:
+            yield from _problems(node, fences.get(node_key(node.name)), left)
+    yield from (error(*found) for found in sbd_node_findings(cluster))
+
+
+def _pending_recoveries(cluster: Cluster) -> Iterator[Problem]:
+    for state in cluster.document.root.iterfind("status/node_state"):
+        name, reason = state.get("uname"), state.get("awaited")
+        if reason == "takeover-grace":
+            if cluster.quorate or cluster.no_quorum_policy == "ignore":  # otherwise nothing is recovered here
+                yield error(
+                    f"{name} is lost: its resources are recovered when takeover-grace has passed",
+                    f"wait; or make sure that it is powered off, then: ha fencing confirm {name}",
+                )
+        elif reason:
+            yield error(
+                f"{name} is unreachable and may still run its resources ({reason}), so they are not recovered",
+                f"bring it back; or make sure that it is powered off, then: ha fencing confirm {name}",
+            )
+
+
+def _problems(node: Node, fence: FenceEvent | None, left: set[str]) -> Iterator[Problem]:
+    name = node.name
+    if node.unclean:
+        yield error(
+            f"{name} is unclean: it may still run resources and has to be fenced",
+            f"wait for the fencing; if it fails, make sure that the node is off, then: ha fencing confirm {name}",
+        )
+    elif node.pending:
+        yield warning(f"{name} is joining the cluster", "wait; if it takes long, run on that node: ha status")
+    elif not node.online:
+        yield _offline(node, fence, left)
+    elif node.fail_standby:
+        yield warning(
+            f"{name} is in standby because an operation failed there",
+            f"fix the cause, then: ha resource cleanup --node {name}",
+        )
+    elif node.standby:
+        yield warning(f"{name} is in standby and runs no resources", f"ha node online {name}")
+    elif node.maintenance and is_there(node):
+        yield warning(
+            f"{name} is in maintenance: the cluster does not manage the resources there",
+            f"when the work is done: ha node maintenance {name} --off",
+        )
+
+
+def _offline(node: Node, fence: FenceEvent | None, left: set[str]) -> Problem:
+    name, is_clean = node.name, _was_shut_down(node, left)
+    if node.remote is not None:
+        remedy = f"ha explain {(node.remote.launcher or node.remote).id}"
+        return Problem("warning" if is_clean else "error", f"{name} is offline: its connection is not running", remedy)
+    if is_clean:
+        return warning(f"{name} is offline: it was shut down cleanly", f"on {name}: {START}")
+    fenced = ""
+    if fence is not None:
+        cause = f", because {fence.cause}" if fence.cause else f" for {fence.client}"
+        fenced = f"; last fenced at {history.moment(fence.at_s)}{cause}"
+    return error(f"{name} is offline{fenced}", f"find the cause with `ha timeline`, then on {name}: {START}")

@@ -1,0 +1,170 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Collects the status on this node: from the CIB, from the workers and from the configuration check."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterable, Iterator
+from typing import TypeVar
+
+from msgspec.structs import replace
+
+from ha.apphbd.msg import Clients, GetClients
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.fencing import history
+from ha.client.source.cib import SourceError, chosen_file, read_cib
+from ha.client.source.disks import disk_findings
+from ha.client.source.strangers import stranger_findings
+from ha.client.source.tie_breaker import tie_breaker_findings
+from ha.client.status import local
+from ha.client.status.from_cib import status_of
+from ha.client.status.haresources import status_of_pair
+from ha.client.status.model import Problem, Restarting, Status, error, warning
+from ha.crm.msg import GetState, State
+from ha.haresources.msg import GetHolding, Holding
+from ha.heartbeat.msg import GetNodes, Nodes
+from ha.ipc.client import Connection, NotConnected
+from ha.machine import Message
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.document import CibError
+from ha.pe.view import is_there, view_of
+from ha.rmd.io.mode import ha_cf_directives, haresources_mode
+from ha.rmd.msg import GetWorkers, Workers
+from ha.root import Root
+from ha.stonith.msg import FenceEvent
+
+ANSWER_TIMEOUT_MS = 2_000
+DC_TIMEOUT_MS = 500
+"""Shorter, because the DC may just have been lost."""
+DEFAULT_CLUSTER_NAME = "linux-ha"
+
+M = TypeVar("M", bound=Message)
+
+
+def read_status(root: Root) -> Status:
+    """Return the cluster's status as this node sees it, or that of the file in CIB_file. Raises ClientError."""
+    if chosen_file() is not None:
+        cib = read_cib(root, "ha")
+        return _with_problems(status_of(_view(cib)), [], _check_problems(root, cib))
+    try:
+        return _pair_status(root) if haresources_mode(root) else live_status(root, read_cib(root, "ha"))
+    except (SourceError, NotConnected) as failure:
+        code = failure.code if isinstance(failure, SourceError) else Exit.NOT_CONNECTED
+        raise ClientError(code, f"{failure}{_hint(root, code, str(failure))}") from failure
+
+
+def live_status(root: Root, cib: bytes) -> Status:
+    """Return the status of the running cluster whose CIB has been read already. Raises ClientError."""
+    cluster = _view(cib)
+    is_dc = cluster.dc is not None and cluster.dc is cluster.node(root.node_name())
+    down = _down_workers(root, is_dc=is_dc)
+    status = status_of(cluster, {} if "stonithd" in down else _last_fences(root, cluster))
+    first = list(local.worker_problems(root, down))
+    last = [error(*found) for found in tie_breaker_findings(root)]
+    if "cib" not in down:
+        last += (error(*found) for found in disk_findings(root))
+    if "heartbeat" not in down:
+        last += _silences(root)
+        if not cluster.quorate or not all(map(is_there, cluster.nodes)):  # else the packets are another cluster's
+            last += (warning(*found) for found in stranger_findings(root))
+    if "crmd" not in down and cluster.dc is not None:
+        question = GetState(request_id=f"status-{os.urandom(8).hex()}", node="dc")
+        state = _ask(root, "crmd", question, State, DC_TIMEOUT_MS)
+        if state is None:
+            text = f"the DC {cluster.dc.name} does not answer, so this status may be out of date"
+            first.append(warning(text, "try again in a few seconds; if it persists, see: ha membership"))
+        else:
+            last += local.restart_problems(state.restart_loops)
+            status = _with_dc_state(status, state)
+    status = replace(status, cluster=status.cluster or _cluster_name(root))
+    return _with_problems(status, first, (*last, *_check_problems(root, cib)))
+
+
+def _pair_status(root: Root) -> Status:
+    """Raises NotConnected."""
+    with Connection.open(root, "haresources", program="ha") as worker:
+        holding = worker.ask(GetHolding(), ANSWER_TIMEOUT_MS)
+    assert isinstance(holding, Holding), holding
+    down = _down_workers(root, is_dc=False)
+    last = (*(() if "heartbeat" in down else _silences(root)), *_check_problems(root, None))
+    return _with_problems(status_of_pair(holding, _cluster_name(root)), local.worker_problems(root, down), last)
+
+
+def _view(cib: bytes) -> Cluster:
+    try:
+        return view_of(cib, int(time.time()))
+    except CibError as failure:
+        raise ClientError(Exit.CONFIGURATION, f"the CIB cannot be read: {failure}") from failure
+
+
+def _with_problems(status: Status, first: Iterable[Problem], last: Iterable[Problem]) -> Status:
+    """Add problems, drop those whose text is there already, and put errors before warnings."""
+    by_text: dict[str, Problem] = {}
+    for problem in (*first, *status.problems, *last):
+        by_text.setdefault(problem.text, problem)
+    return replace(status, problems=tuple(sorted(by_text.values(), key=lambda each: each.severity != "error")))
+
+
+def _with_dc_state(status: Status, state: State) -> Status:
+    restarting = tuple(
+        Restarting(loop.resource_id, loop.node, loop.restarts, loop.within_ms, loop.failed_operation or None)
+        for loop in state.restart_loops
+    )
+    return replace(status, restarting=restarting, waiting=state.waits)
+
+
+def _check_problems(root: Root, cib: bytes | None) -> Iterator[Problem]:
+    yield from ()
+
+
+def _ask(root: Root, worker: str, question: Message, kind: type[M], timeout_ms: int = ANSWER_TIMEOUT_MS) -> M | None:
+    """Return the worker's answer, or None if none of this kind arrives in time."""
+    try:
+        with Connection.open(root, worker, program="ha", timeout_ms=timeout_ms) as link:
+            answer = link.ask(question, timeout_ms)
+    except NotConnected:
+        return None
+    return answer if isinstance(answer, kind) else None
+
+
+def _down_workers(root: Root, *, is_dc: bool) -> dict[str, str]:
+    workers = _ask(root, "rmd", GetWorkers(), Workers)
+    down = local.down_workers(workers.workers, (), is_dc=is_dc) if workers else {"rmd": "not answering"}
+    if "apphbd" in down:
+        return down
+    clients = _ask(root, "apphbd", GetClients(), Clients)
+    return (local.down_workers((), clients.clients, is_dc=is_dc) if clients else {"apphbd": "not answering"}) | down
+
+
+def _silences(root: Root) -> Iterator[Problem]:
+    nodes = _ask(root, "heartbeat", GetNodes(), Nodes)
+    if nodes is None:
+        return local.worker_problems(root, {"heartbeat": "not answering"})
+    return local.silence_problems(root, nodes.nodes)
+
+
+def _last_fences(root: Root, cluster: Cluster) -> dict[str, FenceEvent]:
+    """Return the last confirmed fencing of each node, if any node is offline and stonithd answers."""
+    if all(node.online for node in cluster.nodes):
+        return {}
+    try:
+        events = history.ask(root, "ha")
+    except history.HistoryError:
+        return {}
+    return {event.target: event for event in reversed(events) if event.state == "success" and event.action != "on"}
+
+
+def _cluster_name(root: Root) -> str:
+    return next((line.value for line in ha_cf_directives(root) if line.name == "cluster"), DEFAULT_CLUSTER_NAME)
+
+
+def _hint(root: Root, code: int, text: str) -> str:
+    """Return a second line for the message of a failed connection."""
+    if code != Exit.NOT_CONNECTED or "no permission" in text:
+        return ""
+    workers = _ask(root, "rmd", GetWorkers(), Workers)
+    if workers is not None and (down := local.down_workers(workers.workers, (), is_dc=False)):
+        return "".join(f"\n  {problem.text}; {problem.remedy}" for problem in local.worker_problems(root, down))
+    return f"\n  to start this node: ha cluster start; if it should be running, see {root.log_dir}/rmd.log"

@@ -1,0 +1,212 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The state and the problems of each resource."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ha.cib.language.rules import evaluate
+from ha.client.status.instances import WantedInstances
+from ha.client.status.model import Problem, ResourceState, ResourceStatus, error, warning
+from ha.pe.core.configuration.resources import target_role
+from ha.pe.core.kinds.clone import Clone
+from ha.pe.core.status.failcounts import fail_count, has_fail_counts
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.node import Node
+from ha.pe.model.resource import Resource
+from ha.pe.model.roles import Role
+from ha.pe.view import agent_name, is_there, primitives, reason_of
+
+
+def resource_statuses(cluster: Cluster) -> tuple[ResourceStatus, ...]:
+    """Return each primitive once, in the order of the configuration. A removed one is listed while it is active."""
+    counter = WantedInstances(cluster)
+    by_name: dict[str, list[Resource]] = {}
+    for instance in primitives(cluster.resources):
+        if instance.active or not instance.removed:
+            by_name.setdefault(instance.xml_id, []).append(instance)
+    disabled = {instance for resource in cluster.resources for instance in _stopped_by_operator(resource)}
+    order = {node: number for number, node in enumerate(cluster.nodes)}
+    statuses = []
+    for name, instances in by_name.items():
+        first = instances[0]
+        running = sum(map(_is_running, instances))
+        enabled = [each for each in instances if not (each.removed or each in disabled or cluster.stop_all)]
+        wanted = len(enabled)
+        if enabled and isinstance(first.outermost, Clone):
+            wanted = min(wanted, counter.count(first.outermost, running))
+        statuses.append(
+            ResourceStatus(
+                id=name,
+                state=_state(instances, running),
+                nodes=_names(instances, order),
+                promoted=_names([each for each in instances if each.orig_role is Role.PROMOTED], order),
+                agent=agent_name(first),
+                parent=None if first.parent is None else first.outermost.id,
+                running=running,
+                wanted=wanted,
+                managed=not _is_unmanaged(first),
+            )
+        )
+    return tuple(statuses)
+
+
+def _names(instances: Sequence[Resource], order: dict[Node, int]) -> tuple[str, ...]:
+    nodes = {node for instance in instances for node in instance.active}
+    return tuple(node.name for node in sorted(nodes, key=order.__getitem__))
+
+
+def _stopped_by_operator(resource: Resource) -> Iterator[Resource]:
+    """Yield the primitives that target-role stops, and the members of a group that come after one."""
+    if target_role(resource) is Role.STOPPED and (resource.is_primitive or resource.is_bundle):
+        yield from primitives([resource])
+        return
+    is_after_stopped = False
+    for child in resource.children:
+        stopped = list(primitives([child]) if is_after_stopped else _stopped_by_operator(child))
+        is_after_stopped = resource.is_group and bool(stopped)
+        yield from stopped
+
+
+def _is_reachable(node: Node) -> bool:
+    return is_there(node) and not node.unclean
+
+
+def _is_running(instance: Resource) -> bool:
+    has_started = not instance.failed and instance.pending_action not in ("start", "stop")
+    return has_started and any(map(_is_reachable, instance.active))
+
+
+def _is_unmanaged(resource: Resource) -> bool:
+    """The scheduler also leaves resources on an unreachable node alone, which is not the operator's setting."""
+    return not resource.managed and not any(node.out_of_reach for node in resource.active)
+
+
+def _state(instances: Sequence[Resource], running: int) -> ResourceState:
+    active = [each for each in instances if each.active]
+    if any(each.blocked and each.failed for each in instances):
+        return "blocked"
+    if running:
+        return "started"
+    if not active:
+        return "stopped"
+    if not any(_is_reachable(node) for each in active for node in each.active):
+        return "unknown"
+    if any(each.failed for each in active):
+        return "failed"
+    return "starting" if any(each.pending_action == "start" for each in active) else "stopping"
+
+
+# Problems ------------------------------------------------------------------------------------------------------------
+
+
+def resource_problems(cluster: Cluster, statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
+    """Yield the problems of all resources. The instances of a clone may yield the same one."""
+    yield from _failures(cluster)
+    yield from _missing(statuses)
+    failing_nodes = [node for node in cluster.nodes if has_fail_counts(node)]
+    for instance in primitives(cluster.resources):
+        yield from _instance_problems(instance, failing_nodes)
+    for resource in cluster.resources:
+        yield from _not_promoted(resource.bundled_resource or resource)
+    yield from _manual_constraints(cluster)
+
+
+def _missing(statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
+    """Of a group only the first missing member is named: the others wait for it."""
+    named: set[str] = set()
+    for status in statuses:
+        if not status.is_missing or (status.parent or status.id) in named:
+            continue
+        named.add(status.parent or status.id)
+        if status.running:
+            text = f"only {status.running} of {status.wanted} instances of {status.id} are running"
+        elif status.state == "unknown":
+            text = f"{status.id} was last seen on {', '.join(status.nodes)} and is not recovered yet"
+        elif status.state == "starting":
+            text = f"{status.id} is still starting"
+        else:
+            text = f"{status.id} is not running"
+        yield error(text, f"to see why: ha explain {status.id}")
+
+
+def _failures(cluster: Cluster) -> Iterator[Problem]:
+    """The same failure on several nodes is one problem."""
+    alike: dict[tuple[str, str, str], list[str]] = {}
+    for failure in cluster.failed:
+        resource = cluster.find(failure.resource_id)
+        name = failure.resource_id if resource is None else resource.xml_id
+        key = (name, str(failure.element.get("operation")), reason_of(failure))
+        alike.setdefault(key, []).append(failure.node.name)
+    for (name, task, reason), nodes in alike.items():
+        yield warning(
+            f"{task} of {name} failed on {', '.join(dict.fromkeys(nodes))}: {reason}",
+            f"fix the cause, then: ha resource cleanup {name}",
+        )
+
+
+def _instance_problems(instance: Resource, failing_nodes: Sequence[Node]) -> Iterator[Problem]:
+    name = instance.xml_id
+    if instance.blocked:
+        yield error(
+            f"{name} is blocked: the cluster may not recover it automatically",
+            f"find out where it runs and fix the cause, then: ha resource cleanup {name}",
+        )
+    is_in_maintenance = instance.cluster.in_maintenance or any(node.maintenance for node in instance.active)
+    if not instance.managed and not is_in_maintenance and not instance.blocked:
+        yield _unmanaged(instance)
+    if len(instance.active) > 1 and instance.migration_target is None:  # an instance of a clone is on one node, too
+        places = ", ".join(node.name for node in instance.active)
+        yield error(f"{name} is active on several nodes: {places}", f"to see what the cluster does: ha explain {name}")
+    threshold = instance.ban_after_failures
+    if banned := [node.name for node in failing_nodes if 0 < threshold <= fail_count(node, instance)[0]]:
+        yield warning(
+            f"{name} failed too often on {', '.join(banned)} and may not run there",
+            f"fix the cause, then: ha resource cleanup {name}",
+        )
+
+
+def _unmanaged(resource: Resource) -> Problem:
+    """Name the place where the meta attribute is set: the resource, one of its parents, or the defaults."""
+    option = "maintenance" if resource.maintenance else "is-managed"
+    pair = f"meta_attributes/nvpair[@name='{option}']"
+    holder: Resource | None = resource
+    while holder is not None and holder.xml.find(pair) is None:
+        holder = holder.parent
+    if holder is None and resource.cluster.document.root.find(f"configuration/rsc_defaults/{pair}") is not None:
+        return warning(
+            f"resources are not managed, because {option} is set in the resource defaults",
+            f"crm_attribute --type rsc_defaults --name {option} --delete",
+        )
+    name = (holder or resource).xml_id
+    return warning(
+        f"{name} is not managed: the cluster does not start, stop or recover it",
+        f"ha resource set {name} --meta {option}={'false' if resource.maintenance else 'true'}",
+    )
+
+
+def _not_promoted(clone: Resource) -> Iterator[Problem]:
+    """Such a database accepts no writes, although all its instances run."""
+    if not (isinstance(clone, Clone) and clone.promotable and clone.promoted_max) or target_role(clone) is not None:
+        return
+    running = [each for each in primitives([clone]) if each.active]
+    if running and all(each.orig_role < Role.PROMOTED for each in running):
+        name = clone.outermost.id
+        yield error(f"no instance of {name} is promoted", f"to see the promotion scores: ha explain {name}")
+
+
+def _manual_constraints(cluster: Cluster) -> Iterator[Problem]:
+    """A move or a ban holds until the operator clears it or its lifetime ends."""
+    for constraint in cluster.document.root.iterfind("configuration/constraints/rsc_location"):
+        name, resource = str(constraint.get("id")), str(constraint.get("rsc"))
+        if not name.startswith(("cli-prefer-", "cli-ban-")):
+            continue
+        node = constraint.get("node") or next((each.get("value", "") for each in constraint.iter("expression")), "")
+        given = cluster.rule_input()
+        given.node_attributes = {"#uname": node}
+        if not all(evaluate(rule, given) for rule in constraint.iterfind("rule")):
+            continue  # its lifetime is over
+        what = "is banned from" if name.startswith("cli-ban-") else "was moved to"
+        yield warning(
+            f"{resource} {what} {node} by hand ({name})", f"when that is no longer needed: ha resource clear {resource}"
+        )
