@@ -14,7 +14,7 @@ MODULES = (
     "ha.cli.render.help", "ha.cli.render.people", "ha.cli.render.xml_result",
     "ha.pe.simulate.play", "ha.pe.simulate.summary",
     "ha.cib.io.glance", "ha.config.cib_findings", "ha.cli.compat.daemon_metadata", "ha.pe.explain.account",
-    "ha.pe.explain.trial", "ha.client.fencing.history", "ha.cli.ha.status", "ha.ipc.dialect", "ha.pe.core.graph.causes",
+    "ha.pe.explain.trial", "ha.cli.ha.status", "ha.ipc.dialect", "ha.pe.core.graph.causes",
     "ha.cib.language.dates", "ha.cib.language.invalid_values", "ha.pe.model.reasons", "ha.pe.model.small_cib",
 )  # fmt: skip
 

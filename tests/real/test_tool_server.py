@@ -34,6 +34,7 @@ COMPARED = (
     "crm_attribute -n none -G", "cibadmin --no-such-option",
 )  # fmt: skip
 LATE = (
+    "ha status", "ha status --check --output-as json",
     "crm_verify -L", "crm_verify -V -x {cib}", "crm_simulate -S -x {cib}", "crm_simulate -sL",
     "crm_mon -1 --output-as=xml", "crm_mon -1rf", "crm_resource --ban -r web-page -N n1",
     "crm_resource --clear -r web-page",

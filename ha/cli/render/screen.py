@@ -39,7 +39,9 @@ class Screen(Struct, frozen=True):
     def table(self, headers: Sequence[str], rows: Sequence[Sequence[Part]]) -> Iterator[str]:
         """Yield aligned columns, of which the last one wraps. Rows that cannot fit are shown as wrapped text."""
         cells = [[Styled(header, "bold") for header in headers], *([_styled(cell) for cell in row] for row in rows)]
-        widths = [max(text_width(printable(cell.text)) for cell in column) + _GAP for column in zip(*cells, strict=True)]
+        widths = [
+            max(text_width(printable(cell.text)) for cell in column) + _GAP for column in zip(*cells, strict=True)
+        ]
         indent = sum(widths[:-1])
         if self.width is not None and indent + min(_MIN_LAST_COLUMN, widths[-1] - _GAP) > self.width:
             for row in rows:

@@ -24,7 +24,6 @@ from ha.cli.render.status_text import (
     Style,
     displayed_role,
     feature_set,
-    is_in_maintenance,
     is_listed,
     is_pending_recovery,
     resource_counts,
@@ -34,7 +33,7 @@ from ha.pe.core.placement.health import health_grade
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
-from ha.pe.view import RC_WORDS, agent_name, disabled, is_shown, is_there, iso_moment, moment
+from ha.pe.view import RC_WORDS, agent_name, disabled, is_in_maintenance, is_shown, is_there, iso_moment, moment
 
 
 def report(parent: Element, cluster: Cluster, sections: Sections, fences: Fences) -> None:
