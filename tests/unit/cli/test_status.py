@@ -100,9 +100,7 @@ def test_what_is_wrong_is_named_with_its_remedy(parts: dict[str, str], words: st
 def test_the_same_failure_on_several_nodes_is_one_line(reason: str, told: str) -> None:
     failure = FAILED.format(rc=5, status=5, reason=reason)
     lines = [line for line in said(failure=failure) if "failed" in line]
-    assert lines == [
-        f"monitor of web failed on n1, n2: {told} | fix the cause, then: ha resource cleanup web"
-    ]
+    assert lines == [f"monitor of web failed on n1, n2: {told} | fix the cause, then: ha resource cleanup web"]
 
 
 GROUP, CLONE = ("<group id='webs'>", "</group>"), ("<clone id='webs'>", "</clone>")
