@@ -26,8 +26,9 @@ UNIT_DIRECTORIES = (
 class AgentFiles:
     """The agents that are installed on the node with this root."""
 
-    def __init__(self, root: Root) -> None:
+    def __init__(self, root: Root, timeout_s: int = METADATA_TIMEOUT_S) -> None:
         self._root = root
+        self._timeout_s = timeout_s
         self._places = AgentPlaces.choose(root)
 
     def installed(self, agent_class: str) -> list[Agent]:
@@ -109,12 +110,12 @@ class AgentFiles:
         try:
             done = subprocess.run(
                 command, input=stdin, env=environment or self._environment(), encoding="utf-8", errors="replace",
-                capture_output=True, timeout=METADATA_TIMEOUT_S, check=False,
+                capture_output=True, timeout=self._timeout_s, check=False,
             )  # fmt: skip
         except OSError as error:
             raise AgentError(f"cannot run {command[0]}: {error.strerror}") from error
         except subprocess.TimeoutExpired as error:
-            raise AgentError(f"{command[0]} printed no metadata within {METADATA_TIMEOUT_S} s") from error
+            raise AgentError(f"{command[0]} printed no metadata within {self._timeout_s} s") from error
         if done.returncode:
             last_line = "".join(f": {line}" for line in done.stderr.strip().splitlines()[-1:])
             raise AgentError(f"{command[0]} printed no metadata (exit status {done.returncode}){last_line}")

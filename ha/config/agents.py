@@ -13,6 +13,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
+from ha.config.agent_cache import CachedAgentFiles
 from ha.config.agent_files import AgentFiles
 from ha.config.agent_metadata import Action, Agent, AgentError, Metadata, Parameter, read_metadata
 from ha.config.spelling import nearest, with_suggestion
@@ -26,6 +27,7 @@ FOREIGN_CLASSES = ("upstart", "nagios")
 DEFAULT_PROVIDER = "heartbeat"
 FENCE_PREFIXES = ("fence_", "external/")
 PARALLEL_READS = 8
+QUICK_TIMEOUT_S = 2
 _VARIABLE = re.compile(r"OCF_RESKEY_(CRM_meta_)?(\w+)")
 
 
@@ -134,6 +136,11 @@ class Catalog:
         )
 
 
-def installed_catalog(root: Root) -> Catalog:
-    """Return the catalog of the agents that are installed on this node."""
-    return Catalog(AgentFiles(root))
+def installed_catalog(root: Root, *, quick: bool = False) -> Catalog:
+    """Return the catalog of the agents that are installed on this node.
+
+    A `quick` catalog trusts the metadata cache, and waits only briefly for an agent that is not in it. Any other
+    catalog asks the agents, and refreshes the cache.
+    """
+    files = AgentFiles(root, QUICK_TIMEOUT_S) if quick else AgentFiles(root)
+    return Catalog(CachedAgentFiles(files, root.run_dir / "agent-metadata", trusts_cache=quick))

@@ -1,38 +1,46 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha config`: checking and converting the configuration."""
+"""The `ha config` group, and `ha config check`."""
 
 from __future__ import annotations
 
 import click
 
+from ha.cli.ha.conventions import examples, output_option, root_option
 from ha.cli.ha.convert import convert
+from ha.cli.render.terminal import Styled, line, print_json
 from ha.client.check import examine
 from ha.client.exit_codes import Exit
-from ha.escaping import printable
 from ha.root import Root
 
 
 @click.group()
 def config() -> None:
-    """The node's configuration."""
+    """Export, check, edit and restore the configuration."""
 
 
 config.add_command(convert)
 
 
-@config.command()
-@click.option("--root", "prefix", help="The node's root directory (default: HA_ROOT, else this machine's own).")
-def check(prefix: str | None) -> None:
-    """Check the node's files and the CIB, and whether their deadlines go together; exit status 78 if there are errors.
+@config.command(epilog=examples("ha config check", "CIB_file=cib.xml ha config check --output-as json"))
+@root_option
+@output_option
+def check(root: Root, as_json: bool) -> None:
+    """Check the node's files and the CIB for mistakes. Exits with 78 if there are errors.
 
-    docs/internals/timing.md says why the deadlines have to.
+    It compares the resources with their agents' metadata, tests the tie-breaker, and checks that the deadlines of
+    ha.cf, the watchdog and the cluster options fit together.
     """
-    root = Root.choose(prefix)
     findings = list(examine(root))
-    for finding in findings:
-        click.echo(f"{finding.weight}: {printable(finding.what)}")
-        if finding.remedy:
-            click.echo(f"    {printable(finding.remedy)}")
-    errors = sum(f.weight == "error" for f in findings)
-    click.echo(f"errors: {errors}, warnings: {len(findings) - errors}")
+    errors = sum(each.weight == "error" for each in findings)
+    if as_json:
+        problems = [
+            {"severity": each.weight, "text": each.what, "remedy": each.remedy, "code": each.code} for each in findings
+        ]
+        print_json({"errors": errors, "warnings": len(findings) - errors, "problems": problems})
+    else:
+        for each in findings:
+            line(Styled(f"{each.weight}:", "bad" if each.weight == "error" else "warning"), " ", each.what)
+            if each.remedy:
+                line(each.remedy, indent=4)
+        line(f"errors: {errors}, warnings: {len(findings) - errors}")
     raise SystemExit(Exit.CONFIGURATION if errors else Exit.OK)

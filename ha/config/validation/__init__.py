@@ -18,7 +18,7 @@ from ha.config.validation.names import node_findings, resource_findings
 from ha.config.validation.parameters import agent_findings
 from ha.config.validation.tree import Tree
 
-__all__ = ["Finding", "Kind", "validate"]
+__all__ = ["Finding", "Kind", "validate", "validate_agents"]
 
 DEPENDS_ON_THE_CLUSTER = frozenset({"agent", "parameter", "missing-parameter", "meta", "option", "node"})
 """Kinds of findings that may be wrong for a file that belongs to another cluster."""
@@ -53,11 +53,15 @@ def validate(
     return list(dict.fromkeys(weighed))
 
 
+def validate_agents(configuration: Element, catalog: Catalog) -> list[Finding]:
+    """Return only the findings about agents and their parameters, which takes less time."""
+    return list(dict.fromkeys(agent_findings(Tree(configuration), catalog)))
+
+
 def _findings(
     configuration: Element, catalog: Catalog, nodes: tuple[str, ...], before: Element | None
 ) -> Iterator[Finding]:
     tree = Tree(configuration)
-    catalog.load(agent for each in tree.primitives if (agent := tree.agent_of(each)) is not None)
     yield from option_findings(tree)
     yield from agent_findings(tree, catalog)
     yield from meta_findings(tree, catalog)

@@ -24,10 +24,12 @@ SET_BY_STONITHD = frozenset({"action", "nodename", *PORT})
 BUILT_IN = (REMOTE, Agent("stonith", "", FENCE_WATCHDOG))
 """The cluster does their work itself, so they need not be installed."""
 PARAMETERS = "instance_attributes"
+_MEMBERS = ("primitive", "group")
 
 
 def agent_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
     """Yield the findings about agents and their parameters."""
+    catalog.load(agent for each in tree.primitives if (agent := tree.agent_of(each)) is not None)
     parents = {label(child): parent for parent in tree.resources for child in parent if child.tag in _MEMBERS}
     for primitive in tree.primitives:
         agent = tree.agent_of(primitive)
@@ -49,9 +51,6 @@ def agent_findings(tree: Tree, catalog: Catalog) -> Iterator[Finding]:
         for holder in (*ancestors, *primitive.iter("op"), *tree.definition_of(primitive).iter("op")):
             given += tree.pairs(holder, PARAMETERS)
         yield from _missing_parameters(label(primitive), agent, metadata, {pair.name: pair.value for pair in given})
-
-
-_MEMBERS = ("primitive", "group")
 
 
 def _ancestors(resource: Element, parents: dict[str, Element]) -> Iterator[Element]:

@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Checks a node's files and the CIB, and whether their deadlines fit together.
+
+`examine` runs every check. Two checks are too slow for `ha status`: the test of the tie-breaker, which uses the
+network, and loading every worker. `examine` stores their result, and `current_findings` reports that instead.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from ha.client.check import cib, last_result, node_files, timing
+from ha.client.check.finding import Finding
+from ha.client.exit_codes import Exit
+from ha.client.sbd_check import sbd_findings
+from ha.client.source.cib import SourceError, chosen_file, read_cib
+from ha.client.source.disks import disk_findings
+from ha.config.watchdog_findings import watchdog_concerns
+from ha.heartbeat.io.config import load
+from ha.heartbeat.model.ha_cf import HaCf, HaCfError
+from ha.pe.model.document import CibError
+from ha.pe.view import view_of
+from ha.rmd.io.mode import haresources_mode
+from ha.root import Root, RootError
+
+if TYPE_CHECKING:
+    from ha.pe.model.cluster import Cluster
+
+__all__ = ["Finding", "current_findings", "examine"]
+
+
+def examine(root: Root) -> Iterator[Finding]:
+    """Run every check, and yield each finding once: those of ha.cf first, and those of the slow checks last."""
+    try:
+        root.node_name()
+    except RootError as error:
+        yield Finding("error", str(error))
+        return
+    stamp = last_result.files_stamp(root)
+    ha_cf, findings = _ha_cf(root)
+    findings += node_files.file_findings(root, ha_cf)
+    data = None
+    try:
+        if not haresources_mode(root):
+            data = read_cib(root, "ha")
+            cluster = view_of(data, int(time.time()))
+            findings += [*cib.errors(root, cluster), *cib.warnings(root, data, cluster)]
+    except SourceError as error:
+        if error.code == Exit.NOT_CONNECTED and chosen_file() is None:
+            findings.append(Finding("warning", "the CIB was not checked: the cluster is not running on this node"))
+        else:
+            findings.append(Finding("error", str(error)))
+    except CibError as error:
+        findings.append(Finding("error", f"the CIB cannot be used: {error}"))
+    findings += _node_findings(root, ha_cf, data)
+    findings += (Finding("warning", each.what, each.remedy, "watchdog") for each in watchdog_concerns(root))
+    findings += node_files.other_managers(root)
+    yield from dict.fromkeys(findings)
+    slow = list(_slow_findings(root, ha_cf, [each.what for each in findings if each.weight == "error"]))
+    if _may_read_node_files(root):
+        last_result.store(root, stamp, slow)
+    yield from slow
+
+
+def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = None) -> list[Finding]:
+    """Return the errors that `examine` would find, quickly and without using the network. Warnings are left out.
+
+    `data` is the CIB, or None without a CRM; `cluster` is its view, if the caller has one. The slow checks contribute
+    their last result, unless the node's files have changed since. With CIB_file set, only the CIB is checked.
+    """
+    findings: list[Finding] = []
+    if data is not None:
+        try:
+            cluster = cluster or view_of(data, int(time.time()))
+            findings += cib.errors(root, cluster, quick=True)
+        except CibError as error:
+            findings.append(Finding("error", f"the CIB cannot be used: {error}"))
+    if chosen_file() is None:
+        if _may_read_node_files(root):
+            ha_cf, problems = _ha_cf(root)
+            findings += [*problems, *node_files.file_findings(root, ha_cf), *_node_findings(root, ha_cf, data)]
+        findings += last_result.load(root)
+    return [each for each in dict.fromkeys(findings) if each.weight == "error"]
+
+
+def _may_read_node_files(root: Root) -> bool:
+    """Return False for a user who may see the status but not the keys: that is not a fault of the node."""
+    return os.access(root.authkeys, os.R_OK) or (os.access(root.config_dir, os.X_OK) and not root.authkeys.exists())
+
+
+def _ha_cf(root: Root) -> tuple[HaCf | None, list[Finding]]:
+    try:
+        return load(root), []
+    except HaCfError as error:
+        return None, [Finding("error", problem) for problem in error.problems]
+
+
+def _node_findings(root: Root, ha_cf: HaCf | None, data: bytes | None) -> Iterator[Finding]:
+    """Yield the findings that depend on both the node and the CIB."""
+    if data is not None:
+        yield from (Finding("error", what, remedy, "disk") for what, remedy in disk_findings(root))
+    yield from (Finding(weight, what, remedy, "sbd") for weight, what, remedy in sbd_findings(root, data))
+    yield from timing.timing_findings(root, ha_cf, data)
+
+
+def _slow_findings(root: Root, ha_cf: HaCf | None, known_errors: list[str]) -> Iterator[Finding]:
+    from ha.rmd.io.trial import problems
+
+    if ha_cf is not None and ha_cf.tie_breaker is not None:
+        from ha.client.tie_breaker_check import tie_breaker_errors
+
+        for what, remedy in tie_breaker_errors(root, ha_cf.tie_breaker):
+            yield Finding("error", what, remedy, "tie-breaker")
+    yield from (Finding("error", problem, code="worker") for problem in problems(root, known_errors))

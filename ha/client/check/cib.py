@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The checks of the CIB.
+
+Since the CIB is in effect already, only a mistake that keeps a resource from running or a setting from working is an
+error. An unknown parameter, meta attribute or node is a warning.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from ha.cib.language.values import milliseconds
+from ha.client.check.finding import Finding
+from ha.client.source.cib import chosen_file
+from ha.config import validation
+from ha.config.agents import installed_catalog
+from ha.config.cib_findings import fences, fences_by_watchdog, unknown_options, value_errors
+from ha.pe.core.status.failcounts import base_name
+from ha.pe.view import primitives
+from ha.root import Root
+
+if TYPE_CHECKING:
+    from ha.pe.model.cluster import Cluster
+
+PREVENT_A_START = ("agent", "missing-parameter")
+NOT_IN_VALUE_ERRORS = ("multiple-active", "requires")
+
+
+def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Finding]:
+    """Yield the errors. `quick` does not ask an agent again whose metadata could not be read before."""
+    if cluster.fencing_enabled and not fences(cluster):
+        yield Finding(
+            "error", "stonith-enabled is true and there is no fence device: no resource is started",
+            "add one with `ha fencing add`; `ha agent list stonith` shows the agents", "no-fence-device",
+        )  # fmt: skip
+    if fences_by_watchdog(cluster) and cluster.no_quorum_policy == "ignore":
+        yield Finding(
+            "error", "no-quorum-policy=ignore and stonith-watchdog-timeout do not go together: a node that runs "
+            "resources without quorum is reset by its watchdog",
+            "set no-quorum-policy to stop, or stonith-watchdog-timeout to 0",
+        )  # fmt: skip
+    yield from (Finding("error", error, code="value") for error in value_errors(cluster))
+    for configuration in cluster.document.root.findall("configuration") if chosen_file() is None else ():
+        found = validation.validate_agents(configuration, installed_catalog(root, quick=quick))
+        active = _active(cluster) if found else set()
+        yield from (_finding(each, is_error=True) for each in found if _is_error(each, active))
+
+
+def warnings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Finding]:
+    """Yield what is valid but probably not meant, and the mistakes that `errors` leaves out."""
+    from ha.config.cib_traps import traps
+    from ha.config.fence_traps import fence_traps
+
+    yield from _without_fencing(cluster)
+    yield from (Finding("warning", warning, code="option") for warning in unknown_options(cluster))
+    active = _active(cluster)
+    for configuration in cluster.document.root.findall("configuration"):
+        for each in validation.validate(configuration, installed_catalog(root), offline=chosen_file() is not None):
+            is_reported = each.kind == "option" or (each.kind == "value" and each.key not in NOT_IN_VALUE_ERRORS)
+            if not is_reported and not _is_error(each, active):
+                yield _finding(each, is_error=False)
+    yield from (Finding("warning", what, remedy) for what, remedy in (*traps(cluster), *fence_traps(data)))
+
+
+def _without_fencing(cluster: Cluster) -> Iterator[Finding]:
+    if cluster.fencing_enabled:
+        return
+    grace = cluster.options.get("takeover-grace", "auto")
+    risk = f"takeover-grace {grace} covers a partitioned node, but not a frozen one or a failed stop"
+    if milliseconds(grace) == 0:
+        risk = "with takeover-grace 0 nothing prevents a resource from running on two nodes"
+    remedy = "configure fencing: data that two nodes write at once is lost"
+    yield Finding("warning", f"stonith-enabled is false: {risk}", remedy, "no-fencing")
+    if cluster.no_quorum_policy == "freeze":
+        yield Finding(
+            "warning", "no-quorum-policy=freeze without fencing: a lost node may keep running its resources, so they "
+            "move only when it is confirmed down by hand", "configure fencing, or set no-quorum-policy to stop",
+        )  # fmt: skip
+
+
+def _active(cluster: Cluster) -> set[str]:
+    """Return the ids of the resources that run without a failure, and of their templates."""
+    running = [each for each in primitives(cluster.resources) if each.active and not each.failed]
+    return {name for each in running for name in (base_name(each.id), each.xml.get("template", ""))}
+
+
+def _is_error(finding: validation.Finding, active: set[str]) -> bool:
+    """A resource that runs has what it needs, at least on its node, whatever this node's agent declares."""
+    return finding.severity == "error" and finding.kind in PREVENT_A_START and finding.element not in active
+
+
+def _finding(found: validation.Finding, *, is_error: bool) -> Finding:
+    remedies = {
+        "agent": "install the agent on every node that may run the resource, or correct its name: ha agent list",
+        "missing-parameter": f"ha resource set {found.element} {found.key}=VALUE",
+    }
+    return Finding("error" if is_error else "warning", str(found), remedies.get(found.kind, ""), found.kind)

@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Stores the result of the slow checks, with its time and a stamp of the files that it was made for."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import time
+from pathlib import Path
+
+import msgspec
+
+from ha import whole_file
+from ha.client.check.finding import Finding
+from ha.root import Root
+
+
+class LastResult(msgspec.Struct, frozen=True):
+    checked_at: int
+    stamp: str
+    findings: list[Finding]
+
+
+def files_stamp(root: Root) -> str:
+    """Return a digest that changes when one of the node's configuration files does."""
+    digest = hashlib.sha256()
+    paths = (*root.config_dir.glob("*"), *root.supervisor_dir.glob("*"))
+    for path in sorted(paths):
+        with contextlib.suppress(OSError):  # a dangling link, or deleted meanwhile
+            status = path.stat()
+            digest.update(repr((path.name, status.st_ino, status.st_ctime_ns)).encode())
+    return digest.hexdigest()
+
+
+def store(root: Root, stamp: str, findings: list[Finding]) -> None:
+    """Store the result. Do nothing on a node that has not started since its boot, or for a user who may not write."""
+    result = LastResult(int(time.time()), stamp, findings)
+    with contextlib.suppress(OSError):
+        whole_file.replace(_path(root), msgspec.json.encode(result), mode=0o644, durable=False)
+
+
+def load(root: Root) -> list[Finding]:
+    """Return the stored findings with their time, or none if there is no result for the present files."""
+    try:
+        result = msgspec.json.decode(_path(root).read_bytes(), type=LastResult)
+    except (OSError, msgspec.DecodeError):
+        return []
+    if not result.findings or result.stamp != files_stamp(root):
+        return []
+    return [msgspec.structs.replace(each, checked_at=result.checked_at) for each in result.findings]
+
+
+def _path(root: Root) -> Path:
+    return root.run_dir / "last-check.json"
