@@ -69,10 +69,16 @@ def read(root: Root, resource_id: str, parameter: str) -> str:
     return value
 
 
+def check(resource_id: str, parameter: str, value: str) -> None:
+    """Raise SecretError unless `write` accepts these names and this value."""
+    _check_names(resource_id, parameter)
+    if re.search("[\n\0\ud800-\udfff]", value) or len(value.encode()) > MAX_SECRET_BYTES:
+        raise SecretError(f"a secret is one line of at most {MAX_SECRET_BYTES} bytes, in UTF-8")
+
+
 def write(root: Root, resource_id: str, parameter: str, value: str) -> None:
     """Raises SecretError for what cannot be a secret, OSError."""
-    if "\n" in value or "\x00" in value or len(value.encode()) > MAX_SECRET_BYTES:
-        raise SecretError(f"a secret is one line of at most {MAX_SECRET_BYTES} bytes")
+    check(resource_id, parameter, value)
     path = _path(root, resource_id, parameter)
     for directory in (secrets_dir(root).parent, secrets_dir(root), path.parent):
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -115,10 +121,14 @@ def substitute(root: Root, resource_id: str, parameters: Mapping[str, str]) -> d
     return filled
 
 
-def _path(root: Root, resource_id: str, parameter: str) -> Path:
-    for name in (resource_id, parameter):
+def _check_names(*names: str) -> None:
+    for name in names:
         if not NAME.fullmatch(name) or name.endswith(SIGN):
-            raise SecretError(f"{name!r} is no name of a resource or parameter that can have a secret")
+            raise SecretError(f"invalid name {name!r}: such a resource or parameter cannot have a secret")
+
+
+def _path(root: Root, resource_id: str, parameter: str) -> Path:
+    _check_names(resource_id, parameter)
     return secrets_dir(root) / resource_id / parameter
 
 
