@@ -6,6 +6,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ha.cib.io import history
 from ha.cib.io.files import CibFiles
 from ha.cib.io.publisher import Publisher
 from ha.cib.io.users import find_user
@@ -19,6 +20,8 @@ if TYPE_CHECKING:
 
 LAST_WRITE_S = 0.3
 """How long a stopping worker waits for the write under way; the journal is whole without it."""
+MAX_WAITING_CONFIGURATIONS = 8
+"""While the disk hangs, further configurations are left out of the history."""
 
 
 class StoreAdapter:
@@ -30,6 +33,9 @@ class StoreAdapter:
         self._root = root
         self._files = CibFiles(root.cib_dir)
         self._publisher: Publisher | None = None
+        self._epoch_in_history: tuple[int, int] | None = None
+        self._waiting_configurations = 0
+        self._is_history_failing = False
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
@@ -47,6 +53,7 @@ class StoreAdapter:
             case CheckpointCib():
                 self._disk.run(partial(self._files.checkpoint, request), finish)
             case PublishCib():
+                self._add_to_history(request)
                 finish(self._try_publish(request))
             case FindUser():
                 self._loop.in_thread(operation, find_user, request)  # a directory service may be slow
@@ -80,6 +87,20 @@ class StoreAdapter:
         except OSError as error:
             return error
         return None
+
+    def _add_to_history(self, request: PublishCib) -> None:
+        epoch = (request.version.admin_epoch, request.version.epoch)
+        if epoch != self._epoch_in_history and self._waiting_configurations < MAX_WAITING_CONFIGURATIONS:
+            self._epoch_in_history = epoch
+            self._waiting_configurations += 1
+            keep = partial(history.keep, self._root.cib_dir / history.FOLDER, request.version, request.parts)
+            self._disk.run(keep, self._on_added_to_history)
+
+    def _on_added_to_history(self, outcome: object) -> None:
+        self._waiting_configurations -= 1
+        if isinstance(outcome, OSError) and not self._is_history_failing:
+            self._loop.note("warning", f"cannot add the configuration to 'ha config history': {outcome}")
+        self._is_history_failing = isinstance(outcome, OSError)
 
     def close(self) -> None:
         self._disk.close(LAST_WRITE_S)
