@@ -13,19 +13,27 @@ from __future__ import annotations
 import contextlib
 import copy
 import hashlib
+import os
+import pwd
+import socket
 import time
 from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
 
 import msgspec
 from lxml import etree
 from lxml.etree import _Element as Element
 
+from ha.cib.io import history
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
+from ha.cib.model.diff import apply_diff
+from ha.cib.model.document import Document
+from ha.cib.model.edit import Transaction
 from ha.cib.model.version import counters, version_of
 from ha.client.exit_codes import Exit
 from ha.client.idle import await_idle
-from ha.client.plan import edits
+from ha.client.plan import deletion, edits
 from ha.client.plan.differences import differences
 from ha.client.plan.foresight import foresee
 from ha.client.plan.model import Plan, PlanError
@@ -65,8 +73,41 @@ def plan_edit(root: Root, edit: Edit, *, cib: Element | None = None) -> Plan:
     before = current_cib(root) if cib is None else cib
     after = copy.deepcopy(before)
     edit(after)
-    plan = plan_between(etree.tostring(before), etree.tostring(after), int(time.time()))
-    return msgspec.structs.replace(plan, configuration=configuration_digest(before))
+    now_s = int(time.time())
+    with paused_collector():
+        running = deletion.deleted_but_running(before, after, now_s) if is_live() else {}
+        changed = differences(before, after) if running else None
+        stop_first = deletion.keep_disabled(before, after, set(running)) if running else ()
+    plan = plan_between(etree.tostring(before), etree.tostring(after), now_s)
+    stopped = {step.resource.partition(":")[0] for step in plan.steps if step.operation == "stop"}
+    for name, nodes in running.items():
+        if name not in stopped and not any(each.startswith(f"{name}-") for each in stopped):  # a bundle's replicas
+            raise PlanError(
+                Exit.UNSAFE,
+                f"cannot delete {name}: it runs on {', '.join(nodes)} and the cluster cannot stop it, because it is "
+                f"unmanaged, in maintenance or blocked. For details, run: ha explain {name}",
+            )
+    return msgspec.structs.replace(
+        plan, configuration=configuration_digest(before), stop_first=stop_first, differences=changed or plan.differences
+    )
+
+
+def refresh(root: Root, plan: Plan) -> Plan:
+    """Return a saved plan's change with the actions that it would cause now. Fails with 103 as `write` does."""
+    now_s = int(time.time())
+    if not plan.configuration:
+        return msgspec.structs.replace(plan, made_at=now_s)
+
+    def repeat(cib: Element) -> None:
+        check_current(plan, cib)
+        if plan.patch:
+            try:
+                apply_diff(Transaction(Document(cib)), _parsed(plan.patch.encode()))
+            except Refusal as refusal:
+                raise PlanError(refusal.rc, f"the plan is damaged: {refusal}") from refusal
+        deletion.remove(cib, plan.stop_first)
+
+    return msgspec.structs.replace(plan_edit(root, repeat), differences=plan.differences, secrets=plan.secrets)
 
 
 def plan_between(before: bytes, after: bytes, now_s: int) -> Plan:
@@ -91,13 +132,61 @@ def configuration_digest(cib: Element) -> str:
     return digest.hexdigest()
 
 
-def write(root: Root, plan: Plan) -> str:
+def write(root: Root, plan: Plan, *, timeout_s: float = DEFAULT_TIMEOUT_S) -> str:
     """Make the plan's change in one atomic write, and return the new revision of the CIB.
 
     Fails with code 103, and changes nothing, if the configuration is no longer the one that was planned against.
+
+    If the plan deletes running resources, that write disables them. This function then waits up to `timeout_s` for
+    them to stop, and removes their definitions.
     """
     if not plan.patch:
         return plan.revision
+    file = chosen_file()
+    earlier = None if file is None else current_cib(root)
+    revision = _write_patch(root, plan)
+    if file is not None and earlier is not None:
+        _add_to_history(file, earlier)
+    return _remove_stopped(root, plan.stop_first, time.monotonic() + timeout_s) if plan.stop_first else revision
+
+
+def history_folder(file: Path) -> Path:
+    """Return the folder that holds the earlier configurations of a CIB file."""
+    return file.with_name(f".{file.name}.history")
+
+
+def _add_to_history(file: Path, cib: Element) -> None:
+    snapshot = Document(cib).snapshot()
+    try:
+        history.keep(history_folder(file), snapshot.version, snapshot.parts)
+    except OSError as error:
+        raise PlanError(Exit.IO_ERROR, f"the change is written, but its history is not: {error}") from error
+
+
+def _remove_stopped(root: Root, ids: tuple[str, ...], deadline: float) -> str:
+    """Wait for the deleted resources to stop, and remove their definitions."""
+    while True:
+        is_idle = not is_live() or _await_idle(root, deadline)
+        before = current_cib(root)
+        after = copy.deepcopy(before)
+        deletion.remove(after, ids)
+        if is_live() and (running := deletion.deleted_but_running(before, after, int(time.time()))):
+            raise PlanError(
+                Exit.ERROR if is_idle else Exit.TIMEOUT,
+                f"the change is written, but {', '.join(running)} did not stop. What was to be deleted stays in the "
+                "configuration, disabled; see 'ha status', and delete it again",
+            )
+        edit = edits.edit_between(etree.tostring(before), etree.tostring(after))
+        removal = Plan(revision=edit.revision, patch=edit.patch, summary=(), steps=(), rests=True,
+                       configuration=configuration_digest(before))  # fmt: skip
+        try:
+            return _write_patch(root, removal) if removal.patch else removal.revision
+        except PlanError as error:
+            if error.code != Exit.OLD or not is_idle:
+                raise
+
+
+def _write_patch(root: Root, plan: Plan) -> str:
     deadline = time.monotonic() + WRITE_TIMEOUT_S
     with _opened(root) as source:
         while True:
@@ -138,7 +227,20 @@ def _patch_for(plan: Plan, cib: Element) -> str:
     etree.SubElement(version, "source", {**counters(version_of(cib)), "ignore-status": "true"})
     for change in diff.iterfind("change[@path='/cib']"):
         etree.strip_elements(change, "change-result")  # it holds have-quorum and dc-uuid as they were
+    if not is_live():  # a cluster records the author itself
+        items = etree.SubElement(etree.SubElement(diff, "change", operation="modify", path="/cib"), "change-list")
+        author = {"cib-last-written": time.asctime(time.gmtime()), "update-origin": socket.gethostname(),
+                  "update-client": PROGRAM, "update-user": os.environ.get("CIB_user") or _user_name()}  # fmt: skip
+        for name, value in author.items():
+            etree.SubElement(items, "change-attr", name=name, operation="set", value=value)
     return etree.tostring(diff, encoding="unicode")
+
+
+def _user_name() -> str:
+    try:
+        return pwd.getpwuid(os.getuid()).pw_name
+    except KeyError:
+        return str(os.getuid())
 
 
 def wait(
@@ -164,18 +266,22 @@ def wait(
             on_progress(progress_of(plan, current_cib(root)))
             next_report = now + max(PROGRESS_EVERY_S, 10 * (time.monotonic() - now))  # a large CIB is slow to read
 
-    try:
-        if not await_idle(root, began + timeout_s, report):
-            text = f"the change is written, but the cluster was still busy after {timeout_s:g} s; see 'ha status'"
-            raise PlanError(Exit.TIMEOUT, text)
-    except NotConnected as error:
-        raise PlanError(Exit.NOT_CONNECTED, str(error)) from error
+    if not _await_idle(root, began + timeout_s, report):
+        text = f"the change is written, but the cluster was still busy after {timeout_s:g} s; see 'ha status'"
+        raise PlanError(Exit.TIMEOUT, text)
     seconds = time.monotonic() - began
     cib = read_cib(root, PROGRAM)
     if on_progress is not None:
         on_progress(progress_of(plan, _parsed(cib)))
     with paused_collector():
         return outcome_of(plan, view_of(cib, int(time.time())), seconds, wanted)
+
+
+def _await_idle(root: Root, deadline: float, while_busy: Callable[[], None] | None = None) -> bool:
+    try:
+        return await_idle(root, deadline, while_busy)
+    except NotConnected as error:
+        raise PlanError(Exit.NOT_CONNECTED, str(error)) from error
 
 
 @contextlib.contextmanager

@@ -3,18 +3,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
+from ha.cli.render import terminal
 from ha.client.plan.model import Difference, Plan, Step
 
 MAX_LISTED = 40
 """Longer lists are cut unless everything is asked for. Deletions and stops are always listed."""
-_SIGNS = {"add": "+", "change": "~", "delete": "-"}
+SIGNS = {"add": "+", "change": "~", "delete": "-"}
+_STYLES: dict[str, terminal.Style] = {"  + ": "good", "  ~ ": "warning", "  - ": "bad"}
+
+
+def show_plan(plan: Plan, *, everything: bool = False) -> None:
+    """Print a plan, in colour on a terminal."""
+    _show(describe(plan, everything=everything))
+
+
+def show_differences(differences: Sequence[Difference]) -> None:
+    """Print all of the differences, in colour on a terminal."""
+    _show(describe_differences(differences))
+
+
+def _show(lines: Iterable[str]) -> None:
+    for text in lines:
+        content = text.lstrip(" ")
+        terminal.line(terminal.Styled(content, _STYLES.get(text[:4], "plain")), indent=len(text) - len(content))
 
 
 def describe(plan: Plan, *, everything: bool = False) -> Iterator[str]:
     """Yield the lines that show a plan. `everything` includes probes and monitors, and cuts no list."""
-    if not plan.patch:
+    if plan.is_empty:
         yield f"Nothing is changed in revision {plan.revision}."
     else:
         yield f"Planned for revision {plan.revision} of the CIB."
@@ -39,7 +57,7 @@ def describe_differences(differences: Sequence[Difference], *, everything: bool 
     """Yield one line for each object, marked +, ~ or -, and its details below it."""
     shown = [each for at, each in enumerate(differences) if everything or at < MAX_LISTED or each.action == "delete"]
     for difference in shown:
-        head = f"  {_SIGNS[difference.action]} {difference.kind} {difference.name}"
+        head = f"  {SIGNS[difference.action]} {difference.kind} {difference.name}"
         if difference.kind.endswith(("option", "default")):
             yield f"{head}: {', '.join(difference.details)}"
         else:

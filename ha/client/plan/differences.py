@@ -79,9 +79,9 @@ def _of_objects(old: Element, new: Element) -> Iterator[Difference]:
         if key not in was:
             yield Difference("add", kind, name, tuple(_line(*pair) for pair in _settings_of(element).items()))
         elif etree.tostring(was[key].element, with_tail=False) != etree.tostring(element, with_tail=False):
-            details = tuple(_changed_settings(_settings_of(was[key].element), _settings_of(element)))
-            if details:
-                yield Difference("change", kind, name, details)
+            before, after = _settings_of(was[key].element), _settings_of(element)
+            if details := tuple(_changed_settings(before, after)):
+                yield Difference("change", kind, name, details, tuple(each for each in before if each not in after))
     yield from (Difference("delete", gone.kind, gone.name) for key, gone in was.items() if key not in now)
 
 

@@ -41,17 +41,22 @@ def by_command(cib: bytes, command: Sequence[str], root: Root | None = None) -> 
 
 def by_editor(cib: bytes) -> bytes:
     """The copy as the operator leaves it. Raises PlanError."""
-    editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or "vi"
-    name = f"the editor {editor!r}"
     root = parse_own(cib, comments=True)
     etree.indent(root)
     with _copy_of(etree.tostring(root, pretty_print=True)) as copy:
-        try:
-            command = [*shlex.split(editor), str(copy)]
-        except ValueError as error:
-            raise PlanError(Exit.NOT_INSTALLED, f"{name} cannot be run: {error}") from error
-        _run(lambda: subprocess.run(command, check=False).returncode, name)
+        run_editor(copy)
         return from_file(copy)
+
+
+def run_editor(file: Path) -> None:
+    """Open the file in $VISUAL, $EDITOR or vi, and wait. Raises PlanError if the editor cannot be run or fails."""
+    editor = os.environ.get("VISUAL") or os.environ.get("EDITOR") or "vi"
+    name = f"the editor {editor!r}"
+    try:
+        command = [*shlex.split(editor), str(file)]
+    except ValueError as error:
+        raise PlanError(Exit.NOT_INSTALLED, f"{name} cannot be run: {error}") from error
+    _run(lambda: subprocess.run(command, check=False).returncode, name)
 
 
 @contextlib.contextmanager

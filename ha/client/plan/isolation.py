@@ -50,7 +50,10 @@ def run_on_copy(command: Sequence[str], copy: Path, root: Root) -> int:
 
 
 def _own_folders() -> list[str]:
-    return [os.path.dirname(os.path.abspath(sys.argv[0])), os.path.dirname(sys.executable)]
+    """Return the folders of our tools. That of `ha` counts only if the tools beside it are not Pacemaker's."""
+    folder = os.path.dirname(os.path.abspath(sys.argv[0]))
+    is_ours = os.path.dirname(os.path.realpath(f"{folder}/cibadmin")) == os.path.dirname(os.path.realpath(sys.argv[0]))
+    return [os.path.dirname(sys.executable), *([folder] if is_ours else [])]
 
 
 def _environment(copy: Path) -> dict[str, str]:

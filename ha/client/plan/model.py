@@ -10,8 +10,7 @@ import msgspec
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.directives import ConfigError
-from ha.whole_file import read_text
+from ha.saved_text import ConfigError, decoded
 
 MAX_PLAN_BYTES = 64 * 1024 * 1024
 """Of a plan's file: a CIB may be as large, and a change may replace it all."""
@@ -57,9 +56,20 @@ class Difference(msgspec.Struct, frozen=True):
     """For example "resource", "group", "option" or "location constraint"."""
     name: str
     details: tuple[str, ...] = ()
+    unsets: tuple[str, ...] = ()
+    """The settings that a changed object loses."""
 
     def __str__(self) -> str:
         return f"{self.action} {self.kind} {self.name}".rstrip()
+
+
+class SecretSource(msgspec.Struct, frozen=True):
+    """Where the value of a secret parameter is read from: a file, or else an environment variable."""
+
+    resource: str
+    parameter: str
+    file: str = ""
+    variable: str = ""
 
 
 class Plan(msgspec.Struct, frozen=True, kw_only=True):
@@ -80,6 +90,15 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     """The digest of the configuration that the plan needs. Without one it needs exactly `revision`."""
     made_at: int = 0
     """Unix seconds."""
+    stop_first: tuple[str, ...] = ()
+    """Ids of deleted elements that `patch` keeps until their resources have stopped; see `deletion`."""
+    secrets: tuple[SecretSource, ...] = ()
+    """The secrets to store. A plan never holds their values."""
+
+    @property
+    def is_empty(self) -> bool:
+        """The plan changes nothing."""
+        return not self.patch and not self.secrets
 
     @property
     def deletions(self) -> tuple[Difference, ...]:
@@ -102,8 +121,15 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 def load(path: Path) -> Plan:
     """Raises PlanError for a file that is missing, too large, or no plan."""
     try:
-        return msgspec.json.decode(read_text(path, MAX_PLAN_BYTES, comment=None), type=Plan)
+        with path.open("rb") as stream:
+            return decode(stream.read(MAX_PLAN_BYTES + 1), str(path))
     except OSError as error:
         raise PlanError(Exit.NO_INPUT, f"{path} cannot be read: {error.strerror}") from error
+
+
+def decode(data: bytes, name: str) -> Plan:
+    """Return the plan in a file's bytes. Raises PlanError."""
+    try:
+        return msgspec.json.decode(decoded(data, name, MAX_PLAN_BYTES, comment=None), type=Plan)
     except (msgspec.DecodeError, ConfigError) as error:
-        raise PlanError(Exit.DATA_ERROR, f"{path} is not a plan of 'ha plan --save': {error}") from error
+        raise PlanError(Exit.DATA_ERROR, f"{name} is not a plan of 'ha plan --save': {error}") from error
