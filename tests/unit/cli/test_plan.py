@@ -104,7 +104,7 @@ def test_a_saved_plan_is_the_same_when_it_is_read(tmp_path: Path) -> None:
 @pytest.mark.parametrize("text", [b"", b"{}", b"[1]", b"\xff", b'{"format": 2}', b'{"format": 1, "steps": [{"x": 1}]}'])
 def test_what_is_no_plan_is_refused(tmp_path: Path, text: bytes) -> None:
     (tmp_path / "plan").write_bytes(text)
-    with pytest.raises(PlanError, match="is no plan"):
+    with pytest.raises(PlanError, match="is not a plan"):
         load(tmp_path / "plan")
 
 
