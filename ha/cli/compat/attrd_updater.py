@@ -38,17 +38,21 @@ def parser() -> argparse.ArgumentParser:
     parser.add_argument("--version", "-$", action="version", version=f"Heartbeat {__version__}")
     parser.add_argument("-n", "--name", metavar="NAME", help="the attribute")
     parser.add_argument("-N", "--node", metavar="NODE", default="", type=node_key,
-                        help="of this node (default: the local one)")  # fmt: skip
-    parser.add_command("update", "-U", "-v", "--update", metavar="VALUE", help='set; "value++" and "value+=N" count')
+                        help="the node to act on (default: the local node)")  # fmt: skip
+    parser.add_command(
+        "update", "-U", "-v", "--update", metavar="VALUE", help='set the value; "value++" and "value+=N" increment it'
+    )
     parser.add_command("both", "-B", "--update-both", metavar="VALUE", help="set the value and the dampening (-d)")
     parser.add_command("delay-only", "-Y", "--update-delay", help="set the dampening (-d) only")
     parser.add_command("delete", "-D", "--delete", help="remove")
     parser.add_command("query", "-Q", "--query", help="print the value (the default)")
-    parser.add_argument("-R", "--refresh", action="store_true", help="have all values written into the CIB again")
-    parser.add_argument("-A", "--all", action="store_true", help="with -Q: of all nodes")
-    parser.add_argument("-d", "--delay", metavar="TIME", help="write when nothing changed for so long (dampening)")
+    parser.add_argument("-R", "--refresh", action="store_true", help="write all values to the CIB again")
+    parser.add_argument("-A", "--all", action="store_true", help="with -Q: query all nodes")
+    parser.add_argument(
+        "-d", "--delay", metavar="TIME", help="wait for further changes this long before writing (dampening)"
+    )
     parser.add_argument("-s", "--set", metavar="ID", default="", help="the id of the instance_attributes to use")
-    parser.add_argument("-p", "--private", action="store_true", help="never write it into the CIB")
+    parser.add_argument("-p", "--private", action="store_true", help="never write the attribute to the CIB")
     parser.add_argument("-l", "--lifetime", choices=("reboot", "forever", "status", "nodes"), metavar="LIFETIME",
                         help="no effect, as in Pacemaker: the value lasts until the node leaves")  # fmt: skip
     parser.add_argument("-S", "--section", choices=("reboot", "forever", "status", "nodes"), help=HIDDEN)
@@ -113,7 +117,7 @@ def _run(options: argparse.Namespace) -> list[Attribute]:
 def _delay_ms(options: argparse.Namespace) -> int:
     """Also checks that the options make a whole command."""
     if not options.name and not options.refresh and not (options.command == "query" and options.all):
-        raise Failed(Exit.USAGE, "-n NAME is needed")
+        raise Failed(Exit.USAGE, "name the attribute with -n NAME")
     if options.command in ("both", "delay-only") and options.delay is None:
         raise Failed(Exit.USAGE, "-B and -Y need the dampening: -d TIME")
     if options.delay is None:
@@ -142,7 +146,9 @@ def _query(attrd: Connection, options: argparse.Namespace) -> list[Attribute]:
 def _known(attrd: Connection, name: str, node: str) -> list[Attribute]:
     answer = attrd.ask_patiently(QueryAttributes(request_id=attrd.new_request_id(), name=name, node=node), TIMEOUT_MS)
     if not isinstance(answer, Attributes):
-        raise Failed(Exit.PROTOCOL, f"attrd answered {type(answer).__name__}: is it another version?")
+        raise Failed(
+            Exit.PROTOCOL, f"unexpected reply {type(answer).__name__} from attrd: it may belong to another release"
+        )
     return answer.attributes
 
 
@@ -170,6 +176,8 @@ def _update(attrd: Connection, options: argparse.Namespace, delay_ms: int) -> No
 
 def _expect_updated(attrd: Connection, answer: object) -> None:
     if not isinstance(answer, Updated):
-        raise Failed(Exit.PROTOCOL, f"attrd answered {type(answer).__name__}: is it another version?")
+        raise Failed(
+            Exit.PROTOCOL, f"unexpected reply {type(answer).__name__} from attrd: it may belong to another release"
+        )
     if answer.rc:
         raise Failed(answer.rc, answer.reason)

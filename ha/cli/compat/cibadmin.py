@@ -51,32 +51,36 @@ def parser() -> argparse.ArgumentParser:
     p.add_root()
     for short, name, text in (
         ("-Q", "query", "print the CIB, a section, or what --xpath selects"),
-        ("-C", "create", "add the XML to its section; 108 when it is there already"),
-        ("-M", "modify", "merge the XML into what it matches by tag and id; 105 when there is nothing to match"),
-        ("-R", "replace", "put the XML in place of what it matches; 103 when the CIB given is older"),
+        ("-C", "create", "add the XML to its section; exit 108 if it already exists"),
+        ("-M", "modify", "merge the XML into the element with the same tag and id; exit 105 if there is none"),
+        ("-R", "replace", "replace the matching element with the XML; exit 103 if the given CIB is older"),
         ("-D", "delete", "remove the first match of the XML or of --xpath"),
         ("-d", "delete-all", "remove every match of the XML or of --xpath"),
         ("-E", "erase", "empty the whole configuration; needs --force"),
-        ("-P", "patch", "apply a difference as crm_diff writes it"),
-        ("-B", "bump", "raise the epoch"),
-        ("-u", "upgrade", "name the newest schema"),
+        ("-P", "patch", "apply a patch made by crm_diff"),
+        ("-B", "bump", "increment the epoch"),
+        ("-u", "upgrade", "upgrade to the newest schema"),
         ("-5", "md5-sum", "print the digest of the XML given, or of the whole CIB"),
-        ("-6", "md5-sum-versioned", "print the digest that leaves out who wrote the XML and when"),
+        ("-6", "md5-sum-versioned", "print the digest, ignoring who wrote the XML and when"),
     ):
         p.add_command(name.replace("-", "_"), short, f"--{name}", help=text)
     p.add_command("empty", "-a", "--empty", metavar="SCHEMA", nargs="?", help="print an empty CIB")
-    what = p.add_argument_group("what")
+    what = p.add_argument_group("data")
     what.add_argument("-o", "--scope", "--obj_type", default="", metavar="SECTION", help="nodes, resources, status ...")
     what.add_argument("-A", "--xpath", default="", metavar="XPATH")
     what.add_argument("-X", "--xml-text", metavar="XML")
     what.add_argument("-x", "--xml-file", metavar="FILE")
     what.add_argument("-p", "--xml-pipe", action="store_true", help="XML from standard input")
-    how = p.add_argument_group("how")
-    how.add_argument("-c", "--allow-create", action="store_true", help="for --modify: add what is not there")
+    how = p.add_argument_group("additional options")
+    how.add_argument(
+        "-c", "--allow-create", action="store_true", help="with --modify: create the element if it does not exist"
+    )
     how.add_argument("-n", "--no-children", action="store_true", help="print elements without their children")
-    how.add_argument("-e", "--node-path", action="store_true", help="with --query --xpath: print where the matches are")
+    how.add_argument(
+        "-e", "--node-path", action="store_true", help="with --query --xpath: print the paths of the matches"
+    )
     how.add_argument("-f", "--force", action="store_true")
-    how.add_argument("-l", "--local", action="store_true", help="read this node's copy (it always is)")
+    how.add_argument("-l", "--local", action="store_true", help="read this node's copy (always the case)")
     how.add_argument("-s", "--sync-call", "--blank", action="store_true", help=HIDDEN)
     how.add_argument("-t", "--timeout", type=_seconds, default=DEFAULT_TIMEOUT_S, metavar="SECONDS")
     how.add_argument("-b", "--no-bcast", action="store_true", help=HIDDEN)
@@ -84,7 +88,7 @@ def parser() -> argparse.ArgumentParser:
     how.add_argument("-h", dest="host", nargs="?", const="", help=HIDDEN)
     how.add_argument("-S", "--show-access", nargs="?", const="auto", choices=("auto", "color", "text", "namespace"),
                      help="with --query and --user: mark what the user may read and write")  # fmt: skip
-    how.add_argument("-U", "--user", default="", help="do it with this user's rights")
+    how.add_argument("-U", "--user", default="", help="act with this user's permissions")
     how.add_argument("-V", "--verbose", action="count", default=0)
     return p
 
@@ -185,7 +189,7 @@ def query(cib: CibSource, options: argparse.Namespace) -> int:
     if options.node_path and options.xpath:
         found = places(cib.read(), options.xpath)
         if not found:
-            raise SourceError(Exit.NO_SUCH_OBJECT, f"nothing at {options.xpath}")
+            raise SourceError(Exit.NO_SUCH_OBJECT, f"no element matches {options.xpath}")
         print("\n".join(found))
     else:
         print(pretty(cib.query(scope=options.scope, xpath=options.xpath, no_children=options.no_children)), end="")
@@ -210,7 +214,7 @@ def show_access(cib: CibSource, options: argparse.Namespace) -> int:
     user = named_user(options.user)
     lines = [line for part in parts if part is not None for line in marked_lines(root, part, user, form)]
     if not lines:
-        raise SourceError(Exit.NO_SUCH_OBJECT, f"nothing at {options.xpath or options.scope}")
+        raise SourceError(Exit.NO_SUCH_OBJECT, f"no element matches {options.xpath or options.scope}")
     print(printable(f"<!-- ACLs as evaluated for user {options.user} -->"), *lines, sep="\n")
     return Exit.OK
 
@@ -246,7 +250,7 @@ def explain(written: Written, order: str, options: argparse.Namespace) -> int:
     print(f"Call cib_{order} failed ({code}): {words(code)}", file=sys.stderr)
     print(printable(f"  {written.reason}"), file=sys.stderr)
     if written.outcome == "unknown":
-        print("  whether it was done is not known: query the CIB before trying again", file=sys.stderr)
+        print("  the change may or may not have been applied: query the CIB before trying again", file=sys.stderr)
     print(
         f'<failed>\n  <failed_update object_type={quoteattr(as_xml(options.scope or "cib"))} operation="cib_{order}" '
         f"reason={quoteattr(as_xml(written.reason))}/>\n</failed>"

@@ -40,8 +40,8 @@ class Parser(argparse.ArgumentParser):
 def parser() -> Parser:
     parser = Parser(prog="cl_status", description="Ask the local heartbeat about nodes, links and clients.")
     parser.add_argument("--root", help="the node's root directory (default: HA_ROOT, else the machine's own)")
-    parser.add_argument("-m", action="store_true", dest="sentence", help="answer in sentences for people")
-    parser.add_argument("-v", action="store_true", dest="verbose", help="say more about errors")
+    parser.add_argument("-m", action="store_true", dest="sentence", help="print human-readable sentences")
+    parser.add_argument("-v", action="store_true", dest="verbose", help="print details of errors")
     commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND", parser_class=Parser)
 
     def command(name: str, text: str, *arguments: str) -> Parser:
@@ -83,7 +83,7 @@ def main(argv: list[str] | None = None) -> int:
         if options.command == "hbstatus":
             print("Heartbeat is stopped on this machine.")
         else:
-            print(f"cl_status: {error}: is it started?", file=sys.stderr)
+            print(f"cl_status: {error}; check that the node is started", file=sys.stderr)
         return FAILURE
     except ApiTimeout as error:
         print(f"cl_status: {error}", file=sys.stderr)

@@ -31,7 +31,9 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("-N", "--new-string", metavar="XML")
     p.add_argument("-p", "--patch", metavar="FILE", help="apply this patch to the original and print the result")
     p.add_argument("-c", "--cib", action="store_true", help="with --patch: refuse a patch for another version")
-    p.add_argument("-s", "--stdin", action="store_true", help="read from standard input what is not given as a string")
+    p.add_argument(
+        "-s", "--stdin", action="store_true", help="read XML that is not given as a string from standard input"
+    )
     p.add_argument("-u", "--no-version", action="store_true", help="leave the versions out of the patch")
     p.add_argument("-f", "--filter", action="store_true", help=argparse.SUPPRESS)
     p.add_argument("-V", "--verbose", action="count", default=0)
@@ -114,7 +116,7 @@ def compare(original: Element, new: Element, *, with_version: bool) -> int:
     old, other = _as_document(original), _as_document(new)
     patch = diff_of(old, other, with_version and is_cib)
     if patch is None:
-        raise Refusal(Rc.DATA, "they differ in elements that no patch can name: use cibadmin --replace")
+        raise Refusal(Rc.DATA, "the documents differ in elements that a patch cannot address: use cibadmin --replace")
     if patch.find("change") is None and old.version == other.version:
         return Exit.OK
     for change in () if is_cib else patch.iterfind("change"):

@@ -73,12 +73,12 @@ def parser() -> argparse.ArgumentParser:
     p = ToolParser(PROGRAM, "Explain an error or exit code of the tools.", ("output", "error"))
     add_version(p)
     p.add_output()
-    p.add_argument("-n", "--name", action="store_true", help="print its symbol, too")
-    p.add_argument("-l", "--list", action="store_true", help="list all (the default without a code)")
+    p.add_argument("-n", "--name", action="store_true", help="also print the symbolic name")
+    p.add_argument("-l", "--list", action="store_true", help="list all codes (the default without a code)")
     p.add_command("exit", "-X", "--exit", help="the codes are exit codes")
     p.add_command("rc", "-r", "--rc", help="the codes are return codes of the library")
-    p.add_argument("-V", "--verbose", action="count", default=0, help="print the code, too")
-    p.add_argument("codes", nargs="*", metavar="CODE", help="after --, if negative")
+    p.add_argument("-V", "--verbose", action="count", default=0, help="also print the code")
+    p.add_argument("codes", nargs="*", metavar="CODE", help="codes to explain; put negative ones after --")
     return p
 
 

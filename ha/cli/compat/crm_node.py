@@ -37,17 +37,17 @@ def parser() -> argparse.ArgumentParser:
     parser = ToolParser(PROGRAM, "Show the nodes and the membership of the cluster.", ("commands", "additional"))
     parser.add_root()
     parser.add_argument("--version", "-$", action="version", version=f"Heartbeat {__version__}")
-    parser.add_argument("-Q", "--quiet", action="store_true", help="print only what was asked for")
+    parser.add_argument("-Q", "--quiet", action="store_true", help="print only the requested value")
     parser.add_argument("-V", "--verbose", action="count", default=0, help=HIDDEN)
     parser.add_argument("-C", "--corosync", action="store_true", help=HIDDEN)
-    parser.add_argument("-f", "--force", action="store_true", help="with --remove: do not ask")
+    parser.add_argument("-f", "--force", action="store_true", help="with --remove: do not ask for confirmation")
     parser.add_command("name", "-n", "--name", help="the name of this node")
     parser.add_command("id", "-i", "--cluster-id", help="the id of this node")
     parser.add_command("name-for-id", "-N", "--name-for-id", metavar="ID", help="the name of the node with this id")
     parser.add_command("list", "-l", "--list", help="all nodes: id, name, member or lost")
     parser.add_command("partition", "-p", "--partition", help="the members of this node's partition")
     parser.add_command("quorum", "-q", "--quorum", help="1 if this partition has quorum, else 0 (exit code 106)")
-    parser.add_command("remove", "-R", "--remove", metavar="NODE", help="forget a node that has left or was fenced")
+    parser.add_command("remove", "-R", "--remove", metavar="NODE", help="remove a node that has left or was fenced")
     return parser
 
 
@@ -116,7 +116,7 @@ def _membership(root: Root) -> tuple[str, list[str], bool]:
     with connect(root, "ccm", PROGRAM) as ccm:
         answer = ccm.ask(GetMembership(), TIMEOUT_MS)
         if not isinstance(answer, MembershipEvent):
-            raise NotConnected(f"ccm answered {type(answer).__name__} to GetMembership: is it another version?")
+            raise NotConnected(f"unexpected reply {type(answer).__name__} from ccm: it may belong to another release")
         if answer.view is None:
             return ccm.node, [], False
         return ccm.node, [member.node for member in answer.view.members], answer.view.quorate
@@ -153,13 +153,13 @@ def _numbers(root: Root, members: Sequence[str]) -> dict[str, str]:
 
 def _remove(root: Root, node: str, force: bool) -> int:
     if not force and sys.stdin.isatty():
-        print(f"Forget node {node}, its history and its attributes? [y/N] ", end="", flush=True)
+        print(f"Remove node {node} with its history and attributes? [y/N] ", end="", flush=True)
         if sys.stdin.readline().strip().lower() not in ("y", "yes"):
             return _fail(Exit.ERROR, "nothing was changed")
     with connect(root, "crmd", PROGRAM) as crmd:
         answer = crmd.ask(RemoveNode(request_id=crmd.new_request_id(), node=node), TIMEOUT_MS)
     if not isinstance(answer, Done):
-        raise NotConnected(f"crmd answered {type(answer).__name__} to RemoveNode: is it another version?")
+        raise NotConnected(f"unexpected reply {type(answer).__name__} from crmd: it may belong to another release")
     return _fail(answer.rc, answer.reason) if answer.rc else Exit.OK
 
 

@@ -38,9 +38,9 @@ def parser() -> argparse.ArgumentParser:
     add_version(p)
     p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
     p.add_argument("-c", "--check", action="store_true", help="check --rule")
-    p.add_argument("-r", "--rule", action="append", default=[], metavar="ID", help="may be given several times")
-    p.add_argument("-d", "--date", metavar="DATE", help="at that date instead of now")
-    p.add_argument("-X", "--xml-text", metavar="XML", help='of this configuration ("-": on standard input)')
+    p.add_argument("-r", "--rule", action="append", default=[], metavar="ID", help="the rule to check; may be repeated")
+    p.add_argument("-d", "--date", metavar="DATE", help="check at this date instead of now")
+    p.add_argument("-X", "--xml-text", metavar="XML", help='use this CIB ("-": standard input)')
     p.add_argument("-V", "--verbose", action="count", default=0)
     add_output_options(p, "text", "xml", "none")
     return p
@@ -142,7 +142,7 @@ def _specified(specification: etree._Element | None, now: int) -> int:
             continue
         bounds = integer_range(text)
         if bounds is None:
-            raise Undecided(Exit.INDETERMINATE, f"its {part} {text!r} are no number or range")
+            raise Undecided(Exit.INDETERMINATE, f"invalid {part} {text!r}: expected a number or a range")
         low, high = bounds
         if low is not None and value < low:
             return Exit.NOT_YET_IN_EFFECT
@@ -171,7 +171,7 @@ def _limits(date: etree._Element, now: int) -> tuple[int | None, int | None]:
     start, end = parse_moment(date.get("start"), now), parse_moment(date.get("end"), now)
     for name, parsed in (("start", start), ("end", end)):
         if date.get(name) is not None and parsed is None:
-            raise Undecided(Exit.INDETERMINATE, f"its {name} {date.get(name)!r} is no date")
+            raise Undecided(Exit.INDETERMINATE, f"invalid {name} {date.get(name)!r}: expected an ISO 8601 date")
     if operation == "gt":
         return (None, None) if start is None else (start + 1, None)
     if operation == "lt":

@@ -38,31 +38,33 @@ class ShadowError(Exception):
 
 
 def parser() -> argparse.ArgumentParser:
-    p = ToolParser(PROGRAM, "Try changes on a copy of the configuration.")
+    p = ToolParser(PROGRAM, "Try changes on a shadow copy of the configuration.")
     add_version(p)
     p.add_root()
-    order = p.add_argument_group("order (one of)").add_mutually_exclusive_group(required=True)
+    order = p.add_argument_group("command (one of)").add_mutually_exclusive_group(required=True)
     for short, name, text in (
-        ("-w", "which", "print the name of the copy in use"),
-        ("-F", "file", "print its file"),
-        ("-p", "display", "print it"),
-        ("-E", "edit", "open it in $EDITOR"),
-        ("-d", "diff", "print what differs from the cluster's; exit 1 if anything does"),
+        ("-w", "which", "print the name of the active shadow copy"),
+        ("-F", "file", "print the path of the active shadow copy"),
+        ("-p", "display", "print the active shadow copy"),
+        ("-E", "edit", "open the active shadow copy in $EDITOR"),
+        ("-d", "diff", "print its differences from the cluster's configuration; exit 1 if there are any"),
     ):
         order.add_argument(short, f"--{name}", action="store_true", help=text)
     for short, name, text in (
-        ("-c", "create", "copy the cluster's configuration"),
-        ("-e", "create-empty", "make an empty one"),
-        ("-r", "reset", "copy the cluster's configuration again"),
-        ("-C", "commit", "put it in place of the cluster's configuration (needs --force)"),
-        ("-D", "delete", "delete it (needs --force)"),
-        ("-s", "switch", "use another copy"),
+        ("-c", "create", "create a shadow copy of the cluster's configuration"),
+        ("-e", "create-empty", "create an empty shadow copy"),
+        ("-r", "reset", "reset a shadow copy to the cluster's configuration"),
+        ("-C", "commit", "replace the cluster's configuration with a shadow copy (needs --force)"),
+        ("-D", "delete", "delete a shadow copy (needs --force)"),
+        ("-s", "switch", "switch to another shadow copy"),
     ):
         order.add_argument(short, f"--{name}", metavar="NAME", help=text)
-    p.add_argument("-f", "--force", action="store_true", help="overwrite, commit, delete")
-    p.add_argument("-b", "--batch", action="store_true", help="start no shell that uses the copy")
-    p.add_argument("-a", "--all", action="store_true", help="for --commit: with the status")
-    p.add_argument("-v", "--validate-with", metavar="SCHEMA", help="for --create-empty (pacemaker-3.9)")
+    p.add_argument("-f", "--force", action="store_true", help="confirm an overwrite, --commit or --delete")
+    p.add_argument("-b", "--batch", action="store_true", help="do not start a shell that uses the shadow copy")
+    p.add_argument("-a", "--all", action="store_true", help="with --commit: also replace the status section")
+    p.add_argument(
+        "-v", "--validate-with", metavar="SCHEMA", help="with --create-empty: the schema (default: pacemaker-3.9)"
+    )
     p.add_argument("-V", "--verbose", action="count", default=0)
     return p
 
@@ -107,7 +109,7 @@ def diff(options: argparse.Namespace) -> int:
     except Refusal as refusal:
         raise ShadowError(Exit.DATA_ERROR, str(refusal)) from refusal
     if patch is None:
-        print("they differ in elements that no patch can name")
+        print("the configurations differ in elements that a patch cannot address")
         return Exit.ERROR
     lines = list(diff_lines(patch))
     for line in lines:

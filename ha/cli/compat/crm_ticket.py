@@ -73,23 +73,25 @@ def parser() -> argparse.ArgumentParser:
     p.set_defaults(changes=None)
     p.add_argument("-t", "--ticket", metavar="ID")
     for short, name, text in (
-        ("-l", "info", "the tickets, each with its state"),
-        ("-L", "details", "with all attributes"),
+        ("-l", "info", "show the tickets and their state"),
+        ("-L", "details", "show the tickets with all attributes"),
         ("-w", "raw", "their ids"),
-        ("-q", "query-xml", "their XML"),
-        ("-c", "constraints", "the constraints that depend on them"),
+        ("-q", "query-xml", "show the tickets as XML"),
+        ("-c", "constraints", "show the constraints that depend on the tickets"),
     ):
         p.add_command(name, short, f"--{name}", help=text)
-    p.add_command("get-attr", "-G", "--get-attr", metavar="ATTRIBUTE", help="one attribute of --ticket")
-    p.add_command("cleanup", "-C", "--cleanup", help="forget the state of --ticket")
+    p.add_command("get-attr", "-G", "--get-attr", metavar="ATTRIBUTE", help="print one attribute of --ticket")
+    p.add_command("cleanup", "-C", "--cleanup", help="delete the state of --ticket")
     p.add_argument("-x", "--xml-file", help=HIDDEN)
-    p.add_argument("-d", "--default", metavar="VALUE", help="what --get-attr prints when there is none")
+    p.add_argument(
+        "-d", "--default", metavar="VALUE", help="the value that --get-attr prints if the attribute is not set"
+    )
     change = p.add_argument_group("change --ticket")
     for short, name, text in (
-        ("-g", "grant", "this site has it (needs --force)"),
-        ("-r", "revoke", "this site no longer has it (needs --force)"),
-        ("-s", "standby", "what depends on it stops in good order"),
-        ("-a", "activate", "the end of standby"),
+        ("-g", "grant", "grant the ticket to this site (needs --force)"),
+        ("-r", "revoke", "revoke the ticket from this site (needs --force)"),
+        ("-s", "standby", "put the ticket in standby: its resources stop cleanly"),
+        ("-a", "activate", "take the ticket out of standby"),
     ):
         change.add_argument(short, f"--{name}", action=Change, nargs=0, help=text)
     change.add_argument("-S", "--set-attr", action=Change, metavar="ATTRIBUTE", help="needs --attr-value")
@@ -98,7 +100,7 @@ def parser() -> argparse.ArgumentParser:
     change.add_argument("-f", "--force", action="store_true")
     for short, name in (("-n", "set-name"), ("-i", "nvpair")):
         p.add_argument(short, f"--{name}", help=HIDDEN)
-    p.add_argument("-Q", "--quiet", action="store_true", help="the value alone (it always is)")
+    p.add_argument("-Q", "--quiet", action="store_true", help="print only the value (always the case)")
     p.add_argument("-V", "--verbose", action="count", default=0)
     return p
 
@@ -229,7 +231,7 @@ def query_xml(root: etree._Element, options: argparse.Namespace) -> int:
     path = f"status/tickets/ticket_state[@id={_literal(options.ticket)}]" if options.ticket else "status/tickets"
     found = root.find(path)
     if found is None:
-        raise TicketError(Exit.NO_SUCH_OBJECT, "Could not query ticket XML: there is no state of it")
+        raise TicketError(Exit.NO_SUCH_OBJECT, "Could not query ticket XML: the ticket has no state in the CIB")
     print("State XML:\n")
     print(etree.tostring(found, encoding="unicode", with_tail=False, pretty_print=True), end="")
     return Exit.OK
@@ -237,7 +239,7 @@ def query_xml(root: etree._Element, options: argparse.Namespace) -> int:
 
 def _literal(text: str) -> str:
     if "'" in text or '"' in text:
-        raise TicketError(Exit.USAGE, f"{text!r} is no id of a ticket")
+        raise TicketError(Exit.USAGE, f"invalid ticket id {text!r}: expected a name without quotes")
     return f"'{text}'"
 
 

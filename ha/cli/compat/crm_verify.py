@@ -27,16 +27,20 @@ def parser() -> argparse.ArgumentParser:
     )
     add_version(p)
     p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
-    source = p.add_argument_group("the CIB to check (of several, the first in this list)")
-    source.add_argument("-L", "--live-check", action="store_true", help="the running cluster's")
+    source = p.add_argument_group("the CIB to check (if several are given, the first in this list)")
+    source.add_argument("-L", "--live-check", action="store_true", help="the CIB of the running cluster")
     source.add_argument("-x", "--xml-file", metavar="FILE", help='"-" is standard input')
     source.add_argument("-X", "--xml-text", metavar="XML")
     source.add_argument("-p", "--xml-pipe", action="store_true", help="from standard input")
     p.add_argument("-S", "--save-xml", metavar="FILE", help="write the CIB that was checked to FILE")
     p.add_argument(
-        "-V", "--verbose", action="count", default=0, help="-VV: warnings as well; -VVV: what the cluster would do"
+        "-V",
+        "--verbose",
+        action="count",
+        default=0,
+        help="-VV: also show warnings; -VVV: also show what the cluster would do",
     )
-    p.add_argument("-q", "--quiet", action="store_true", help="of a configuration, the exit code alone tells")
+    p.add_argument("-q", "--quiet", action="store_true", help="report the result only by the exit code")
     add_output_options(p, "text", "xml", "none")
     return p
 

@@ -40,7 +40,7 @@ NODE_KINDS = ("cluster", "ping", "guest", "remote")
 
 
 def parser() -> argparse.ArgumentParser:
-    parser = ToolParser(PROGRAM, "Ask the cluster's controllers (crmds).", ("output", "command", "additional"))
+    parser = ToolParser(PROGRAM, "Query the cluster's controllers (crmd).", ("output", "command", "additional"))
     parser.add_root()
     parser.add_argument("--version", "-$", action="version", version=f"Heartbeat {__version__}")
     parser.add_argument("-q", "--quiet", action="store_true", help="print only the value that was asked for")
@@ -54,7 +54,7 @@ def parser() -> argparse.ArgumentParser:
     parser.add_command("dc", "-D", "--dc_lookup", help="the name of the DC")
     parser.add_command("nodes", "-N", "--nodes", metavar="TYPES", nargs="?", const="all",
                        help="the configured nodes: all, or a list such as cluster,guest,remote")  # fmt: skip
-    parser.add_command("running", "-P", "--pacemakerd", help="whether the cluster manager runs here")
+    parser.add_command("running", "-P", "--pacemakerd", help="whether the cluster manager is running on this node")
     parser.add_output()
     return parser
 
@@ -124,7 +124,7 @@ def _ask_state(root: Root, node: str, timeout_ms: int) -> State:
     with connect(root, "crmd", PROGRAM) as crmd:
         answer = crmd.ask(GetState(request_id=crmd.new_request_id(), node=node), timeout_ms)
     if not isinstance(answer, State):
-        raise NotConnected(f"crmd answered {type(answer).__name__} to GetState: is it another version?")
+        raise NotConnected(f"unexpected reply {type(answer).__name__} from crmd: it may belong to another release")
     return answer
 
 

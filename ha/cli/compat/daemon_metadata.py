@@ -39,9 +39,11 @@ def fence_devices() -> Iterator[Parameter]:
     """What every fence device may be told, whatever its agent."""
     yield from DEVICE
     for action in FENCE_ACTIONS:
-        yield Parameter(f"pcmk_{action}_action", "string", action, f"What the agent calls '{action}'")
-        yield Parameter(f"pcmk_{action}_timeout", "time", "60s", f"Its own timeout for '{action}'")
-        yield Parameter(f"pcmk_{action}_retries", "integer", "2", f"How often '{action}' is tried within the timeout")
+        yield Parameter(f"pcmk_{action}_action", "string", action, f"Agent action to run instead of '{action}'")
+        yield Parameter(f"pcmk_{action}_timeout", "time", "60s", f"Timeout for '{action}' on this device")
+        yield Parameter(
+            f"pcmk_{action}_retries", "integer", "2", f"Maximum number of attempts of '{action}' within the timeout"
+        )
 
 
 def metadata(daemon: str, text: str, parameters: Iterator[Parameter]) -> str:
@@ -78,7 +80,7 @@ def _main(daemon: str, text: str, parameters: Iterator[Parameter]) -> int:
         return Exit.OK
     if sys.argv[1:] != ["metadata"]:
         print(f"usage: {daemon} metadata | version", file=sys.stderr)
-        print(f"{daemon} prints the cluster options; the work is done by rmd's workers.", file=sys.stderr)
+        print(f"{daemon} only prints the cluster options; the cluster's daemons run under rmd.", file=sys.stderr)
         return Exit.USAGE
     print('<?xml version="1.0"?>')
     print(metadata(daemon, text, parameters), end="")
@@ -86,15 +88,15 @@ def _main(daemon: str, text: str, parameters: Iterator[Parameter]) -> int:
 
 
 def schedulerd() -> int:
-    return _main("pacemaker-schedulerd", "Cluster options of the policy engine", scheduler())
+    return _main("pacemaker-schedulerd", "Cluster options of the scheduler", scheduler())
 
 
 def controld() -> int:
-    return _main("pacemaker-controld", "Cluster options of the crmd", iter(CONTROLLER))
+    return _main("pacemaker-controld", "Cluster options of the controller", iter(CONTROLLER))
 
 
 def based() -> int:
-    return _main("pacemaker-based", "Cluster options of the cib", iter(BASE))
+    return _main("pacemaker-based", "Cluster options of the CIB manager", iter(BASE))
 
 
 def fenced() -> int:

@@ -17,23 +17,24 @@ REFUSED = Exit.ERROR
 
 def request_parser(program: str, description: str) -> argparse.ArgumentParser:
     p = argparse.ArgumentParser(
-        prog=program, description=f"{description} For nodes without a CRM (haresources). It returns when the other "
-        "node has been asked; `cl_status rscstatus` tells when it is done.",
-        epilog="Exit status: 0 asked; 1 refused, with the reason; 102 the worker does not run here.",
-    )  # fmt: skip
+        prog=program,
+        description=f"{description} For clusters without a CRM (haresources). The command returns once the request is sent; "
+        "`cl_status rscstatus` shows when the handover is complete.",
+        epilog="Exit status: 0 request sent; 1 rejected, with the reason; 102 the haresources worker is not running.",
+    )
     add_version(p)
     p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
     p.add_argument(
         "what", nargs="?", choices=WHAT, default="all",
-        help="which groups: all (the default), those at home here (local), those at home on the other node (foreign, "
-        "also called failback)",
+        help="which groups: all (the default), those that prefer this node (local), or those that prefer the "
+            "other node (foreign, also called failback)",
     )  # fmt: skip
     add_output_options(p, "text", "xml")
     return p
 
 
 def parser() -> argparse.ArgumentParser:
-    return request_parser("hb_standby", "Release groups here, and let the other node take them.")
+    return request_parser("hb_standby", "Hand resource groups over to the other node.")
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -10,9 +10,10 @@ from ha.cli.compat.hb_standby import request_parser, run
 
 
 def parser() -> argparse.ArgumentParser:
-    p = request_parser("hb_takeover", "Have the other node release groups, and take them here.")
-    p.add_argument("--dead", metavar="NODE", help="the other node is lost, and you have made sure that it is off: take "
-                   "what it may have run")  # fmt: skip
+    p = request_parser("hb_takeover", "Take over resource groups from the other node.")
+    p.add_argument(
+        "--dead", metavar="NODE", help="confirm that the lost node NODE is powered off, and take over its groups"
+    )
     return p
 
 

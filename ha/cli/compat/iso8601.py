@@ -26,14 +26,14 @@ class DateError(ValueError):
 def parser() -> argparse.ArgumentParser:
     p = argparse.ArgumentParser(prog=PROGRAM, description="Show how the cluster reads ISO 8601 dates and times.")
     add_version(p)
-    what = p.add_argument_group("what")
+    what = p.add_argument_group("input")
     what.add_argument("-n", "--now", dest="date", action="store_const", const="now", help="the current date and time")
     what.add_argument(
         "-d", "--date", metavar="DATE", help="a date ('2019-09-24 00:30:00 +01:00', 2019-040, 2019-W39-2)"
     )
     what.add_argument("-p", "--period", metavar="PERIOD", help="START/END, START/DURATION or DURATION/END")
     what.add_argument("-D", "--duration", metavar="DURATION", help="a duration, such as P1M; it is added to --date")
-    what.add_argument("-E", "--expected", metavar="TEXT", help="exit 1 if the resulting date is a different one")
+    what.add_argument("-E", "--expected", metavar="TEXT", help="exit 1 unless the resulting date is TEXT")
     form = p.add_argument_group("form")
     for short, name, text in (
         ("-s", "seconds", "seconds since the year 0"),

@@ -25,11 +25,11 @@ FEATURES = ("acls", "lsb-agents", "monotonic")
 
 
 def parser() -> argparse.ArgumentParser:
-    p = ToolParser(PROGRAM, "Versions of the cluster manager, and stopping it. It is started as rmd, by init.",
+    p = ToolParser(PROGRAM, "Show the version of the cluster manager, or stop it. The init system starts it as rmd.",
                    ("output",))  # fmt: skip
-    p.add_argument("-$", "--version", action="store_true", help="the release whose commands these are")
-    p.add_argument("-F", "--features", action="store_true", help="the version with what it supports")
-    p.add_argument("-S", "--shutdown", action="store_true", help="stop the cluster manager on this node in order")
+    p.add_argument("-$", "--version", action="store_true", help="print the compatible Pacemaker version")
+    p.add_argument("-F", "--features", action="store_true", help="print the version and the supported features")
+    p.add_argument("-S", "--shutdown", action="store_true", help="shut down the cluster manager on this node cleanly")
     p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
     p.add_argument("-V", "--verbose", action="count", default=0)
     for short, name in (("-f", "foreground"), ("-s", "standby")):
@@ -88,7 +88,7 @@ def shutdown(options: argparse.Namespace, request: Sequence[str]) -> int:
     except RootError as error:
         return emit(options, request, [], code=Exit.USAGE, errors=[str(error)])
     except ProcessLookupError:
-        return emit(options, request, [], code=Exit.NOT_CONNECTED, errors=["Heartbeat does not run on this node"])
+        return emit(options, request, [], code=Exit.NOT_CONNECTED, errors=["Heartbeat is not running on this node"])
     except PermissionError:
         return emit(options, request, [], code=Exit.NO_PERMISSION, errors=["only root may stop Heartbeat"])
     return emit(options, request, [])

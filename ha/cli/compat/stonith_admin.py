@@ -60,46 +60,55 @@ class Refused(Exception):
 
 
 def parser() -> argparse.ArgumentParser:
-    parser = ToolParser(PROGRAM, "Fence devices, fencing by hand, the history of fences.",
+    parser = ToolParser(PROGRAM, "Query fence devices, fence nodes manually, and show the fencing history.",
                         ("output", "definition", "queries", "fence", "additional"), add_help=False)  # fmt: skip
     parser.add_argument("--help", action="help", help="show this help")
     parser.add_argument("--version", "-$", action="version", version=f"Heartbeat {__version__}")
     parser.add_root()
     queries = parser.add_argument_group("queries")
-    queries.add_argument("-L", "--list-registered", action="store_true", help="all devices of the configuration")
+    queries.add_argument("-L", "--list-registered", action="store_true", help="list all configured devices")
     queries.add_argument("-l", "--list", metavar="HOST", type=node_key, help="devices that can fence HOST")
     queries.add_argument("-s", "--list-targets", metavar="DEVICE", help="nodes that DEVICE can fence")
-    queries.add_argument("-Q", "--query", metavar="DEVICE", help="try DEVICE from this node, harmlessly")
+    queries.add_argument("-Q", "--query", metavar="DEVICE", help="check from this node that DEVICE responds")
     queries.add_argument("-I", "--list-installed", action="store_true", help="fence agents on this machine")
     queries.add_argument("-M", "--metadata", action="store_true", help="an agent's meta-data; needs --agent")
-    queries.add_argument("-H", "--history", metavar="NODE", help="fences of NODE (of all nodes: '*'), newest last")
+    queries.add_argument(
+        "-H", "--history", metavar="NODE", help="fencing history of NODE ('*': all nodes), newest last"
+    )
     queries.add_argument("-h", "--last", metavar="NODE", help="when NODE was last fenced")
     queries.add_argument("-K", "--validate", action="store_true", help="check a device's options; needs --agent")
     fencing = parser.add_argument_group("fencing")
-    fencing.add_argument("-F", "--fence", metavar="HOST", type=node_key, help="cut the power of HOST")
+    fencing.add_argument("-F", "--fence", metavar="HOST", type=node_key, help="power off HOST")
     fencing.add_argument("-B", "--reboot", metavar="HOST", type=node_key, help="power-cycle HOST")
-    fencing.add_argument("-U", "--unfence", metavar="HOST", type=node_key, help="switch HOST on")
-    fencing.add_argument("-C", "--confirm", metavar="HOST", type=node_key, help="vouch that HOST is down")
+    fencing.add_argument("-U", "--unfence", metavar="HOST", type=node_key, help="unfence (power on) HOST")
+    fencing.add_argument("-C", "--confirm", metavar="HOST", type=node_key, help="confirm that HOST is safely down")
     definition = parser.add_argument_group(
-        "definition", "Devices and levels are part of the configuration; these refuse and say which command changes it."
+        "definition",
+        "Devices and levels are part of the configuration. These options only name the command to use instead.",
     )
     definition.add_argument("-R", "--register", metavar="DEVICE")
     definition.add_argument("-D", "--deregister", metavar="DEVICE")
     definition.add_argument("-r", "--register-level", metavar="TARGET")
     definition.add_argument("-d", "--deregister-level", metavar="TARGET")
-    more = parser.add_argument_group("more")
+    more = parser.add_argument_group("additional options")
     more.add_argument("-a", "--agent", help="the fence agent, for --metadata and --validate")
     more.add_argument("-o", "--option", metavar="NAME=VALUE", action="append", default=[], help="for --validate")
     more.add_argument("-e", "--env-option", metavar="NAME", action="append", default=[],
-                      help="for --validate: with the value of OCF_RESKEY_NAME")  # fmt: skip
-    more.add_argument("-v", "--device", metavar="ID", action="append", default=[], help="for --validate: its name")
+                      help="with --validate: an option whose value is in OCF_RESKEY_NAME")  # fmt: skip
+    more.add_argument(
+        "-v", "--device", metavar="ID", action="append", default=[], help="with --validate: the device's id"
+    )
     more.add_argument("-i", "--index", metavar="LEVEL", help=argparse.SUPPRESS)
-    more.add_argument("-c", "--cleanup", action="store_true", help="with --history: forget it")
-    more.add_argument("-b", "--broadcast", action="store_true", help="no effect: every node knows the whole history")
-    more.add_argument("-t", "--timeout", type=_seconds, default=DEFAULT_TIMEOUT_S, help="seconds (default 120)")
-    more.add_argument("-y", "--delay", type=_delay, default=0, help="seconds before a fence begins")
-    more.add_argument("--tolerance", type=_seconds, default=0, help="do nothing if done in the last so many seconds")
-    more.add_argument("-T", "--tag", default="", help="names who asks, in logs and history")
+    more.add_argument("-c", "--cleanup", action="store_true", help="with --history: delete the history")
+    more.add_argument("-b", "--broadcast", action="store_true", help="no effect: every node has the whole history")
+    more.add_argument(
+        "-t", "--timeout", type=_seconds, default=DEFAULT_TIMEOUT_S, help="timeout in seconds (default: 120)"
+    )
+    more.add_argument("-y", "--delay", type=_delay, default=0, help="seconds to wait before fencing")
+    more.add_argument(
+        "--tolerance", type=_seconds, default=0, help="do nothing if the node was fenced within this many seconds"
+    )
+    more.add_argument("-T", "--tag", default="", help="the requester's name in logs and history")
     more.add_argument("-n", "--as-node-id", action="store_true", help="with --last: NODE is an id")
     more.add_argument("-q", "--quiet", action="store_true", help="print values only")
     more.add_argument("-V", "--verbose", action="count", default=0, help="more detail")
@@ -199,7 +208,7 @@ class _Command:
         for name, remedy in DEFINITIONS.items():
             if getattr(options, name) is not None:
                 raise Refused(Exit.UNIMPLEMENTED, f"--{name.replace('_', '-')}: {remedy}")
-        raise Refused(Exit.USAGE, "say what to do, for example -L or --history '*' (--help shows all)")
+        raise Refused(Exit.USAGE, "give a command, such as --list-registered or --history '*'; see --help")
 
     def say(self, text: str) -> None:
         if self.options.output_as == "text":
@@ -214,7 +223,9 @@ class _Command:
         with Connection.open(self.root, worker, program=self.options.tag or PROGRAM) as link:
             answer = link.ask(message_of(link.new_request_id()), timeout_ms or self.options.timeout * 1000)
         if not isinstance(answer, kind):
-            raise NotConnected(f"{worker} answered {type(answer).__name__}: is it another version?")
+            raise NotConnected(
+                f"unexpected reply {type(answer).__name__} from {worker}: it may belong to another release"
+            )
         return answer
 
     # Fencing ---------------------------------------------------------------------------------------------------------
@@ -268,7 +279,7 @@ class _Command:
             return self._ask(Devices, lambda number: ListDevices(request_id=number, target=target)).devices
 
         if device not in known(""):
-            raise Refused(Exit.NO_SUCH_OBJECT, f"there is no fence device {device}")
+            raise Refused(Exit.NO_SUCH_OBJECT, f"fence device {device} not found")
         nodes = [node.node for node in self._status().nodes]
         self._print_list([node for node in nodes if device in known(node)], "fence target", "Fence Targets")
         return Exit.OK
@@ -285,7 +296,9 @@ class _Command:
         begun = self._ask(DrillsBegun, lambda number: DrillDevices(request_id=number, device=device))
         here = (begun.order, device, self.root.node_name())
         if here[1:] not in begun.expected:
-            raise Refused(Exit.NO_SUCH_OBJECT, f"there is no fence device {device} that this node may use")
+            raise Refused(
+                Exit.NO_SUCH_OBJECT, f"fence device {device} does not exist or may not be used from this node"
+            )
         deadline = time.monotonic() + self.options.timeout
         status = self._status()
         while here not in status.orders:
@@ -359,7 +372,7 @@ class _Command:
         agent = self.options.agent
         path = find(AgentPlaces.choose(self.root).fence, agent)
         if path is None:
-            raise Refused(Exit.NOT_INSTALLED, f"there is no fence agent {agent} on this machine")
+            raise Refused(Exit.NOT_INSTALLED, f"fence agent {agent} is not installed on this machine")
         try:
             return subprocess.run(
                 [str(path)], input="\n".join([*lines, ""]), capture_output=True, text=True, errors="replace",
@@ -375,7 +388,7 @@ class _Command:
         ]
         given = [option for option in asked if "=" in option and "\n" not in option]
         if given != asked:
-            raise Refused(Exit.USAGE, "--option takes NAME=VALUE, of one line")
+            raise Refused(Exit.USAGE, "invalid --option: expected NAME=VALUE on one line")
         done = self._run_agent(["action=validate-all", *given])
         valid = done.returncode == 0
         if not self.options.quiet:
@@ -398,7 +411,7 @@ class _Command:
     def _history(self, target: str) -> int:
         if self.options.cleanup:
             self._events(target, forget=True)
-            self.say(f"fencing-history of {'all nodes' if target == '*' else target} is forgotten on every node")
+            self.say(f"cleaned up the fencing history of {'all nodes' if target == '*' else target} on every node")
             return Exit.OK
         events = self._events(target)
         if not self.options.verbose and self.xml is None:

@@ -28,8 +28,8 @@ STONITH_QUERY_S = 10
 RESOURCE_D = "/etc/ha.d/resource.d"
 
 _TO = click.option("--to", "directory", type=click.Path(), metavar="DIR",
-                   help="Write the result's files here, and only the remarks to standard output.")  # fmt: skip
-_FORCE = click.option("--force", is_flag=True, help="Replace files that are there.")
+                   help="Write the converted files to DIR, and only the remarks to standard output.")  # fmt: skip
+_FORCE = click.option("--force", is_flag=True, help="Overwrite existing files.")
 _FORM = click.option("--output-as", type=click.Choice(("text", "json", "xml")), default="text", show_default=True)
 
 
@@ -53,7 +53,7 @@ def convert() -> None:
 @convert.command()
 @click.argument("haresources", default="/etc/ha.d/haresources")
 @click.option("-c", "--ha-cf", default="/etc/ha.d/ha.cf", show_default=True)
-@click.option("--resource-d", default=RESOURCE_D, show_default=True, help="Where scripts of class heartbeat are.")
+@click.option("--resource-d", default=RESOURCE_D, show_default=True, help="The directory of heartbeat-class scripts.")
 @click.option("--no-monitor", is_flag=True, help="Do not add monitor operations.")
 @_TO
 @_FORCE
@@ -76,7 +76,9 @@ def haresources(
 
 @convert.command()
 @click.argument("corosync_conf", default="/etc/corosync/corosync.conf")
-@click.option("--interface", "interfaces", multiple=True, metavar="RING=NAME", help="Where a ring is, such as 0=eth0.")
+@click.option(
+    "--interface", "interfaces", multiple=True, metavar="RING=NAME", help="The interface of a ring, such as 0=eth0."
+)
 @_TO
 @_FORCE
 @_FORM
@@ -90,7 +92,7 @@ def corosync(
     for pair in interfaces:
         ring, equals, name = pair.partition("=")
         if not equals or not ring.isdecimal() or len(ring) > 1 or not name:
-            raise click.UsageError(f"--interface takes RING=NAME, not {pair!r}")
+            raise click.UsageError(f"invalid --interface {pair!r}: expected RING=NAME")
         named[int(ring)] = name
     source = (corosync_conf, _text(corosync_conf))
     _run(lambda: convert(source, Surroundings(named, resolve)), directory, force, output_as)
@@ -139,7 +141,7 @@ def pacemaker(cib: str, nodeids: tuple[str, ...], directory: str | None, force: 
     for pair in nodeids:
         name, equals, number = pair.partition("=")
         if not equals or not number.isdecimal():
-            raise click.UsageError(f"--nodeid takes NAME=NUMBER, not {pair!r}")
+            raise click.UsageError(f"invalid --nodeid {pair!r}: expected NAME=NUMBER")
         ids[name] = number
     source = (cib, _bytes(cib))
     _run(lambda: convert(source, ids), directory, force, output_as)
@@ -239,7 +241,7 @@ def report(remarks: tuple[Remark, ...]) -> list[str]:
 def _write(made: Conversion, directory: Path, force: bool) -> None:
     taken = [name for name in made.files if (directory / name).exists()]
     if taken and not force:
-        _fail(f"{directory / taken[0]} is there already: --force replaces it", Exit.EXISTS)
+        _fail(f"{directory / taken[0]} already exists: use --force to overwrite it", Exit.EXISTS)
     try:
         directory.mkdir(parents=True, exist_ok=True)
         for name, text in made.files.items():
@@ -295,7 +297,7 @@ def haresources2cib(haresources: str, ha_cf: str, no_monitor: bool, to_stdout: b
     if to_stdout:
         click.echo(made.files["cib.xml"], nl=False)
     elif Path(target).exists() or Path(f"{target}.sig").exists():
-        _fail(f"{target} is there already: look at it, or use --stdout", Exit.EXISTS)
+        _fail(f"{target} already exists: move it away, or use --stdout", Exit.EXISTS)
     else:
         try:
             Path(target).write_text(made.files["cib.xml"], encoding="utf-8")

@@ -119,7 +119,7 @@ def supersede(root: etree._Element, remarks: Remarks) -> None:
     for name in COUNTERS:
         value = root.get(name, "0").strip()
         if not _COUNTER.fullmatch(value):
-            remarks.changed(root, f"invalid version number {name}={value!r}: it is 0 now")
+            remarks.changed(root, f"invalid version number {name}={value!r}: replaced by 0")
             value = "0"
         root.set(name, str(int(value) + (name == "admin_epoch")))
 

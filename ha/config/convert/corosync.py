@@ -125,7 +125,9 @@ class _Converter:
         given, line = self.totem.get("cluster_name"), self.totem.line_of("cluster_name")
         name = "".join(each if each.isprintable() and each not in " #" else "_" for each in given[:MAX_NAME_LENGTH])
         if name != given:
-            self.remarks.changed(self.where(line), f"ha.cf cannot hold the cluster name {given!r}: it is {name}")
+            self.remarks.changed(
+                self.where(line), f"the cluster name {given!r} is not valid in ha.cf: renamed to {name}"
+            )
         return [self._directive(line, "cluster", name)] if name else []
 
     # Nodes -----------------------------------------------------------------------------------------------------------
@@ -134,7 +136,9 @@ class _Converter:
         nodelist = self.root.merged("nodelist")
         sections = list(nodelist.all("node"))
         if not sections:
-            self.problems.append(f"{self.filename}: no nodelist: name the nodes there, ha.cf must list them")
+            self.problems.append(
+                f"{self.filename}: the nodelist is missing: add one, because ha.cf must list the nodes"
+            )
         if len(sections) > MAX_NODES:
             self.problems.append(f"{self.where(sections[MAX_NODES].line)}: more than {MAX_NODES} nodes")
         for key in nodelist.settings:
@@ -159,17 +163,19 @@ class _Converter:
             if not name or _is_address(name):
                 self.problems.append(f"{self.where(section.line)}: a node without a name: add `name: NAME` (uname -n)")
                 return _Node("", 1, {}, section.line)
-            self.remarks.changed(self.where(section.line), f"a node without a name is taken to be called {name}",
-                                 "it must be what `uname -n` says there")  # fmt: skip
+            self.remarks.changed(self.where(section.line), f"this node has no name: using {name}",
+                                 "check that `uname -n` prints this name on the node")  # fmt: skip
         line = section.line_of("name" if section.get("name") else "ring0_addr")
         if not is_node_name(node_key(name)):
             self.problems.append(f"{self.where(line)}: invalid node name {name!r}: expected what `uname -n` prints")
             name = ""
         elif name != node_key(name):
-            self.remarks.changed(self.where(line), f"node {name} is called {node_key(name)} here")
+            self.remarks.changed(self.where(line), f"node {name} is renamed to {node_key(name)}")
         votes = section.get("quorum_votes", "1")
         if not votes.isdecimal() or len(votes) > MAX_DIGITS:
-            self.problems.append(f"{self.where(section.line_of('quorum_votes'))}: {votes!r} is no number of votes")
+            self.problems.append(
+                f"{self.where(section.line_of('quorum_votes'))}: invalid quorum_votes {votes!r}: expected a number"
+            )
             votes = "1"
         for key in section.settings:
             if key not in _NODE and not (key.startswith("ring") and key.endswith("_addr")):
@@ -181,9 +187,9 @@ class _Converter:
             return word
         found = self.around.resolve(word)
         if found is None:
-            self.problems.append(f"{where}: the address of {word} is not known here: write an address")
+            self.problems.append(f"{where}: cannot resolve {word}: write its IP address instead")
             return None
-        self.remarks.changed(where, f"{word} is {found} here and now; ha.cf has the address")
+        self.remarks.changed(where, f"{word} currently resolves to {found}; ha.cf uses that address")
         return found
 
     # Media -----------------------------------------------------------------------------------------------------------
@@ -247,8 +253,8 @@ class _Converter:
     def _guessed(self, rings: list[int]) -> None:
         for ring in rings:
             if ring not in self.around.interfaces:
-                self.remarks.changed(self.filename, f"ring {ring} is taken to be on {self._interface(ring)}",
-                                     f"say otherwise with --interface {ring}=NAME")  # fmt: skip
+                self.remarks.changed(self.filename, f"assuming that ring {ring} is on {self._interface(ring)}",
+                                     f"if it is not, use --interface {ring}=NAME")  # fmt: skip
 
     def _interface_rest(self, section: Section) -> None:
         for key in section.settings:
@@ -266,8 +272,8 @@ class _Converter:
         keepalive_ms = max(1, deadtime_ms // 5)
         self.remarks.changed(
             self.where(self.totem.line_of("token")),
-            f"a token timeout of {deadtime_ms} ms for {nodes} nodes becomes deadtime; keepalive and warntime are a "
-            "fifth and a half of it", "without these lines a lost node is noticed after a second",
+            f"the token timeout of {deadtime_ms} ms for {nodes} nodes becomes deadtime; keepalive is a fifth of it, "
+            "and warntime half", "remove these lines to detect a lost node within a second",
         )  # fmt: skip
         times = {"keepalive": keepalive_ms, "warntime": deadtime_ms // 2, "deadtime": deadtime_ms,
                  "initdead": max(10_000, deadtime_ms)}  # fmt: skip
@@ -277,7 +283,7 @@ class _Converter:
         value = self.totem.get(key, str(default))
         if value.isdecimal() and len(value) <= MAX_DIGITS and (int(value) >= 10 or key != "token"):
             return int(value)
-        self.problems.append(f"{self.where(self.totem.line_of(key))}: {key}: {value!r} is no time in milliseconds")
+        self.problems.append(f"{self.where(self.totem.line_of(key))}: invalid {key} {value!r}: expected milliseconds")
         return default
 
     def _quorum(self, nodes: list[_Node]) -> None:
@@ -287,11 +293,14 @@ class _Converter:
         votes = sum(node.votes for node in nodes)
         if quorum.get("expected_votes", str(votes)) != str(votes):
             self.remarks.changed(self.where(quorum.line_of("expected_votes")),
-                                 f"expected_votes: the {votes} votes of the listed nodes count")  # fmt: skip
+                                 f"expected_votes is ignored: the listed nodes have {votes} votes")  # fmt: skip
         two = len(nodes) == 2
         if quorum.get("two_node") == "1" and two:
-            self.remarks.changed(self.where(quorum.line_of("two_node")), "two nodes: the survivor acts after fencing "
-                                 "the other, and neither forms a cluster alone at its first start")  # fmt: skip
+            self.remarks.changed(
+                self.where(quorum.line_of("two_node")),
+                "two nodes: the survivor takes over after fencing its peer, and the first start of the cluster "
+                "needs both nodes",
+            )
         if quorum.get("wait_for_all") == "1" and not two:
             self._lost(quorum, "wait_for_all")
         if quorum.get("wait_for_all") == "0" and two:
@@ -300,18 +309,20 @@ class _Converter:
             if key not in _QUORUM and setting.value not in ("0", "no"):
                 self._lost(quorum, key)
         for section in quorum.sections:
-            self.remarks.lost(self.where(section.line), f"quorum.{section.name}: there is no tie-breaker by a device",
-                              "`tie_breaker` in ha.cf, weights, or an odd number of nodes")  # fmt: skip
+            self.remarks.lost(self.where(section.line), f"quorum.{section.name}: quorum devices are not supported",
+                              "use `tie_breaker` in ha.cf, node weights, or an odd number of nodes")  # fmt: skip
 
     def _logging(self) -> list[str]:
         logging = self.root.merged("logging")
         for key in logging.settings:
             if key in _LOG_FILE:
                 self.remarks.changed(
-                    self.where(logging.line_of(key)), f"logging.{key}: the log has its own place", "see `ha log`"
+                    self.where(logging.line_of(key)),
+                    f"logging.{key} is ignored: logd writes the cluster's log",
+                    "see `ha log`",
                 )
             elif key not in _LOGGING:
-                self._lost(logging, key, "see `ha log` for where the log is and how its level is changed")
+                self._lost(logging, key, "see `ha log` for the log's location and level")
         for section in logging.sections:
             if not all(_changes_nothing(section, key) for key in section.settings):
                 self.remarks.lost(self.where(section.line), f"logging.{section.name}")
@@ -323,12 +334,12 @@ class _Converter:
 
     def _security(self) -> None:
         self.remarks.changed(self.where(self.totem.line), "corosync's key is not used",
-                             "write one with `ha keys generate` and copy it to every node")  # fmt: skip
+                             "create a key with `ha keys generate` and copy it to every node")  # fmt: skip
 
     def _rest(self) -> None:
         for key in self.totem.settings:
             if key in _NEEDED_BY_COROSYNC_ONLY:
-                self.remarks.changed(self.where(self.totem.line_of(key)), f"totem.{key} has no counterpart and no need")
+                self.remarks.changed(self.where(self.totem.line_of(key)), f"totem.{key} is not needed")
             elif key not in (*_NAMED, *_SECURITY):
                 self._lost(self.totem, key)
         for section in self.totem.sections:
@@ -341,7 +352,7 @@ class _Converter:
             if section.name in _CONVERTED_SECTIONS:
                 continue
             if section.settings and all(_changes_nothing(section, key) for key in section.settings):
-                self.remarks.changed(self.where(section.line), f"section {section.name} has no counterpart and no need")
+                self.remarks.changed(self.where(section.line), f"section {section.name} is not needed")
             else:
                 self.remarks.lost(self.where(section.line), f"section {section.name}")
 
@@ -349,7 +360,7 @@ class _Converter:
         if _changes_nothing(section, key):
             return
         what = f"{section.name}.{key}: {section.get(key)}"
-        self.remarks.lost(self.where(section.line_of(key)), what, advice or "it has no counterpart in ha.cf")
+        self.remarks.lost(self.where(section.line_of(key)), what, advice or "ha.cf has no equivalent")
 
 
 def _changes_nothing(section: Section, key: str) -> bool:

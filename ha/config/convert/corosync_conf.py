@@ -73,24 +73,24 @@ def _read(line: str, number: int, open_sections: list[Section]) -> None:
     if not line or line.startswith("#"):
         return
     if len(line) > MAX_LINE_LENGTH:
-        raise ValueError(f"a line of more than {MAX_LINE_LENGTH} characters")
+        raise ValueError(f"the line is longer than {MAX_LINE_LENGTH} characters")
     if not line.startswith("cluster_name"):  # the one value in which corosync has a use for " #"
         line = _TRAILING_COMMENT.sub("", line).rstrip()
     if line == "}":
         if len(open_sections) == 1:
-            raise ValueError("a } that closes nothing")
+            raise ValueError("unmatched }")
         open_sections.pop()
     elif line.endswith("{"):
         name = line[:-1].strip()
         if not _NAME.fullmatch(name):
-            raise ValueError(f"{name!r} is no name of a section")
+            raise ValueError(f"invalid section name {name!r}")
         if len(open_sections) > MAX_DEPTH:
-            raise ValueError(f"sections in each other deeper than {MAX_DEPTH}")
+            raise ValueError(f"sections are nested deeper than {MAX_DEPTH} levels")
         section = Section(name, number)
         open_sections[-1].sections.append(section)
         open_sections.append(section)
     else:
         key, colon, value = line.partition(":")
         if not colon or not _NAME.fullmatch(key.strip()):
-            raise ValueError(f"neither a section nor `key: value`: {line[:40]!r}")
+            raise ValueError(f"invalid line {line[:40]!r}: expected a section or `key: value`")
         open_sections[-1].settings[key.strip()] = Setting(value.strip(), number)

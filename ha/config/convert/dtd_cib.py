@@ -74,7 +74,7 @@ def write_out_fencing_default(root: etree._Element, ids: FreeIds, remarks: Remar
     """Disable fencing wherever the CIB does not enable it. The options must have today's names already."""
     options = section(root, "crm_config")
     if add_layers(options, "cluster_property_set", ids, weaker=[Layer({"stonith-enabled": "false"})]):
-        remarks.changed(options, "stonith-enabled=false is written out: it was the default, and today's is true",
+        remarks.changed(options, "added stonith-enabled=false: the default has changed to true",
                         "configure fencing: without it a node that hangs may still write to shared data")  # fmt: skip
 
 
@@ -113,7 +113,9 @@ def _repair_ids(root: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
             continue
         new = ids.claim(old or str(element.tag))
         advice = "use the new id in commands and scripts" if element.tag in dtd_resources.RESOURCES else ""
-        remarks.changed(element, f"the id is {'used twice' if is_valid else 'no XML name'}: it is {new} now", advice)
+        remarks.changed(
+            element, f"the id is {'used twice' if is_valid else 'not a valid XML name'}: renamed to {new}", advice
+        )
         element.set("id", new)
 
 

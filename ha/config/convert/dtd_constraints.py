@@ -70,15 +70,18 @@ def _follow_references(constraint: etree._Element, resources: Resources, remarks
         if name in resources:
             constraint.set(attribute, resources[name].get("id", ""))
             if _is_cloned(resources[name]):
-                remarks.changed(constraint, f"{name} is inside a clone: the constraint had no effect, and may have now",
-                                "name the clone, or delete the constraint")  # fmt: skip
+                remarks.changed(
+                    constraint,
+                    f"{name} is inside a clone: Heartbeat 2 ignored this constraint, but it may take effect now",
+                    "name the clone, or delete the constraint",
+                )
             continue
         base, _, number = name.rpartition(":")
         if number.isdecimal() and base in resources and _is_cloned(resources[base]):
-            remarks.lost(constraint, f"{name} is a single instance of a clone: the constraint is left out",
+            remarks.lost(constraint, f"removed: {name} is a single instance of a clone",
                          "constrain the whole clone")  # fmt: skip
         else:
-            remarks.changed(constraint, f"there is no resource {name!r}: the constraint had no effect and is left out")
+            remarks.changed(constraint, f"removed: resource {name!r} does not exist, so the constraint had no effect")
         return False
     return True
 
@@ -91,17 +94,17 @@ def _location(location: etree._Element, remarks: Remarks) -> bool:
     """Keep either the node and score, or the rules. Return False if the constraint has neither."""
     description = take(location, "description")
     if description:
-        remarks.changed(location, f"a constraint has no description today: {description!r} is left out")
+        remarks.changed(location, f"removed the description {description!r}: constraints no longer have one")
     if "node" in location.attrib and "score" in location.attrib:
         for rule in location.findall("rule"):
-            remarks.changed(rule, "a rule had no effect beside a node and a score, and is left out")
+            remarks.changed(rule, "removed: a rule had no effect in a constraint with a node and a score")
             location.remove(rule)
         return True
     for name in ("node", "score"):
         if take(location, name) is not None:
-            remarks.changed(location, f"node and score count only together: {name} is left out")
+            remarks.changed(location, f"removed {name}: node and score have an effect only together")
     if location.find("rule") is None:
-        remarks.changed(location, "it has neither a rule nor a node with a score, and is left out")
+        remarks.changed(location, "removed: the constraint has neither a rule nor a node with a score")
         return False
     location.extend(location.findall("lifetime"))
     return True
@@ -111,13 +114,15 @@ def _order(order: etree._Element, resources: Resources, remarks: Remarks) -> boo
     """Write out both sides and both actions. Return False if an action cannot be ordered today."""
     action, to_action = take(order, "action") or "start", take(order, "to_action")
     if to_action is None and action != "start":
-        remarks.changed(order, f"to_action={action} is written out, as Heartbeat took it; its DTD says start")
+        remarks.changed(
+            order, f"added to_action={action}, which Heartbeat 2 assumed, although its DTD gives start as the default"
+        )
     sides = [(take(order, "from") or "", action), (take(order, "to") or "", to_action or action)]
     if take(order, "type") != "before":
         sides.reverse()
     for side, (resource, word) in zip(("first", "then"), sides, strict=True):
         if word.lower() not in _ACTIONS:
-            remarks.lost(order, f"the action {word!r} cannot be ordered: the constraint is left out",
+            remarks.lost(order, f"removed: the action {word!r} cannot be ordered",
                          "order start, stop, promote or demote")  # fmt: skip
             return False
         order.set(side, resource)
@@ -151,9 +156,11 @@ def _colocation(colocation: etree._Element, ids: FreeIds, remarks: Remarks) -> N
             colocation.set(name, role.capitalize())
         else:
             take(colocation, name)
-            remarks.changed(colocation, f"invalid role {role!r}: it had no effect and is left out")
+            remarks.changed(colocation, f"removed the invalid role {role!r}, which had no effect")
     if is_true(take(colocation, "symmetrical")):
         reverse = copy_with_new_ids(colocation, ids)
         rename_attributes(reverse, _REVERSED)
         colocation.addnext(reverse)
-        remarks.changed(colocation, f"it was symmetrical: {reverse.get('id')} is added for the other direction")
+        remarks.changed(
+            colocation, f"the constraint was symmetrical: added {reverse.get('id')} for the other direction"
+        )

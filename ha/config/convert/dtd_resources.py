@@ -32,12 +32,12 @@ def rewrite(root: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
     for tags in (("group",), CLONES):
         for element in list(root.iter(*tags)):
             if element.find(".//primitive") is None:
-                remarks.changed(element, "it has no resource in it and is left out")
+                remarks.changed(element, "removed: it contains no resource")
                 remove(element)
     for primitive in list(root.iter("primitive")):
         _agent(primitive, remarks)
         for ignored in primitive.findall("operations")[1:]:
-            remarks.changed(ignored, f"only the first <operations> of {primitive.get('id')} counted: this is left out")
+            remarks.changed(ignored, f"removed: only the first <operations> of {primitive.get('id')} had an effect")
             remove(ignored)
     for op in list(root.iter("op")):
         _operation(op, ids)
@@ -50,7 +50,7 @@ def rewrite(root: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
 def _keep_one_member(clone: etree._Element, remarks: Remarks) -> None:
     """Keep the member that was cloned: the first group, or else the first primitive."""
     for member in [*clone.findall("group"), *clone.findall("primitive")][1:]:
-        remarks.changed(member, f"{clone.get('id')} clones one resource: this one never ran and is left out")
+        remarks.changed(member, f"removed: {clone.get('id')} can clone only one resource, so this one never ran")
         remove(member)
 
 
@@ -59,7 +59,7 @@ def _agent(primitive: etree._Element, remarks: Remarks) -> None:
         take(primitive, "provider")
     elif not primitive.get("provider"):
         primitive.set("provider", "heartbeat")
-        remarks.changed(primitive, "an OCF agent needs a provider: it is heartbeat now")
+        remarks.changed(primitive, "added provider=heartbeat: an OCF agent needs a provider")
 
 
 def _options(resource: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
@@ -67,8 +67,8 @@ def _options(resource: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
     _move_to_meta(resource, _META, Layer(attributes), ids)
     default = Layer({"globally-unique": "true"})
     if _can_be_unique(resource) and add_layers(resource, "meta_attributes", ids, weaker=[default]):
-        remarks.changed(resource, "globally-unique=true is written out: it was the default, and today's is false",
-                        "set it to false if the instances do not differ, as today's agents mostly expect")  # fmt: skip
+        remarks.changed(resource, "added globally-unique=true: the default has changed to false",
+                        "set it to false if the instances are identical, as most current agents expect")  # fmt: skip
     for pair in resource.iterfind("meta_attributes/nvpair[@name='target-role'][@value]"):
         pair.set("value", pair.get("value", "").capitalize())
 

@@ -38,7 +38,7 @@ def _score(element: etree._Element, remarks: Remarks) -> None:
     score = scores.parse(text.strip().upper())
     written = scores.readable(score or 0).lstrip("+")
     if written != text.strip().upper().lstrip("+"):
-        remarks.changed(element, f"score={text!r} counted as {written}, which is written out")
+        remarks.changed(element, f"replaced score={text!r} by {written}, the value that Heartbeat 2 used")
     element.set("score", written)
 
 
@@ -50,7 +50,7 @@ def _expression(expression: etree._Element, remarks: Remarks) -> None:
         expression.set("operation", "not_defined" if operation == "eq" else "defined")
     elif operation in _ORDERINGS and expression.get("type") is None:
         expression.set("type", "string")
-        remarks.changed(expression, "type=string is written out: it was the default, and today numbers are compared",
+        remarks.changed(expression, "added type=string: by default, numbers are now compared numerically",
                         'set type="number" if 10 should be greater than 9')  # fmt: skip
     elif expression.get("type") == "number":
         expression.set("type", "integer")
@@ -60,7 +60,7 @@ def _date_expression(expression: etree._Element, ids: FreeIds, remarks: Remarks)
     for duration in expression.iterchildren("duration"):
         for name in _UNUSED_IN_A_DURATION:
             if take(duration, name) is not None:
-                remarks.changed(duration, f"{name} had no effect in a duration and is left out", "use days")
+                remarks.changed(duration, f"removed {name}, which had no effect in a duration", "use days")
     if expression.find("date_spec[@moon]") is not None:
         remarks.lost(expression, "the phase of the moon is not evaluated: the expression passes in any phase")
     operation = expression.get("operation", "in_range")
@@ -74,7 +74,11 @@ def _date_expression(expression: etree._Element, ids: FreeIds, remarks: Remarks)
     elif operation == "date_spec" and has_range:
         _split_range(expression, ids)
     elif operation == "lt" and "end" not in expression.attrib and expression.find("duration") is not None:
-        remarks.lost(expression, "lt takes no end from a start and a duration: it never passes", "write out the end")
+        remarks.lost(
+            expression,
+            "lt no longer computes its end from a start and a duration, so the expression never passes",
+            "write out the end",
+        )
 
 
 def _split_range(expression: etree._Element, ids: FreeIds) -> None:
@@ -107,7 +111,7 @@ def _rule(rule: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
     if role is not None and role.capitalize() in ROLES:
         rule.set("role", role.capitalize())
     elif role is not None and places_resource:
-        remarks.changed(rule, f"invalid role {role!r}: the rule had no effect and is left out")
+        remarks.changed(rule, f"removed: the rule had no effect because of its invalid role {role!r}")
         remove(rule)
         return
     else:
@@ -117,8 +121,11 @@ def _rule(rule: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
         limit = {"operation": "lt", "end": _LONG_AGO} if is_or else {"operation": "gt", "start": _LONG_AGO}
         etree.SubElement(rule, "date_expression", {"id": ids.claim(rule.get("id", ""), "constant"), **limit})
     elif is_or and places_resource and _may_add_up(rule):
-        remarks.changed(rule, "its score counts once for a node; it counted once for each expression that passed",
-                        "write a rule for each expression to add the scores up")  # fmt: skip
+        remarks.changed(
+            rule,
+            "the rule's score now counts once per node; it used to count once per matching expression",
+            "write a rule for each expression to add the scores up",
+        )
 
 
 def _may_add_up(rule: etree._Element) -> bool:

@@ -85,16 +85,19 @@ def _notice_orders(haresources: tuple[str, str], remarks: Remarks) -> None:
     for number, line in enumerate(haresources[1].split("\n"), start=1):
         if _OLD_CONVERTER_ORDERS.search(line):
             advice = "add the constraint or clone to the result"
-            remarks.lost(f"{haresources[0]}:{number}", f"an order in a comment: {line.strip()[:80]}", advice)
+            remarks.lost(
+                f"{haresources[0]}:{number}", f"a directive in a comment is not converted: {line.strip()[:80]}", advice
+            )
 
 
 def _check_nodes(parsed: Haresources, old: HaCfRewrite, filename: str, remarks: Remarks) -> None:
     for group in parsed.groups:
         if group.node not in old.nodes:
             remarks.changed(
-                f"{filename}:{group.line}", f"node {group.node} is none of ha.cf's: {', '.join(old.nodes)}",
-                "its group prefers a node that never comes: correct the name in the result",
-            )  # fmt: skip
+                f"{filename}:{group.line}",
+                f"node {group.node} is not listed in ha.cf, which has {', '.join(old.nodes)}",
+                "the group prefers a node that does not exist: correct the name in the result",
+            )
 
 
 class _Builder:
@@ -148,9 +151,10 @@ class _Builder:
         identity = element.get("id", "")
         add_layers(element, "meta_attributes", self.ids, stronger=[Layer({"target-role": "Stopped"})])
         self.remarks.changed(
-            f"{self.filename}:{group.line}", f"{identity} has target-role=Stopped, because a part of it is missing",
-            f"complete it, then: crm_resource -r {identity} -m -p target-role -v Started",
-        )  # fmt: skip
+            f"{self.filename}:{group.line}",
+            f"{identity} has target-role=Stopped, because one of its resources could not be converted",
+            f"complete the group, then run: crm_resource -r {identity} -m -p target-role -v Started",
+        )
 
     def location(self, identity: str, node: str) -> None:
         attributes = {"id": self.ids.claim(f"{identity}_home"), "rsc": identity, "score": HOME_SCORE, "node": node}
@@ -167,12 +171,12 @@ class _Builder:
         elif resource.arguments:
             self.remarks.lost(
                 where, f"{resource.text}: an init script takes no arguments, and resource.d has no {resource.script}",
-                f"write an agent for it, or convert where /etc/ha.d/resource.d/{resource.script} is",
+                f"write an agent for it, or convert on a machine that has /etc/ha.d/resource.d/{resource.script}",
             )  # fmt: skip
             return None
         else:
             what, parameters = {"class": "lsb", "type": resource.script}, {}
-            self.remarks.changed(where, f"{resource.script} is taken for an init script",
+            self.remarks.changed(where, f"assuming that {resource.script} is an init script",
                                  "use class systemd if there is a unit instead")  # fmt: skip
         times = ADDRESS_MONITOR if what["type"] == ADDRESS_AGENT else MONITOR
         return self._element(_name_of(resource, parameters), what, parameters, times if self.around.monitors else None)
@@ -194,8 +198,12 @@ class _Builder:
             where = f"{old.filename}:{device.line}"
             names = self.around.stonith_parameters(device.plugin)
             if names is None or not names or len(names) > len(device.values):
-                expected = "are not known here" if names is None else f"are {len(names)}, not {len(device.values)}"
-                self.remarks.lost(where, f"fence device {device.plugin}: its parameters {expected}",
+                expected = (
+                    "parameters cannot be determined on this machine"
+                    if names is None
+                    else f"plug-in takes {len(names)} parameters, but {len(device.values)} are given"
+                )
+                self.remarks.lost(where, f"fence device {device.plugin}: its {expected}",
                                   "configure a fence agent: crm_resource --list-agents stonith")  # fmt: skip
                 continue
             last = len(names) - 1  # which takes all that is left, such as a list of hosts

@@ -18,13 +18,13 @@ _CRM = ("crm", "pacemaker")
 _TO_CIB = ("auto_failback", "nice_failback", "stonith", "stonith_host")
 _WITHOUT_NEED = {
     "crm_daemon_dir": "all programs come with this package",
-    "crmd_spawns_pengine": "rmd starts the policy engine",
+    "crmd_spawns_pengine": "rmd starts the scheduler",
     "hbgenmethod": "the generation is kept in a file",
     "uuidfrom": "the uuid is kept in a file",
     "use_apphbd": "apphbd always watches the workers",
     "memreserve": "memory is locked, not reserved",
     "syslogmsgfmt": "logd formats the lines",
-    "conn_logd_time": "logd's link is made anew at once",
+    "conn_logd_time": "the connection to logd is retried immediately",
     "record_config_changes": "changes are always recorded",
     "record_pengine_inputs": "the scheduler's inputs are always saved",
     "enable_config_writes": "the configuration is always written",
@@ -98,17 +98,20 @@ def _line(line: str, words: list[str], where: str, number: int, devices: list[St
             devices.append(StonithDevice(words[1], words[2] if len(words) > 2 else "", tuple(words[3:]), number))
         elif name == "stonith":
             remarks.lost(where, f"stonith {words[1]}: the device's parameters are in {words[2]}, which was not read",
-                         "write them as a fence device into the CIB")  # fmt: skip
+                         "add a fence device with these parameters to the CIB")  # fmt: skip
         return f"# now in the CIB: {line.strip()}"
     if name in ("respawn", "failfast") and words[-1].rsplit("/", 1)[-1] == "ipfail":
-        remarks.lost(where, "ipfail: moving to the node that reaches more ping nodes",
-                     "clone ocf:pacemaker:ping and add a rule on its attribute to each location")  # fmt: skip
+        remarks.lost(
+            where,
+            "ipfail is not converted: resources no longer move to the node that reaches more ping nodes",
+            "clone ocf:pacemaker:ping and add a rule on its attribute to each location",
+        )
         return f"# not carried over: {line.strip()}"
     if name and DIRECTIVES[name].acted_on is not True:
         if name in _WITHOUT_NEED:
-            remarks.changed(where, f"{name} does nothing here: {_WITHOUT_NEED[name]}")
+            remarks.changed(where, f"{name} has no effect: {_WITHOUT_NEED[name]}")
         else:
-            remarks.lost(where, f"{name} is understood but not acted on")
+            remarks.lost(where, f"{name} is accepted but not implemented")
     return line
 
 
@@ -123,13 +126,13 @@ def _times(text: str, ha_cf: HaCf, filename: str, remarks: Remarks) -> list[str]
         added.append(f"initdead {initdead_ms}ms")
     if added:
         told = "; ".join(added)
-        remarks.changed(filename, f"times that it leaves open are written out as Heartbeat 3.0.6 took them: {told}",
-                        "without them our shorter defaults hold: a lost node is noticed after a second")  # fmt: skip
+        remarks.changed(filename, f"added the default timings of Heartbeat 3.0.6: {told}",
+                        "remove them to use the new defaults, which detect a lost node within a second")  # fmt: skip
     return added
 
 
 def _stickiness(ha_cf: HaCf, filename: str, remarks: Remarks) -> str:
     """auto_failback off: what runs stays. on and legacy: it goes home."""
     if ha_cf.auto_failback == "legacy":
-        remarks.changed(filename, "auto_failback legacy (also when it is not given): resources go home, as with `on`")
+        remarks.changed(filename, "auto_failback legacy (the default) is converted like `on`: resources fail back")
     return "INFINITY" if ha_cf.auto_failback == "off" else "0"

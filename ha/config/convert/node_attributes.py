@@ -19,7 +19,7 @@ from ha.config.convert.cib_text import read
 from ha.config.convert.model import Conversion, Remarks
 
 SCRIPT = "attributes.sh"
-HEAD = "# What agents have noted about nodes. Run it once, as root, before the cluster leaves maintenance mode.\n"
+HEAD = "# Transient node attributes. Run this once, as root, before the cluster leaves maintenance mode.\n"
 
 
 def convert(cib: tuple[str, bytes]) -> Conversion:
@@ -44,5 +44,6 @@ def remark_on(root: etree._Element, remarks: Remarks) -> None:
     """For whoever leaves the status behind."""
     names = sorted({name for _, name, _ in _noted(root)})
     if names:
-        remarks.changed(root.findall("status")[0], f"transient node attributes are left behind: {', '.join(names)}",
-                        "where resources run on meanwhile, `ha config convert attributes` keeps them")  # fmt: skip
+        remarks.changed(root.findall("status")[0], f"transient node attributes are not copied: {', '.join(names)}",
+                        "if resources keep running during the move, save the attributes with `ha config convert "
+                        "attributes`")  # fmt: skip

@@ -34,7 +34,7 @@ def fold(root: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
     spellings = {node_key(node.get("uname", "")): node.get("uname", "") for node in nodes}
     for node in nodes:
         if (name := node.get("uname", "")) != node_key(name):
-            remarks.changed(node, f"it is called {node_key(name)} now, also in constraints, rules and fencing levels")
+            remarks.changed(node, f"renamed to {node_key(name)}, also in constraints, rules and fencing levels")
     for path, attribute in _REFERENCES:
         for element in root.iterfind(path):
             key = node_key(element.get(attribute, ""))
@@ -45,7 +45,11 @@ def fold(root: etree._Element, ids: FreeIds, remarks: Remarks) -> None:
         return
     for level in root.iterfind("configuration/fencing-topology/fencing-level[@target-pattern]"):
         if any(map(str.isupper, level.get("target-pattern", ""))):
-            remarks.changed(level, "its target-pattern has capitals, and node names have none now", "check the pattern")
+            remarks.changed(
+                level,
+                "its target-pattern has upper-case letters, but node names are now in lower case",
+                "check the pattern",
+            )
     for resource in root.iter("primitive", "template"):
         if resource.get("class") == "stonith":
             _keep_outlets(resource, renamed, ids, remarks)
@@ -69,13 +73,13 @@ def _keep_outlets(element: etree._Element, renamed: Mapping[str, str], ids: Free
     if "pcmk_host_list" not in pairs or element.find("instance_attributes/rule") is not None:
         # A new map would replace the agent's own list of hosts.
         remarks.changed(element, "its agent now gets node names in lower case",
-                        f"if the device tells case apart, set pcmk_host_map={entries}")  # fmt: skip
+                        f"if the device is case-sensitive, set pcmk_host_map={entries}")  # fmt: skip
         return
     if "pcmk_host_map" in pairs:
         pairs["pcmk_host_map"].set("value", f"{pairs['pcmk_host_map'].get('value', '')};{entries}".lstrip(";"))
     else:
         add_pair(parent_of(pairs["pcmk_host_list"]), "pcmk_host_map", entries, ids)
-    remarks.changed(element, f"pcmk_host_map has {entries} now, so that the device gets the same names as before")
+    remarks.changed(element, f"added {entries} to pcmk_host_map, so that the device gets the same names as before")
 
 
 def _report_parameters(resource: etree._Element, old_names: set[str], remarks: Remarks) -> None:

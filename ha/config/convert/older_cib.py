@@ -33,10 +33,10 @@ TO_DEFAULTS = {
     "is-managed-default": ("rsc_defaults", "is-managed"),
 }
 MEANT_NOTHING = {
-    "cluster-infrastructure": "the cluster sets it by itself",
-    "dc-version": "the cluster sets it by itself",
+    "cluster-infrastructure": "the cluster sets it automatically",
+    "dc-version": "the cluster sets it automatically",
     "expected-quorum-votes": "the nodes of ha.cf are counted",
-    "last-lrm-refresh": "a time stamp",
+    "last-lrm-refresh": "it is only a timestamp",
     "short-resource-names": "resources are always named by their ids",
     "ignore-dtd": "the schema is always checked",
 }
@@ -87,7 +87,7 @@ def _drop_status(root: etree._Element, remarks: Remarks) -> None:
     remark_on(root, remarks)
     for status in root.findall("status"):
         if len(status):
-            remarks.changed(status, "it is left behind: the cluster finds out by itself what runs where")
+            remarks.changed(status, "not copied: the cluster probes for running resources")
         status[:] = []
 
 
@@ -112,7 +112,9 @@ class _Modernizer:
             layers = option_layers(resource, "instance_attributes", names)
             if added := add_layers(resource, "meta_attributes", self.ids, weaker=layers):
                 listed = ", ".join(sorted(added))
-                self.remarks.changed(resource, f"parameters that acted as meta attributes are copied there: {listed}")
+                self.remarks.changed(
+                    resource, f"copied parameters that acted as meta attributes to meta_attributes: {listed}"
+                )
 
     def all(self) -> None:
         self._cluster_options()
@@ -133,9 +135,9 @@ class _Modernizer:
         for colocation in self.root.iter("rsc_colocation"):
             for name in ("score-attribute", "score-attribute-mangle"):
                 if take(colocation, name) is not None:
-                    self.remarks.changed(colocation, f"{name} never had an effect and is left out")
+                    self.remarks.changed(colocation, f"removed {name}, which never had an effect")
             if boolean(colocation.get("influence", "true")) is None:
-                self.remarks.changed(colocation, f"invalid influence={take(colocation, 'influence')!r}: it is left out")
+                self.remarks.changed(colocation, f"removed the invalid influence={take(colocation, 'influence')!r}")
         for rkt in self.root.iter("rkt"):
             self.remarks.lost(parent_of(rkt), "rkt containers cannot be run", "use podman or docker")
 
@@ -147,7 +149,7 @@ class _Modernizer:
             old = pair.get("name", "")
             name = _SPELLINGS.get(old, old)
             if name != old and name in always_set:
-                self.remarks.changed(pair, f"it is left out: {name} is set as well, and applies")
+                self.remarks.changed(pair, f"removed: {name} is also set and takes precedence")
                 remove(pair)
             else:
                 pair.set("name", name)
@@ -166,18 +168,20 @@ class _Modernizer:
         if name in TO_DEFAULTS:
             tag, new = TO_DEFAULTS[name]
             if new not in added_defaults:
-                self.remarks.changed(pair, f"it is left out: {new} in {tag} is set as well, and applies")
+                self.remarks.changed(pair, f"removed: {new} in {tag} is also set and takes precedence")
             elif new not in _FAILURE_STICKINESS:
-                self.remarks.changed(pair, f"it is {new} in {tag} now")
+                self.remarks.changed(pair, f"moved to {new} in {tag}")
             else:
                 self._report_failure_stickiness(pair, value)
         elif name in _NOTIFICATION:
-            self.remarks.lost(pair, f"{value}: notifications became alerts", "configure an alert (docs/guide.md)")
+            self.remarks.lost(
+                pair, f"{value}: notifications have been replaced by alerts", "configure an alert instead"
+            )
         elif name in MEANT_NOTHING:
-            self.remarks.changed(pair, f"it is left out: {MEANT_NOTHING[name]}")
+            self.remarks.changed(pair, f"removed: {MEANT_NOTHING[name]}")
         else:
             if name == "stonith-action" and value == "poweroff":
-                self.remarks.changed(pair, "poweroff is called off now")
+                self.remarks.changed(pair, "poweroff is renamed to off")
                 pair.set("value", "off")
             return
         remove(pair)
@@ -185,7 +189,7 @@ class _Modernizer:
     def _agent(self, element: etree._Element) -> None:
         agent_class, agent = element.get("class", ""), element.get("type", "")
         if agent_class in _GONE_CLASSES:
-            self.remarks.lost(element, f"class {agent_class} cannot be run here", f"use {_GONE_CLASSES[agent_class]}")
+            self.remarks.lost(element, f"class {agent_class} is not supported", f"use {_GONE_CLASSES[agent_class]}")
         elif agent_class == "lsb" and "/" in agent:
             self.remarks.lost(element, f"{agent}: an init script cannot be named by its path",
                               "link it into /etc/init.d, and set type to its name")  # fmt: skip
@@ -211,9 +215,9 @@ class _Modernizer:
                 continue
             if op.get("name") in ("start", "promote"):
                 self._add_meta(element, "requires", requires)
-                self.remarks.changed(op, f"requires={requires} is a meta attribute of the resource now")
+                self.remarks.changed(op, f"moved requires={requires} to the resource's meta attributes")
             else:
-                self.remarks.changed(op, f"requires={requires} never had an effect but at start and promote")
+                self.remarks.changed(op, f"removed requires={requires}, which had an effect only on start and promote")
 
     def _time(self, op: etree._Element, name: str) -> None:
         """Write a time in a form that the schema accepts. The DTD and Pacemaker's schema accept any text."""
@@ -224,7 +228,7 @@ class _Modernizer:
         if value_ms is None or value_ms < 0:
             take(op, name)
             effect = "the operation does not recur" if name == "interval" else "the default applies"
-            self.remarks.changed(op, f"invalid time {name}={text!r}: it is left out, so {effect}")
+            self.remarks.changed(op, f"removed the invalid duration {name}={text!r}, so {effect}")
         else:
             op.set(name, f"{value_ms}ms" if value_ms % 1000 else f"{value_ms // 1000}s")
 
@@ -233,8 +237,12 @@ class _Modernizer:
             if (pair.get("name") or "").startswith("isolation"):
                 remove(pair)
                 self._add_meta(element, "target-role", "Stopped")
-                self.remarks.lost(element, f"{pair.get('name')}={pair.get('value')}: it is stopped now, so that "
-                                  "it does not run without its container", "make it a bundle")  # fmt: skip
+                self.remarks.lost(
+                    element,
+                    f"{pair.get('name')}={pair.get('value')} is not supported: the resource is set to Stopped, "
+                    "so that it does not run outside its container",
+                    "make it a bundle",
+                )
 
     def _failure_stickiness(self, holder: etree._Element) -> None:
         for pair in list(holder.iterchildren("nvpair")):
@@ -250,9 +258,9 @@ class _Modernizer:
 
     def _report_failure_stickiness(self, where: etree._Element, value: str) -> None:
         if value.upper() == "-INFINITY":
-            self.remarks.changed(where, "a score of -INFINITY for each failure is migration-threshold=1 now")
+            self.remarks.changed(where, "replaced the failure score -INFINITY by migration-threshold=1")
         elif value not in ("0", ""):
-            self.remarks.lost(where, f"a score of {value} for each failure", "set migration-threshold")
+            self.remarks.lost(where, f"the failure score {value} is not converted", "set migration-threshold")
 
     def _add_meta(self, element: etree._Element, name: str, value: str) -> None:
         add_layers(element, "meta_attributes", self.ids, stronger=[Layer({name: value})])

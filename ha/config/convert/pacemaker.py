@@ -29,11 +29,11 @@ OLDER_NAMES = {
 }
 """Options that newer releases renamed; 2.1 knows the older names."""
 OUR_OPTIONS = {
-    "takeover-grace": "without fencing Pacemaker starts a second copy at once: configure fencing",
-    "fencing-mass-limit": "Pacemaker fences all nodes that are lost at once",
+    "takeover-grace": "without fencing, Pacemaker recovers at once and risks split brain: configure fencing",
+    "fencing-mass-limit": "Pacemaker does not limit how many nodes it fences at once",
     "fencing-mass-hold": "",
     "fencing-drill-interval": "",
-    "fencing-disarmed-until": "Pacemaker fences at once: finish what nobody was to be fenced for",
+    "fencing-disarmed-until": "Pacemaker cannot suspend fencing: finish the maintenance before you move",
 }
 """With what to know of Pacemaker without them; "" for what nobody misses at once."""
 SELF_FENCING = "stonith-watchdog-timeout"
@@ -72,14 +72,14 @@ def _option(pair: etree._Element, remarks: Remarks) -> None:
         report = remarks.lost if OUR_OPTIONS[name] else remarks.changed
         report(pair, f"{name}={pair.get('value')}: Pacemaker has no such option", OUR_OPTIONS[name])
     elif name == SELF_FENCING and pair.get("value") != "0":
-        remarks.lost(pair, f"{name}={pair.get('value')}: with this option Pacemaker exits where no sbd runs",
+        remarks.lost(pair, f"{name}={pair.get('value')}: with this option, Pacemaker exits on nodes without sbd",
                      "set up sbd on every node first, then set it again")  # fmt: skip
     elif name in WRITTEN_BY_THE_DC:
-        remarks.changed(pair, "it is left out: Pacemaker sets it by itself")
+        remarks.changed(pair, "removed: Pacemaker sets it automatically")
     elif name not in OLDER_NAMES:
         return
     elif any(other.get("name") == OLDER_NAMES[name] for other in parent_of(pair).iterchildren("nvpair")):
-        remarks.changed(pair, f"it is left out: {OLDER_NAMES[name]} is set as well, and applies")
+        remarks.changed(pair, f"removed: {OLDER_NAMES[name]} is also set and takes precedence")
     else:
         pair.set("name", OLDER_NAMES[name])
         return
@@ -90,14 +90,14 @@ def _resource(primitive: etree._Element, remarks: Remarks) -> None:
     agent_class, agent = primitive.get("class"), primitive.get("type", "")
     if agent_class == "heartbeat":
         remarks.lost(
-            primitive, f"Pacemaker runs no agent of class heartbeat ({agent})", "use the OCF agent of that name"
+            primitive, f"Pacemaker does not support class heartbeat ({agent})", "use the OCF agent of that name"
         )
     elif agent_class == "stonith" and agent.startswith("fence_") and agent in OUR_AGENTS:
         remarks.lost(primitive, f"{agent} fences nodes of a playground only", "configure the real device")
     elif agent_class == "ocf" and primitive.get("provider") == "heartbeat" and agent == "Address":
         _address(primitive, remarks)
     elif agent_class == "ocf" and primitive.get("provider") == "heartbeat" and agent in OUR_AGENTS:
-        remarks.lost(primitive, f"the agent {agent} comes with this program only", f"use {OUR_AGENTS[agent]}")
+        remarks.lost(primitive, f"Pacemaker does not include the agent {agent}", f"use {OUR_AGENTS[agent]}")
 
 
 def _address(primitive: etree._Element, remarks: Remarks) -> None:
@@ -106,7 +106,7 @@ def _address(primitive: etree._Element, remarks: Remarks) -> None:
         if pair.get("name") not in ADDRESS_PARAMETERS:
             remarks.lost(primitive, f"parameter {pair.get('name')} of Address: IPaddr2 has no such parameter")
     primitive.set("type", "IPaddr2")
-    remarks.changed(primitive, "Pacemaker lacks the agent Address: IPaddr2 of resource-agents takes its place")
+    remarks.changed(primitive, "replaced the agent Address, which Pacemaker lacks, by IPaddr2 of resource-agents")
 
 
 def _node(node: etree._Element, nodeids: Mapping[str, str], remarks: Remarks) -> None:
@@ -120,5 +120,5 @@ def _node(node: etree._Element, nodeids: Mapping[str, str], remarks: Remarks) ->
     if len(node) == 0 and node.get("score") is None and node.get("description") is None:
         remove(node)
         return
-    remarks.changed(node, f"its attributes hang on the id {node.get('id')!r}; corosync gives it a number",
-                    f"say which with --nodeid {name}=NUMBER")  # fmt: skip
+    remarks.changed(node, f"its attributes are tied to the id {node.get('id')!r}, but corosync uses numeric node ids",
+                    f"give its corosync id with --nodeid {name}=NUMBER")  # fmt: skip

@@ -16,7 +16,7 @@ from ha.config.convert.attribute_sets import Layer, add_layers, option_layers
 from ha.config.convert.cib_text import section
 from ha.config.convert.model import Remarks
 
-IGNORES_QUORUM = "no-quorum-policy is ignore now, so that one of two nodes takes over without fencing, as before"
+IGNORES_QUORUM = "set no-quorum-policy=ignore, so that one of two nodes takes over without fencing, as before"
 SPLIT_BRAIN = "a network partition then runs the services on both nodes: configure fencing, and set it to stop"
 _OPTIONS = {
     "stonith-enabled": "fencing", "fencing-enabled": "fencing", "no-quorum-policy": "policy",
@@ -37,8 +37,11 @@ def keep_takeover(root: etree._Element, had_quorum_alone: bool, ids: FreeIds, re
         return
     holder = section(root, "crm_config")
     if not had_quorum_alone:
-        remarks.changed(holder, "two nodes without fencing: when one fails, the other has no quorum and takes nothing",
-                        "configure fencing or a tie_breaker; no-quorum-policy=ignore acts like two_node")  # fmt: skip
+        remarks.changed(
+            holder,
+            "two nodes without fencing: when one fails, the other has no quorum and does not take over",
+            "configure fencing or a tie_breaker; no-quorum-policy=ignore acts like two_node",
+        )
         return
     for pair in holder.findall("cluster_property_set/nvpair[@name='no-quorum-policy']"):
         pair.set("value", "ignore")

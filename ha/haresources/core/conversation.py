@@ -170,7 +170,7 @@ class Conversation:
         """Or its worker was restarted: what it had agreed to, it has forgotten."""
         self.peer_stable, self.peer_is_starting = False, True
         if self.phase in ("asked", "given", "promised"):
-            self.note("notice", "the other node starts anew: the transfer is broken off")
+            self.note("notice", "the other node has restarted; aborting the handover of resources")
             self._break_off()
             self.become("stable")
         self.subject = NOTHING
@@ -190,7 +190,7 @@ class Conversation:
         elif self.phase == "starting":
             self._settle()
         elif self.phase == "promised" and self.peer_stable and not self.peer_is_old:
-            self.note("warning", "the other node has given up going standby")
+            self.note("warning", "the other node has cancelled its standby request")
             self.stable()
         elif self.phase == "stable":
             self.consider()
@@ -205,7 +205,7 @@ class Conversation:
         self.machine.disarm(ASK_AGAIN)
         self.machine.disarm(UNCLAIMED)
         free = LOCAL - seen_from_peer(self.peer_hold or NOTHING)
-        self.take(free | self.owned, "both nodes are there")
+        self.take(free | self.owned, "both nodes are up")
 
     def consider(self) -> None:
         """After every change of who holds what."""
@@ -214,14 +214,14 @@ class Conversation:
         theirs = seen_from_peer(self.peer_hold)
         twice = self.owned & theirs
         if "foreign" in twice:
-            self.note("critical", "both nodes hold what is at home on the other: released here")
+            self.note("critical", "both nodes hold the groups that prefer the other node; releasing them on this node")
             self.become("giving")
             self.subject = NOTHING
             self.give(FOREIGN)
         elif self._stopped() and not self._files_differ(self.owned):
             self.take(self.owned, "")
         elif LOCAL - self.owned - theirs:
-            self.take(self.owned | LOCAL, "nobody holds what is at home here")
+            self.take(self.owned | LOCAL, "no node holds the groups that prefer this node")
         elif "foreign" in self.owned and self.machine.settings.auto_failback and not self.lent:
             self.machine.arm(FAILBACK, SETTLE_MS)
 
@@ -242,13 +242,13 @@ class Conversation:
     def why_not(self) -> str:
         """Why groups cannot change hands now; "" when they can."""
         if not self.machine.peer_alive:
-            return "the other node is not there"
+            return "the other node is not up"
         if self.phase != "stable":
             return f"this node is {self.phase}, not stable"
         if not self.peer_stable:
             return "the other node is not stable"
         if self._files_differ():
-            return "the file haresources is not the same on both nodes: reload both when it is"
+            return "the haresources file differs between the nodes: make it identical, then reload both"
         return ""
 
     def go_standby(self, what: Hold) -> str:
@@ -283,7 +283,7 @@ class Conversation:
         if self.phase == "asked" and self.machine.settings.node < self.machine.settings.peer:
             return  # both ask at once: the first by name goes on
         if self.phase not in ("stable", "asked") or not self.machine.peer_alive:
-            self.note("notice", f"the other node wants to go standby, but this one is {self.phase}")
+            self.note("notice", f"rejecting the other node's standby request: this node is {self.phase}")
             return
         self.subject = what
         self.become("promised")
@@ -295,27 +295,27 @@ class Conversation:
         """The peer has released, unless it contradicts itself."""
         wanted = seen_from_peer(self.subject)
         if self.peer_hold is not None and wanted & seen_from_peer(self.peer_hold):
-            self.note("critical", "the other node says that it is done, and that it holds what it was to release")
+            self.note("critical", "the other node reports that the handover is complete, but it still holds the groups")
             self.stable()
             return
         self.lent |= "foreign" in wanted
         self.become("taking")
-        self.take(self.owned | wanted, "the other node goes standby")
+        self.take(self.owned | wanted, "the other node is going into standby")
 
     def _takeover(self, fields: Mapping[str, str]) -> None:
         what = WORDS.get(fields.get("rsc_hold", ""))
         if what:
             why = self.go_standby(seen_from_peer(what))
             if why:
-                self.note("notice", f"the other node wants to take over, but {why}")
+                self.note("notice", f"rejecting the other node's takeover request: {why}")
 
     def overdue(self) -> None:
         """The transfer has taken too long."""
         if self.phase == "asked":
-            self.note("warning", f"no answer in {ANSWER_MS} ms: nobody goes standby")
+            self.note("warning", f"cancelling the standby request: the other node did not answer within {ANSWER_MS} ms")
             self.stable()
         elif self.phase in ("given", "promised"):
-            self.note("warning", f"the other node was not done in {TRANSFER_MS} ms")
+            self.note("warning", f"the other node did not complete the handover within {TRANSFER_MS} ms")
             self.peer_hold, self.peer_stable = None, False  # what it said before its work counts no more
             self.stable()
 
@@ -325,12 +325,16 @@ class Conversation:
         """Start all groups of these kinds that do not run here. Durable first: who is restarted goes on with it."""
         self.become("taking")
         if kinds - self.owned:
-            self.note("notice", f"takes {word_of(kinds - self.owned)} resources: {why}")
+            self.note("notice", f"acquiring {word_of(kinds - self.owned)} resources: {why}")
         self.owned |= kinds
         self.machine.persist()
         groups = self.machine.groups(kinds)
         if self._files_differ(kinds):
-            self.note("critical", "the file haresources is not the same on both nodes: nothing is started before it is")
+            self.note(
+                "critical",
+                "not starting resources: the haresources file differs between the nodes; make it identical, then "
+                "reload both",
+            )
             groups = tuple(self.machine.work.active(groups))
         self.machine.work.begin(self.machine.work.take(groups), self._taken)
 
@@ -369,7 +373,7 @@ class Conversation:
                 self.machine.arm(FAILED, FAILED_GROUP_MS)  # the other kind may have failed too
                 why = self.go_standby(kind)
                 if why and self.phase in ("stable", "waiting"):
-                    self.note("warning", f"group {failed[0].key} could not be started here; tried again, because {why}")
+                    self.note("warning", f"group {failed[0].key} failed to start; retrying on this node, because {why}")
                     self.take(self.owned, "")
                 return
 

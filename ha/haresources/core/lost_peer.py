@@ -57,16 +57,20 @@ class LostPeer:
             self._fence()
         elif settings.unfenced_takeover_ms >= 0:
             machine.note(
-                "critical", f"node {settings.peer} is lost and nothing can fence it: what it held is started here in "
-                f"{settings.unfenced_takeover_ms} ms, whether or not it still runs there (unfenced_takeover)",
-            )  # fmt: skip
+                "critical",
+                f"node {settings.peer} is lost and no fence device is configured for it; starting its groups on "
+                f"this node in {settings.unfenced_takeover_ms} ms, even if they still run there "
+                "(unfenced_takeover)",
+            )
             machine.arm(GRACE, settings.unfenced_takeover_ms)
         elif not self.waits:
             self.waits = True
             machine.note(
-                "critical", f"node {settings.peer} is lost and may still run its resources: nothing can fence it. Make "
-                f"sure that it is off, then: hb_takeover --dead {settings.peer}",
-            )  # fmt: skip
+                "critical",
+                f"cannot take over: node {settings.peer} is lost and no fence device is configured for it, so "
+                "its resources may still be running. Make sure that it is powered off, then run: hb_takeover "
+                f"--dead {settings.peer}",
+            )
 
     def _fence(self) -> None:
         devices = self.machine.settings.devices
@@ -75,7 +79,7 @@ class LostPeer:
         self.fencing = True
         self.target_generation = self.machine.peer_generation
         operation = f"fence:{self.attempts}"
-        self.machine.note("warning", f"node {self.machine.settings.peer} is lost: fenced by {device.plugin}")
+        self.machine.note("warning", f"node {self.machine.settings.peer} is lost; fencing it with {device.plugin}")
         self.machine.effects.append(Fence(operation, FencePeer(device, self.machine.settings.peer)))
 
     def fenced(self, operation: str, end: FenceEnd) -> None:
@@ -88,10 +92,10 @@ class LostPeer:
             machine.note("notice", f"node {peer} was fenced")
             self._take("it was fenced")
         elif end.confirmed:
-            machine.note("notice", f"node {peer} was fenced, but has been there again since")
+            machine.note("notice", f"node {peer} was fenced, but has rejoined since")
             self.consider()
         else:
-            machine.note("error", f"node {peer} could not be fenced: {end.text}; tried again in {RETRY_MS} ms")
+            machine.note("error", f"cannot fence node {peer}: {end.text}; retrying in {RETRY_MS} ms")
             machine.arm(FENCE_AGAIN, RETRY_MS)
 
     def confirmed(self) -> str:
@@ -100,14 +104,14 @@ class LostPeer:
         if machine.peer_state != "dead":
             return f"node {machine.settings.peer} is {machine.peer_state}, not lost"
         if not machine.looked:
-            return "this node has just started: ask again"
+            return "this node has just started: try again"
         self.waits = False
-        self._take("an operator has made sure that it is off")
+        self._take("an operator confirmed that it is down")
         return ""
 
     def grace_is_over(self) -> None:
         if self.machine.peer_state == "dead":
-            self._take("nothing can fence it (unfenced_takeover)")
+            self._take("taking over without fencing (unfenced_takeover)")
 
     def _take(self, why: str) -> None:
         if self.machine.conversation.phase not in ("leaving", "left"):

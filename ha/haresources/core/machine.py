@@ -166,7 +166,7 @@ class HaresourcesMachine:
         try:
             record = msgspec.json.decode(event.persisted.get(RECORD, b"null"), type=Record | None)
         except msgspec.MsgspecError as error:
-            self.note("error", f"{RECORD} is unreadable, and what it said is forgotten: {error}")
+            self.note("error", f"discarding the saved state: cannot read {RECORD}: {error}")
             record = None
         if record is not None and record.boot_id == self.settings.boot_id:
             self.conversation.owned = WORDS.get(record.owned, NOTHING)
@@ -182,7 +182,7 @@ class HaresourcesMachine:
             self.conversation.owned &= self._active_kinds()
         owned = self.conversation.owned
         for group in self.work.active(self.groups(ALL - owned)):
-            self.note("critical", f"group {group.key} runs although this node does not hold it: released")
+            self.note("critical", f"group {group.key} is running although this node does not hold it; stopping it")
         self.work.begin(self.work.release(self.groups(ALL - owned)), self._take_up)
 
     def _take_up(self) -> None:
@@ -218,13 +218,15 @@ class HaresourcesMachine:
         if self.conversation.phase == "left":
             self._tell_rmd()
         elif self.conversation.phase != "leaving":
-            self.note("notice", "leaves the cluster: all resources are released first")
+            self.note("notice", "shutting down: releasing all resources first")
             self.conversation.leave()
 
     def has_left(self) -> None:
         """Only a node on which nothing runs says goodbye."""
         if self._active_kinds():
-            self.note("critical", "leaves with resources that could not be stopped: no goodbye is said")
+            self.note(
+                "critical", "shutting down with resources that failed to stop; the peer will treat this node as failed"
+            )
         else:
             self.effects.append(Send(HEARTBEAT, NothingRuns()))
         self._tell_rmd()
@@ -269,8 +271,8 @@ class HaresourcesMachine:
     def _wished(self, fields: Mapping[str, str]) -> None:
         """A program at heartbeat's register socket, such as ipfail, wants this node to go standby."""
         what = WORDS.get(fields.get("rsc_hold", ""), NOTHING)
-        why = self.conversation.go_standby(what) if what else "it does not say with what"
-        self.note("notice", f"a program wants this node to go standby{f', but {why}' if why else ''}")
+        why = self.conversation.go_standby(what) if what else "the request names no groups"
+        self.note("notice", f"a client requested standby for this node{f'; rejected: {why}' if why else ''}")
 
     def _peer(self, status: NodeStatus) -> None:
         old, self.peer_state = self.peer_state, status.state
@@ -311,7 +313,7 @@ class HaresourcesMachine:
             self.effects.append(Reply(client, self._holding()))
             return
         conversation = self.conversation
-        why = f"{type(message).__name__} is nothing that one can ask"
+        why = f"unsupported request {type(message).__name__}"
         if isinstance(message, GoStandby):
             why = conversation.go_standby(WORDS[message.what])
         elif isinstance(message, TakeOver):

@@ -115,7 +115,7 @@ class Work:
         for group in groups:
             if self.states[group.key] == "running":
                 continue
-            self._note("notice", f"group {group.key}: acquired here")
+            self._note("notice", f"group {group.key}: acquired")
             self._become(group, "starting")
             for resource in group.resources:
                 end = yield RunScript(resource, "status")
@@ -126,7 +126,10 @@ class Work:
                 if end.code == 0:
                     self.seen.add(resource)
                 if end.code != 0:
-                    self._note("error", f"group {group.key}: start of {resource.text} failed ({_why(end)}): released")
+                    self._note(
+                        "error",
+                        f"group {group.key}: start of {resource.text} failed ({_why(end)}); releasing the group",
+                    )
                     yield from self.release([group])
                     if self.states[group.key] == "stopped":
                         self._become(group, "failed")
@@ -166,11 +169,14 @@ class Work:
         status = yield RunScript(resource, "status")
         if end.code == MISSING or status.code == CUT_SHORT or status.running:
             self._become(group, "stuck")
-            self._note("critical", f"group {group.key}: {resource.text} cannot be stopped ({why}): it stays here, and "
-                       "so does what is below it; stop it by hand, then restart the worker")  # fmt: skip
+            self._note(
+                "critical",
+                f"group {group.key}: cannot stop {resource.text} ({why}); it and the resources listed before it "
+                "stay on this node. Stop it manually, then restart the haresources worker",
+            )
         else:
-            text = f"group {group.key}: stop of {resource.text} failed ({why}) although it does not run"
-            self._note("error", f"{text}: a script must succeed in stopping what is stopped")
+            text = f"group {group.key}: stop of {resource.text} failed ({why}) although it is not running"
+            self._note("error", f"{text}: fix the script so that stopping a stopped resource succeeds")
 
     def _others_with(self, resource: Resource, group: Group) -> list[Group]:
         """Two groups may share one, such as apache2 or MailTo::root: it runs as long as one of them does."""

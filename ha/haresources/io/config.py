@@ -34,8 +34,8 @@ def settings_of(root: Root, ha_cf: HaCf, haresources: Haresources) -> Settings:
     node, where = root.node_name(), str(root.ha_cf)
     problems = []
     if len(ha_cf.nodes) != 2 or node not in ha_cf.nodes:
-        problems.append(f"{where}: haresources mode is for two nodes, this one ({node}) and another: it names "
-                        f"{', '.join(ha_cf.nodes) or 'none'}")  # fmt: skip
+        problems.append(f"{where}: haresources mode needs exactly two nodes, including this one ({node}); found "
+            f"{', '.join(ha_cf.nodes) or 'none'}")  # fmt: skip
     if ha_cf.autojoin != "none":
         problems.append(f"{where}: autojoin cannot be used without a CRM")
     if ha_cf.auto_failback == "legacy":
@@ -43,7 +43,7 @@ def settings_of(root: Root, ha_cf: HaCf, haresources: Haresources) -> Settings:
                         "`auto_failback on` or `auto_failback off`, the same on both nodes")  # fmt: skip
     for group in haresources.groups:
         if group.node not in ha_cf.nodes:
-            problems.append(f"{root.config_dir / 'haresources'}:{group.line}: node {group.node} is none of ha.cf's")
+            problems.append(f"{root.config_dir / 'haresources'}:{group.line}: node {group.node} is not listed in ha.cf")
     try:
         resets = read_node_settings(root).reset is not Reset.NONE
     except ConfigError as error:

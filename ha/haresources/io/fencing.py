@@ -35,7 +35,7 @@ def fence(request: FencePeer) -> FenceEnd:
     """Reset the node and wait for the program's word."""
     program = shutil.which(PROGRAM)
     if program is None:
-        return FenceEnd(False, f"there is no program {PROGRAM} (package cluster-glue)")
+        return FenceEnd(False, f"program {PROGRAM} not found: install cluster-glue")
     device = request.device
     # Not by -p: every user can read a command line, and there are passwords among the parameters.
     file, given = (device.parameters, "") if device.is_file else ("/dev/stdin", f"{device.parameters}\n")
@@ -44,7 +44,7 @@ def fence(request: FencePeer) -> FenceEnd:
     try:
         done = _run(words, given)
     except subprocess.TimeoutExpired:
-        return FenceEnd(False, f"{device.plugin} was not done in {TIMEOUT_S} s")
+        return FenceEnd(False, f"{device.plugin} did not finish within {TIMEOUT_S} s")
     except (OSError, ValueError) as error:
         return FenceEnd(False, str(error))
     said = (done.stderr or done.stdout).strip()[-MAX_TOLD:]

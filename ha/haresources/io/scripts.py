@@ -63,7 +63,7 @@ class ScriptAdapter:
         assert isinstance(request, RunScript)
         path = find((*self._places.heartbeat, *self._places.lsb), request.resource.script)
         if path is None:
-            missing = ScriptEnd(MISSING, f"there is no script {request.resource.script} in resource.d or init.d")
+            missing = ScriptEnd(MISSING, f"script {request.resource.script} not found in resource.d or init.d")
             self._loop.finish(operation, ScriptEnd(0) if request.action == "status" else missing)
             return
         job = Job(
@@ -76,7 +76,7 @@ class ScriptAdapter:
         try:
             self._runners.start(job, lambda end: self._ended(operation, job.id, end))
         except (OSError, SpoolError) as error:
-            self._loop.finish(operation, ScriptEnd(CUT_SHORT, f"the order cannot be written: {error}"))
+            self._loop.finish(operation, ScriptEnd(CUT_SHORT, f"cannot write the job file: {error}"))
 
     def _ended(self, operation: str, job: str, end: End) -> None:
         self._runners.drop(job)

@@ -94,7 +94,7 @@ def parse(text: str, filename: str, nodes: Collection[str] = ()) -> Haresources:
             for resource in group.resources:
                 line = owners.get(resource.text)
                 if line is not None and (resource.text == group.key or resource.text in keys or line == number):
-                    raise ValueError(f"{resource.text} is on line {line} already")
+                    raise ValueError(f"{resource.text} is already listed on line {line}")
                 owners[resource.text] = number
             keys.add(group.key)
             groups.append(group)
@@ -127,7 +127,7 @@ def logical_lines(text: str) -> list[tuple[int, list[str]]]:
 
 def _group(words: list[str], line: int) -> Group:
     if not _NODE.fullmatch(words[0]):
-        raise ValueError(f"{words[0]!r} is no name of a node")
+        raise ValueError(f"invalid node name {words[0]!r}")
     if len(words) == 1:
         raise ValueError(f"no resource follows node {words[0]}")
     if len(words) > MAX_RESOURCES + 1:
@@ -138,12 +138,12 @@ def _group(words: list[str], line: int) -> Group:
 def parse_resource(text: str) -> Resource:
     """Raises ValueError."""
     if len(text) > MAX_RESOURCE_LENGTH:
-        raise ValueError(f"a resource of more than {MAX_RESOURCE_LENGTH} characters: {text[:40]}...")
+        raise ValueError(f"a resource is longer than {MAX_RESOURCE_LENGTH} characters: {text[:40]}...")
     if "\0" in text:
-        raise ValueError(f"a NUL byte in resource {text!r}")
+        raise ValueError(f"resource {text!r} contains a NUL byte")
     if _ADDRESS.fullmatch(text):
         return Resource(text, ADDRESS_SCRIPT, (text,))
     script, *arguments = text.split("::")
     if not _SCRIPT.fullmatch(script):
-        raise ValueError(f"{script!r} is no name of a script")
+        raise ValueError(f"invalid script name {script!r}")
     return Resource(text, script, tuple(filter(None, arguments)))  # in Heartbeat the shell drops empty ones

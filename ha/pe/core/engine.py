@@ -46,7 +46,7 @@ class Decision:
 
 def decide_on(cluster: Cluster) -> Decision:
     """Decides for a cluster that was just read. A cluster is good for one decision. Raises CibError."""
-    with DeepWalks("a chain of constraints is longer than can be followed"):
+    with DeepWalks("a chain of constraints is too long to evaluate"):
         decide(cluster)
         head, synapses = write_graph(cluster)
         return Decision(cluster, head, synapses)

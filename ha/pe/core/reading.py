@@ -48,7 +48,7 @@ def read(
     if histories is not None and cluster.document.root is cib:
         cluster.histories = histories
     cluster.wants_tables = reporter is not None
-    with DeepWalks("elements are nested deeper than can be followed"):
+    with DeepWalks("elements are nested too deeply to evaluate"):
         read_configuration(cluster)
         read_status(cluster)
     return cluster

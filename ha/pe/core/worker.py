@@ -64,7 +64,7 @@ class PolicyEngine:
     def _received(self, event: Received) -> list[Effect]:
         message = event.message
         if event.sender != CRMD or not isinstance(message, Schedule):
-            return [Note("warning", f"refused a {type(message).__name__} from {event.sender}")]
+            return [Note("warning", f"ignoring unexpected message {type(message).__name__} from {event.sender}")]
         if self.current is not None or self.looks_ahead:
             self.waiting = message
             return []
@@ -102,7 +102,9 @@ class PolicyEngine:
     def _looked_ahead(self, outcome: object) -> list[Effect]:
         assert isinstance(outcome, LookedAhead)
         self.looks_ahead = False
-        notes: list[Effect] = [Note("error", f"the kept model has a fault: {outcome.fault}")] if outcome.fault else []
+        notes: list[Effect] = (
+            [Note("error", f"internal error in the incremental scheduler: {outcome.fault}")] if outcome.fault else []
+        )
         if self.waiting is not None:
             newer, self.waiting = self.waiting, None
             return [*notes, *self._begin(newer)]
@@ -112,9 +114,11 @@ class PolicyEngine:
         if isinstance(outcome, Decided):
             result = outcome
         elif isinstance(outcome, CibGone):
-            result = Decided(error=f"generation {request.generation} of the CIB is gone: {outcome.reason}")
+            result = Decided(
+                error=f"generation {request.generation} of the CIB is no longer available: {outcome.reason}"
+            )
         else:
-            result = Decided(error=f"the CIB cannot be read: {outcome}")
+            result = Decided(error=f"cannot read the CIB: {outcome}")
         scheduled = Scheduled(
             request_id=request.request_id,
             generation=request.generation,
@@ -126,9 +130,14 @@ class PolicyEngine:
             fencings=result.fencings,
             is_too_new=result.is_too_new,
         )
-        notes: list[Effect] = [Note("error", f"no decision: {result.error}")] if result.error else []
+        notes: list[Effect] = [Note("error", f"the scheduler failed: {result.error}")] if result.error else []
         if result.fault:
-            notes.append(Note("error", f"decided without the kept model, which has a fault: {result.fault}"))
+            notes.append(
+                Note(
+                    "error",
+                    f"scheduled the whole cluster after an internal error in the incremental scheduler: {result.fault}",
+                )
+            )
         return [*notes, Send(CRMD, scheduled)]
 
 

@@ -74,7 +74,7 @@ def _decide(request: Decide, inputs: SavedInputs, kept: KeptCib) -> Decided:
         return Decided(error=str(error), saved_as=saved_as, took_ms=(time.monotonic_ns() - began) // 1_000_000)
     except Exception:
         # Every successor of this worker, on every node, would end by the same input: it is told, and tried again later.
-        fault = f"the engine has a fault: {traceback.format_exc()}"
+        fault = f"internal error in the scheduler: {traceback.format_exc()}"
         return Decided(error=fault, saved_as=saved_as, took_ms=(time.monotonic_ns() - began) // 1_000_000)
     with contextlib.suppress(OSError):  # of files that cannot be removed, as of those that cannot be written
         inputs.heed(decision.cluster.option("pe-input-series-max"))

@@ -150,7 +150,7 @@ class Cluster:
     def instances_within(self, limit: int, resource_id: str, wanted: int) -> int:
         """As many instances as the resource wants, or `limit`."""
         if wanted > limit:
-            self.curtailed.append(f"{resource_id} asks for {wanted} instances, and gets {limit}: that is the limit")
+            self.curtailed.append(f"{resource_id} requests {wanted} instances; using the limit of {limit}")
         return min(wanted, limit)
 
     # Options ---------------------------------------------------------------------------------------------------

@@ -34,9 +34,9 @@ class Document:
             return cib
         root = _parse(cib) if isinstance(cib, bytes) else _without_comments(cib)
         if root.tag != "cib":
-            raise CibError(f"the top element is {root.tag!s}, not cib")
+            raise CibError(f"invalid root element <{root.tag!s}>: expected <cib>")
         if root.find("configuration") is None:
-            raise CibError("the cib has no configuration")
+            raise CibError("the CIB has no configuration")
         return cls(root)
 
     def section(self, name: str) -> Element | None:

@@ -64,7 +64,7 @@ def test_a_true_beat_is_heard(inbox: Inbox) -> None:
         (lambda: codec.encode(GetClients()), "sent GetClients"),
         (lambda: b"", "invalid message"),
         (lambda: b"\xff" * 1000, "invalid message"),
-        (lambda: b"x" * 70_000, "longer than"),
+        (lambda: b"x" * 70_000, "too long"),
     ],
 )
 def test_what_is_no_true_beat_is_refused_with_the_reason(inbox: Inbox, data: Callable[[], bytes], reason: str) -> None:

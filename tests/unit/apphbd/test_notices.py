@@ -50,8 +50,8 @@ def test_what_is_understood(data: bytes, said: dict[str, object]) -> None:
 @pytest.mark.parametrize(
     ("data", "complaint"),
     [
-        (b"READY=0", "READY is 1, not '0'"),
-        (b"WATCHDOG=often", "WATCHDOG is 1 or trigger, not 'often'"),
+        (b"READY=0", "invalid READY '0': expected 1"),
+        (b"WATCHDOG=often", "invalid WATCHDOG 'often': expected 1 or trigger"),
         (b"WATCHDOG_USEC=-1", "invalid WATCHDOG_USEC"),
         (b"WATCHDOG_USEC=", "invalid WATCHDOG_USEC"),
         (b"WATCHDOG_USEC=9999", "less than 10 ms"),

@@ -223,7 +223,7 @@ def test_whoever_acls_are_for_may_not_subscribe_to_the_whole() -> None:
     node.receive(Client("crm_mon", 7, 1007), Subscribe())
     world.settle()
     assert not any(isinstance(message, Changed) for message in node.replies)
-    assert any("ACLs are on" in note for note in node.notes)
+    assert any("may not subscribe: ACLs apply" in note for note in node.notes)
 
 
 def test_a_uid_of_the_system_has_its_name_and_groups() -> None:

@@ -116,15 +116,15 @@ def test_a_remote_node_is_called_as_the_resource_that_connects_to_it() -> None:
 LOCATION = '<rsc_location id="l2" rsc="{}" node="n1" score="1"/>'
 
 REFUSED = [
-    (write("create", '<node id="1" uname="n1"/>', scope="nodes"), Rc.EXISTS, 'line 1, <node id="1">: is already'),
+    (write("create", '<node id="1" uname="n1"/>', scope="nodes"), Rc.EXISTS, 'line 1, <node id="1">: already exists'),
     (write("create", NEW, scope="nowhere"), Rc.NO_SUCH, "invalid CIB section 'nowhere'"),
     (write("create", scope="nodes"), Rc.USAGE, "create needs XML"),
-    (write("create", NEW, xpath="//nothing"), Rc.NO_SUCH, "nothing at //nothing"),
+    (write("create", NEW, xpath="//nothing"), Rc.NO_SUCH, "no element matches //nothing"),
     (write("create", f"<resources>\n\n{NEW.replace('new', 'p1')}</resources>"), Rc.CONFIG,
      'line 3, <primitive id="p1">: the id is already used by <primitive id="p1">'),
     (write("create", LOCATION.format("ghost"), scope="constraints"), Rc.CONFIG,
      "line 1, <rsc_location id=\"l2\">: refers to resource 'ghost', which does not exist"),
-    (write("modify", NEW), Rc.NO_SUCH, 'line 1, <primitive id="new">: there is none'),
+    (write("modify", NEW), Rc.NO_SUCH, 'line 1, <primitive id="new">: not found'),
     (write("modify", '<primitive\n id="p1" colour="red"/>'), Rc.CONFIG,
      'line 2, <primitive id="p1">: has no attribute'),
     (write("modify", '<cib validate-with="pacemaker-9.9"/>'), Rc.CONFIG, "is no schema known here"),
@@ -139,7 +139,7 @@ REFUSED = [
     (write("patch", '<diff format="2"><version><source epoch="1"/></version></diff>'), Rc.OLD,
      "made for version 0.1.0"),
     (write("patch", '<diff format="2"><change operation="create" path="/cib" position="9"><a/></change></diff>'),
-     Rc.DIGEST, "position 9 of 2"),
+     Rc.DIGEST, "invalid position 9: expected at most 2"),
     (write("patch", '<diff format="2"><change operation="explode" path="/cib"/></diff>'), Rc.DATA, "unknown operation"),
     (write("modify", "<node"), Rc.DATA, "line 1: not well-formed XML"),
 ]  # fmt: skip

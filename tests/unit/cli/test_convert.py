@@ -114,11 +114,11 @@ def test_a_script_of_resource_d_keeps_its_arguments() -> None:
 @pytest.mark.parametrize(
     ("lines", "ha_cf", "what"),
     [
-        ("alpha apache\n", HA_CF + "respawn root /usr/bin/thing\n", "respawn is understood but not acted on"),
+        ("alpha apache\n", HA_CF + "respawn root /usr/bin/thing\n", "respawn is accepted but not implemented"),
         ("alpha apache\n", HA_CF + "respawn hacluster /usr/lib/heartbeat/ipfail\n", "ipfail"),
         ("alpha apache\n", HA_CF + "stonith_host * nosuch a b\n", "fence device nosuch"),
         ("alpha apache\n", HA_CF + "stonith nosuch /etc/ha.d/fence.cfg\n", "stonith nosuch"),
-        ("alpha apache\n#rsc_order a start after b\n", HA_CF, "an order in a comment"),
+        ("alpha apache\n#rsc_order a start after b\n", HA_CF, "a directive in a comment"),
     ],
 )
 def test_what_is_lost_is_told(lines: str, ha_cf: str, what: str) -> None:
@@ -157,13 +157,13 @@ def test_lines_of_ha_cf(text: str, line: str) -> None:
     ("text", "problem"),
     [
         ("totem {\n", "c:1: section totem is not closed"),
-        ("}\n", "c:1: a } that closes nothing"),
-        ("nonsense\n", "c:1: neither a section nor `key: value`"),
-        ("a {\n" * 20, "c:9: sections in each other deeper than 8"),
-        ("totem {\n token: soon\n}\n" + NODES, "c:2: token: 'soon' is no time in milliseconds"),
+        ("}\n", "c:1: unmatched }"),
+        ("nonsense\n", "c:1: invalid line 'nonsense'"),
+        ("a {\n" * 20, "c:9: sections are nested deeper than 8"),
+        ("totem {\n token: soon\n}\n" + NODES, "c:2: invalid token 'soon': expected milliseconds"),
         (NODES.replace("name: a\n", ""), "c:2: a node without a name"),
-        (NODES.replace("192.0.2.1", "host.example"), "c:4: the address of host.example is not known here"),
-        ("", "c: no nodelist"),
+        (NODES.replace("192.0.2.1", "host.example"), "c:4: cannot resolve host.example"),
+        ("", "c: the nodelist is missing"),
     ],
 )
 def test_a_corosync_conf_that_cannot_be_used(text: str, problem: str) -> None:

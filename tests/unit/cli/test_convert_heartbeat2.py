@@ -144,11 +144,14 @@ def test_times_of_an_operation():
 @pytest.mark.parametrize(
     ("constraint", "remark"),
     [
-        ('<rsc_order id="x" from="a" to="gone"/>', "changed: old.xml:2: rsc_order x: there is no resource 'gone'"),
-        ('<rsc_order id="x" from="a" to="empty"/>', "changed: old.xml:2: rsc_order x: there is no resource 'empty'"),
+        ('<rsc_order id="x" from="a" to="gone"/>', "changed: old.xml:2: rsc_order x: removed: resource 'gone'"),
+        ('<rsc_order id="x" from="a" to="empty"/>', "changed: old.xml:2: rsc_order x: removed: resource 'empty'"),
         ('<rsc_order id="x" from="a" to="b" action="monitor"/>', "lost: old.xml:2: rsc_order x: the action 'monitor'"),
         ('<rsc_location id="x" rsc="m:1" node="n" score="1"/>', "lost: old.xml:2: rsc_location x: m:1 is a single"),
-        ('<rsc_location id="x" rsc="a" node="n"/>', "changed: old.xml:2: rsc_location x: it has neither"),
+        (
+            '<rsc_location id="x" rsc="a" node="n"/>',
+            "changed: old.xml:2: rsc_location x: removed: the constraint has neither",
+        ),
     ],
 )
 def test_a_constraint_that_is_left_out_gets_a_remark(constraint, remark):

@@ -89,7 +89,7 @@ def test_cluster_nodes_are_in_lower_case_wherever_they_are_named():
         "n1", "n2", "Far", "n1", "Far", "n2", "n2",
     ]  # fmt: skip
     assert pairs(root, "instance_attributes") == {"node_list": "N1 N2"}
-    assert "it is called n1 now" in remarks
+    assert "renamed to n1" in remarks
     assert "parameter node_list still has N1, N2" in remarks
 
 
@@ -174,7 +174,7 @@ def test_sections_that_pacemaker_requires_are_added():
 @pytest.mark.parametrize(
     ("stack", "fencing", "policy", "remark"),
     [
-        ("Heartbeat", "false", "ignore", "no-quorum-policy is ignore now"),
+        ("Heartbeat", "false", "ignore", "set no-quorum-policy=ignore"),
         ("Heartbeat", "true", "stop", ""),
         ("corosync", "false", "stop", "the other has no quorum"),
     ],

@@ -47,7 +47,7 @@ def test_it_hears_of_a_failure_and_not_of_what_was_there(tmp_path: Path) -> None
 
 def test_what_is_no_program_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["-1", "--external-agent", str(tmp_path / "absent")]) == 64
-    assert "is no program" in capsys.readouterr().err
+    assert "expected an executable file" in capsys.readouterr().err
 
 
 def test_watch_fencing_reports_a_fencing_that_ended_since_the_last_look(tmp_path: Path) -> None:

@@ -117,7 +117,7 @@ def test_a_slip_in_the_name_of_an_option_is_doubtful(capsys: pytest.CaptureFixtu
 def test_a_bundle_that_asks_for_more_than_it_gets_is_doubtful(capsys: pytest.CaptureFixture[str]) -> None:
     bundle = '<bundle id="B"><podman image="i" replicas="30000"/></bundle>'
     told = verify(capsys, cib(resources=FENCER + bundle, options={"stonith-enabled": "true"}), "-VV")
-    assert told == (0, ["warning: B asks for 30000 instances, and gets 128: that is the limit"])
+    assert told == (0, ["warning: B requests 30000 instances; using the limit of 128"])
 
 
 def test_failures_in_the_status_are_doubtful(capsys: pytest.CaptureFixture[str]) -> None:

@@ -65,8 +65,8 @@ def test_settings(root: Root) -> None:
     [
         (TWO, "alpha a\n", "auto_failback legacy"),
         (TWO + "auto_failback legacy\n", "alpha a\n", "auto_failback legacy"),
-        (TWO + "auto_failback on\nnode gamma\n", "alpha a\n", "for two nodes"),
-        (TWO + "auto_failback on\n", "delta a\n", "haresources:1: node delta is none of ha.cf's"),
+        (TWO + "auto_failback on\nnode gamma\n", "alpha a\n", "needs exactly two nodes"),
+        (TWO + "auto_failback on\n", "delta a\n", "haresources:1: node delta is not listed in ha.cf"),
         (TWO + "auto_failback on\nautojoin any\n", "alpha a\n", "autojoin"),
     ],
 )

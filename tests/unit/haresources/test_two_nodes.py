@@ -154,7 +154,7 @@ def test_what_cannot_be_stopped_is_not_started_elsewhere() -> None:
     world.run(60_000)
     assert world.where()["ip::1"] == "alpha"
     assert "web" not in world.nodes["beta"].active
-    assert any("cannot be stopped" in line for line in world.nodes["alpha"].log)
+    assert any("cannot stop" in line for line in world.nodes["alpha"].log)
 
 
 def test_what_has_lost_its_script_is_not_started_elsewhere() -> None:

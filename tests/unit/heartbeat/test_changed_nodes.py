@@ -115,7 +115,7 @@ def test_a_damaged_hostcache_is_named_and_costs_nothing() -> None:
     world.hosts["a"].persisted["hostcache"] = b"garbage"
     world.start()
     world.run_until(lambda: hear_each_other(world, "ab"), INITDEAD_MS)
-    assert any("hostcache is unreadable" in note.text for _, note in world.hosts["a"].notes)
+    assert any("cannot read hostcache" in note.text for _, note in world.hosts["a"].notes)
 
 
 @pytest.mark.parametrize(

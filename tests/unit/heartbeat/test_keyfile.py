@@ -83,7 +83,7 @@ def test_the_core_asks_for_the_next_change() -> None:
     keys = parse_authkeys(BOTH, "f")
     effects = core.step(Finished("authkeys", keys), 1)
     assert Execute("authkeys", WatchKeys(keys)) in effects
-    assert any(isinstance(effect, Note) and "key 1 signs" in effect.text for effect in effects)
+    assert any(isinstance(effect, Note) and "signing with key 1" in effect.text for effect in effects)
 
 
 def test_a_key_is_rotated_without_a_missed_heartbeat() -> None:

@@ -285,7 +285,7 @@ def test_what_is_held_behind_its_goodbye_is_dropped(peer: OldPeer) -> None:
 def test_modules_cannot_reach_it(peer: OldPeer) -> None:
     peer.status("active")
     peer.world.transmit("a", "b", b"x")
-    assert any("a message of cib to b (active) is dropped" in n.text for _, n in peer.world.hosts["a"].notes)
+    assert any("dropping a message from cib to node b (active)" in n.text for _, n in peer.world.hosts["a"].notes)
 
 
 @pytest.mark.parametrize(

@@ -139,7 +139,7 @@ def test_errors_are_noted_once_in_a_while() -> None:
     assert len([note for note in loop.notes if "Message too long" in note]) == 1
     loop.pass_time(11_000)
     media.send(Wire("ucast lo", "127.0.0.1:9"), oversized)
-    assert any("99 times more" in note for note in loop.notes)
+    assert any("repeated 99 times" in note for note in loop.notes)
     media.close()
 
 

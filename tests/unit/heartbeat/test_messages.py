@@ -234,7 +234,7 @@ def test_messages_to_nodes_that_are_not_there_are_dropped_with_a_note() -> None:
     world.transmit("a", "b", b"too late")
     world.transmit("a", "zz", b"to nobody")
     texts = [note.text for _, note in world.hosts["a"].notes]
-    assert "a message of cib to b (dead) is dropped" in texts
+    assert "dropping a message from cib to node b (dead)" in texts
     assert "dropping a message from cib to unknown node 'zz'" in texts
     world.boot("b")
     world.run(2_000)

@@ -503,4 +503,4 @@ def test_a_copy_of_our_own_disk_is_noticed() -> None:
     other.hosts["a"].persisted = dict(world.hosts["a"].persisted)
     other.start("a")
     world.step("a", next(event for *_, event in other.queue if isinstance(event, Received)))
-    assert any("calls itself a" in note.text for _, note in world.hosts["a"].notes)
+    assert any("uses this node's name a" in note.text for _, note in world.hosts["a"].notes)

@@ -38,10 +38,10 @@ def test_every_line_is_written_or_counted(course: list[tuple[int, bool]]) -> Non
     for pause, look in course:
         now += pause
         if look:
-            told += int((links.summary(now) or "0").split()[0])
+            told += int((links.summary(now) or "suppressed 0").split()[1])
         else:
             asked += 1
             written += links.admits(now)
     now += 100
-    told += int((links.summary(now) or "0").split()[0])
+    told += int((links.summary(now) or "suppressed 0").split()[1])
     assert written + told == asked

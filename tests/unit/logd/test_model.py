@@ -43,7 +43,7 @@ def test_what_has_no_effect_is_named() -> None:
         ("logfacility local9", "logfacility is none or one of"),
         ("logformat xml", "text or json, not 'xml'"),
         ("logmode 0999", "octal mode"),
-        ("logfile", "not ''"),
+        ("logfile", "invalid logfile ''"),
         ("nonsense 1", "'nonsense' is no directive of logd.cf"),
     ],
 )

@@ -135,7 +135,7 @@ def test_a_runner_that_stays_silent_is_killed() -> None:
 @pytest.mark.parametrize("sender", [Remote("n2", "crmd"), Client("evil", 1, 0), Local("attrd")])
 def test_only_the_own_crmd_may_have_agents_called(sender: Remote | Client | Local) -> None:
     effects = lrm().step(Received(sender, alert()), 2)
-    assert not calls(effects) and "ignored" in notes(effects)[0]
+    assert not calls(effects) and "ignoring" in notes(effects)[0]
 
 
 # The process ----------------------------------------------------------------------------------------------------------

@@ -54,7 +54,12 @@ def test_lsb_and_heartbeat_ask_for_status_where_ocf_asks_for_monitor() -> None:
 
 @pytest.mark.parametrize(
     ("parameters", "complaint"),
-    [({"a=b": "1"}, "parameter name"), ({"": "1"}, "parameter name"), ({"a": "1\0"}, "NUL"), ({"a b": ""}, "blanks")],
+    [
+        ({"a=b": "1"}, "parameter name"),
+        ({"": "1"}, "parameter name"),
+        ({"a": "1\0"}, "NUL"),
+        ({"a b": ""}, "without spaces"),
+    ],
 )
 def test_parameters_that_no_environment_can_carry(parameters: dict[str, str], complaint: str) -> None:
     with pytest.raises(CallError, match=complaint):

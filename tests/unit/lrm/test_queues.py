@@ -383,7 +383,7 @@ def test_nonsense_and_strangers_are_ignored_with_a_note() -> None:
     world.give(Received(Remote("n2", "crmd"), order("web", "start")))
     world.advance(100)
     assert world.runs == []
-    assert len([note for note in world.notes if "ignored" in note.text]) == 2
+    assert len([note for note in world.notes if "ignoring" in note.text]) == 2
 
 
 def test_a_silent_runner_is_killed_after_the_timeout() -> None:

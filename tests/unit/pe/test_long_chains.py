@@ -57,7 +57,7 @@ def little_depth(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 @pytest.mark.usefixtures("little_depth")
 def test_a_chain_that_is_too_long_is_an_error_that_says_so() -> None:
-    with pytest.raises(CibError, match="a chain of constraints is longer than can be followed"):
+    with pytest.raises(CibError, match="a chain of constraints is too long to evaluate"):
         schedule(chain("ordered, the first disabled", 1000), NOW)
 
 
@@ -86,5 +86,5 @@ def test_what_is_nested_too_deep_for_xml_is_an_error_that_says_so() -> None:
 
 @pytest.mark.usefixtures("little_depth")
 def test_what_is_nested_too_deep_for_the_reader_is_an_error_that_says_so() -> None:
-    with pytest.raises(CibError, match="nested deeper than can be followed"):
+    with pytest.raises(CibError, match="nested too deeply"):
         schedule(with_nested_rules(200), NOW)

@@ -84,7 +84,7 @@ def test_roles_are_told_with_their_cause() -> None:
 
 @pytest.mark.parametrize(
     ("task", "node", "cause"),
-    [("stop", "n1", "it moves to n2"), ("start", "n2", "it moves from n1 to n2"), ("monitor", "n2", "watched every")],
+    [("stop", "n1", "it moves to n2"), ("start", "n2", "it moves from n1 to n2"), ("monitor", "n2", "monitored every")],
 )
 def test_a_move_names_both_ends(task: str, node: str, cause: str) -> None:
     text = cib(

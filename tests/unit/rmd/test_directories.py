@@ -38,7 +38,7 @@ def test_what_a_careful_umask_keeps_from_the_workers_is_named(
     if not culprit:
         check_readable(root, NOBODY, group)
         return
-    with pytest.raises(DirectoryError, match=rf"{culprit}: mode 0[67].0 keeps .* out, .*: chmod go\+rX /.*{culprit}$"):
+    with pytest.raises(DirectoryError, match=rf"{culprit}: mode 0[67].0 denies access .*: chmod go\+rX /.*{culprit}$"):
         check_readable(root, NOBODY, group)
 
 

@@ -50,7 +50,7 @@ def test_the_variables_of_a_stanza() -> None:
     ],
 )
 def test_mistakes_name_worker_and_variable(variable: str, value: str) -> None:
-    with pytest.raises(ConfigError, match=f"cib: {variable} is"):
+    with pytest.raises(ConfigError, match=f"cib: invalid {variable}"):
         recovery({variable: value}, "cib")
 
 

@@ -41,7 +41,7 @@ def test_what_a_stanza_says(environment: dict[str, str], settings: NotifySetting
         ({"HA_WATCHDOG_MS": "3s"}, "player: invalid HA_WATCHDOG_MS '3s': expected 0 to 86400000"),
         ({"HA_WATCHDOG_MS": "-1"}, "invalid HA_WATCHDOG_MS"),
         ({"HA_WATCHDOG_MS": "\u0663"}, "invalid HA_WATCHDOG_MS"),
-        ({"HA_WATCHDOG_MS": "99"}, "at least 100, not 99"),
+        ({"HA_WATCHDOG_MS": "99"}, "99: expected 0 or at least 100"),
         ({"HA_WATCHDOG_MS": "100", "HA_NOTIFY": "none"}, "cannot be combined"),
         ({"HA_WATCHDOG_MS": "100", "HA_START_DEADLINE_MS": "0"}, "would never begin"),
         ({"HA_START_DEADLINE_MS": "600001"}, "invalid HA_START_DEADLINE_MS '600001': expected 0 to 600000"),

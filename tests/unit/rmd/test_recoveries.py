@@ -126,7 +126,7 @@ def test_runs_are_throttled_by_interval_and_by_number_and_none_is_lost() -> None
         begins.append(world.now - 1_000_000)
         world.finished()
     assert begins == [0, 100, 200, 60_000, 60_100]
-    assert sum("throttled" in text for text in world.told()) == 4
+    assert sum("rate limit" in text for text in world.told()) == 4
 
 
 def test_a_script_that_runs_for_too_long_is_ended_and_only_then_the_next_one_runs() -> None:

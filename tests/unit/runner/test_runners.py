@@ -201,7 +201,7 @@ def is_dead(pid: int) -> bool:
 def test_a_stuck_fork_server_is_killed_and_ends_the_worker(bench: Bench, tmp_path: Path) -> None:
     os.kill(bench.server.pid, signal.SIGSTOP)
     job = bench.start(f"echo ran >>{tmp_path}/ran")
-    with pytest.raises(ChildProcessError, match="stuck"):
+    with pytest.raises(ChildProcessError, match="not responding"):
         bench.end_of(job)
     os.waitid(os.P_PID, bench.server.pid, os.WEXITED | os.WNOWAIT)
     other = successor(bench)

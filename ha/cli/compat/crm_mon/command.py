@@ -47,18 +47,31 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("-$", "--version", action="version", version=f"crm_mon (Heartbeat) {__version__}")
     p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
     mode = p.add_argument_group("mode")
-    mode.add_argument("-1", "--one-shot", action="store_true", help="show it once and exit")
-    mode.add_argument("-i", "--interval", metavar="TIME", default="5s", help="refresh at least that often (default 5s)")
-    mode.add_argument("-d", "--daemonize", action="store_true", help="keep a file up to date, in the background")
-    mode.add_argument("-p", "--pid-file", metavar="FILE", help="for --daemonize: where its process id goes")
+    mode.add_argument("-1", "--one-shot", action="store_true", help="show the status once and exit")
     mode.add_argument(
-        "-E", "--external-agent", metavar="FILE", help="call this program for each operation of a resource that ends; "
-        "it finds what happened in its environment as CRM_notify_*",
-    )  # fmt: skip
-    mode.add_argument("-e", "--external-recipient", metavar="TEXT", default="", help="for it: CRM_notify_recipient")
-    mode.add_argument("-W", "--watch-fencing", action="store_true", help="call it for each fencing that ends, too")
+        "-i", "--interval", metavar="TIME", default="5s", help="refresh at least this often (default: 5s)"
+    )
+    mode.add_argument("-d", "--daemonize", action="store_true", help="keep a file up to date, in the background")
+    mode.add_argument("-p", "--pid-file", metavar="FILE", help="with --daemonize: write the process id to FILE")
+    mode.add_argument(
+        "-E",
+        "--external-agent",
+        metavar="FILE",
+        help="run this program whenever a resource operation completes, with the details in CRM_notify_* environment "
+        "variables",
+    )
+    mode.add_argument(
+        "-e",
+        "--external-recipient",
+        metavar="TEXT",
+        default="",
+        help="passed to the external agent as CRM_notify_recipient",
+    )
+    mode.add_argument(
+        "-W", "--watch-fencing", action="store_true", help="also run the external agent when a fencing action completes"
+    )
     mode.add_argument("-x", "--xml-file", metavar="FILE", help="show this CIB once, not the running cluster")
-    mode.add_argument("-s", "--simple-status", action="store_true", help="one line and an exit code, for nagios")
+    mode.add_argument("-s", "--simple-status", action="store_true", help="print one status line, for Nagios")
     output = p.add_argument_group("output")
     output.add_argument("--output-as", choices=["console", "text", "xml", "html", "none"], default="console")
     output.add_argument("--output-to", metavar="FILE", default="-")
@@ -68,24 +81,24 @@ def parser() -> argparse.ArgumentParser:
     output.add_argument("-h", "--as-html", metavar="FILE", help="the same as --output-as=html --output-to=FILE")
     output.add_argument("--html-title", metavar="TEXT", default="Cluster status", help="for --output-as=html")
     output.add_argument("--html-stylesheet", metavar="URI", default="", help="for --output-as=html")
-    output.add_argument("--html-cgi", "-w", "--web-cgi", action="store_true", help="with the headers of a CGI answer")
+    output.add_argument("--html-cgi", "-w", "--web-cgi", action="store_true", help="add CGI headers to the HTML")
     output.add_argument("-N", "--disable-ncurses", "--text-fancy", action="store_true", help=argparse.SUPPRESS)
     _add_sections(p.add_argument_group("sections, in the order of the command line"))
     show = p.add_argument_group("show")
     for short, name, text in (
-        ("-n", "group-by-node", "resources by node"),
-        ("-r", "inactive", "resources that do not run, too"),
-        ("-R", "show-detail", "ids of nodes, each instance of a clone by itself"),
-        ("-b", "brief", "how many resources of each agent, not which"),
-        ("-j", "pending", "operations under way (always shown)"),
+        ("-n", "group-by-node", "group resources by node"),
+        ("-r", "inactive", "also show inactive resources"),
+        ("-R", "show-detail", "show node ids and individual clone instances"),
+        ("-b", "brief", "show only the number of resources of each agent"),
+        ("-j", "pending", "show pending operations (always on)"),
     ):
         show.add_argument(short, f"--{name}", action="store_true", help=text)
-    show.add_argument("--node", metavar="NODE", help="this node alone, or those with this tag")
-    show.add_argument("--resource", metavar="ID", help="this resource alone, or those with this tag")
+    show.add_argument("--node", metavar="NODE", help="show only this node, or the nodes with this tag")
+    show.add_argument("--resource", metavar="ID", help="show only this resource, or the resources with this tag")
     show.add_argument(
         "-m", "--fence-history", nargs="?", const="2", choices=fencing_history.LEVELS, metavar="LEVEL",
-        help="fencing history: 0 none, 1 failures and what is under way (default without the option), 2 successes too "
-        "(default without LEVEL), 3 everything",
+        help="fencing history: 0 none, 1 failed and pending actions (default without the option), 2 also "
+            "successful ones (default without LEVEL), 3 everything",
     )  # fmt: skip
     show.add_argument("-V", "--verbose", action="count", default=0)
     show.add_argument("-Q", "--quiet", action="store_true", help="leave out the times in the summary")
@@ -108,7 +121,7 @@ def _add_sections(group: argparse._ArgumentGroup) -> None:
                        type=lambda names: (True, names), help="all, none, default, summary, fencing, "
                        f"{', '.join(sorted(ALL))}; separated by commas")  # fmt: skip
     group.add_argument("-U", "--exclude", dest="changes", action="append", metavar="NAMES",
-                       type=lambda names: (False, names), help="leave these out")  # fmt: skip
+                       type=lambda names: (False, names), help="sections to leave out")  # fmt: skip
     for short, name, part, text in (
         ("-f", "failcounts", "failcounts", "fail counts"),
         ("-o", "operations", "failcounts,operations", "the operation history"),
@@ -122,7 +135,7 @@ def _add_sections(group: argparse._ArgumentGroup) -> None:
                        help="no summary")  # fmt: skip
     group.add_argument("-L", "--neg-locations", dest="changes", action="append", nargs="?", const=(True, "bans"),
                        type=lambda prefix: (True, f"bans:{prefix}"), metavar="PREFIX",
-                       help="constraints that keep resources away")  # fmt: skip
+                       help="location constraints that ban resources")  # fmt: skip
 
 
 def sections_of(options: argparse.Namespace, form: str) -> Sections:
@@ -183,7 +196,10 @@ def main(argv: Sequence[str] | None = None) -> int:
         print(f"{PROGRAM}: {error}", file=sys.stderr)
         return Exit.USAGE
     if options.external_agent and not os.access(options.external_agent, os.X_OK):
-        print(f"{PROGRAM}: --external-agent: {options.external_agent} is no program", file=sys.stderr)
+        print(
+            f"{PROGRAM}: invalid --external-agent {options.external_agent!r}: expected an executable file",
+            file=sys.stderr,
+        )
         return Exit.USAGE
     if options.xml_file is not None:
         os.environ["CIB_file"] = options.xml_file

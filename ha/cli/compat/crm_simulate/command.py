@@ -164,7 +164,7 @@ class Simulation:
 
             moment = parse_moment(wanted, int(time.time()))
             if moment is None:
-                raise BadOption(f"--set-datetime: '{wanted}' is no date")
+                raise BadOption(f"invalid --set-datetime '{wanted}': expected an ISO 8601 date")
             self.report.notice(f"Setting effective cluster time: {wanted}")
             return moment
         made = integer(self.document.root.get("execution-date"))
@@ -246,7 +246,7 @@ def profile(options: argparse.Namespace, report: Report) -> int:
 
     folder = Path(options.profile)
     if not folder.is_dir():
-        raise SourceError(Exit.NO_INPUT, f"{folder}: no such folder")
+        raise SourceError(Exit.NO_INPUT, f"{folder}: no such directory")
     report.begin(sections.TIMINGS)
     for path in sorted(folder.glob("*.xml")):
         text = read_file(path)

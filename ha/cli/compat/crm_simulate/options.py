@@ -24,20 +24,24 @@ class BadOption(ValueError):
 
 
 def parser() -> argparse.ArgumentParser:
-    p = ToolParser(PROGRAM, "What the cluster would do in response to events.", _HELP_GROUPS)
+    p = ToolParser(PROGRAM, "Simulate the cluster's response to events.", _HELP_GROUPS)
     add_version(p)
     p.add_root()
     p.add_output()
     todo = p.add_argument_group("operations")
     todo.add_argument("-R", "--run", action="store_true", help="show what the cluster would do")
-    todo.add_argument("-S", "--simulate", action="store_true", help="do it, to a copy, and show the outcome")
-    todo.add_argument("-X", "--in-place", action="store_true", help="--simulate, and store it in the file or shadow")
+    todo.add_argument(
+        "-S", "--simulate", action="store_true", help="simulate the transition and show the resulting status"
+    )
+    todo.add_argument(
+        "-X", "--in-place", action="store_true", help="simulate, and store the result in the input file or shadow copy"
+    )
     todo.add_argument("-A", "--show-attrs", action="store_true", help="show node attributes")
     todo.add_argument("-c", "--show-failcounts", action="store_true", help="show fail counts and failed actions")
-    todo.add_argument("-s", "--show-scores", action="store_true", help="show the scores that decide on places")
-    todo.add_argument("-U", "--show-utilization", action="store_true", help="show capacities and what is taken")
-    todo.add_argument("-j", "--pending", action="store_true", help="show operations under way (always done)")
-    todo.add_argument("-P", "--profile", metavar="DIR", help="time every XML file in the folder")
+    todo.add_argument("-s", "--show-scores", action="store_true", help="show allocation scores")
+    todo.add_argument("-U", "--show-utilization", action="store_true", help="show utilization and remaining capacity")
+    todo.add_argument("-j", "--pending", action="store_true", help="show pending operations (always on)")
+    todo.add_argument("-P", "--profile", metavar="DIR", help="time the scheduler on every XML file in DIR")
     todo.add_argument("-N", "--repeat", metavar="N", type=int, default=1, help="with --profile: N times each")
     events = p.add_argument_group("made-up events")
     for short, name, metavar in (
@@ -55,14 +59,14 @@ def parser() -> argparse.ArgumentParser:
     files.add_argument("-O", "--save-output", metavar="FILE")
     files.add_argument("-G", "--save-graph", metavar="FILE")
     files.add_argument("-D", "--save-dotfile", metavar="FILE")
-    files.add_argument("-a", "--all-actions", action="store_true", help="all actions in the dot file")
+    files.add_argument("-a", "--all-actions", action="store_true", help="include all actions in the dot file")
     source = p.add_argument_group("data source")
     source.add_argument("-x", "--xml-file", metavar="FILE", help="may be compressed with bzip2 or gzip")
     source.add_argument("-p", "--xml-pipe", action="store_const", dest="xml_file", const="-", help="standard input")
     source.add_argument("-L", "--live-check", action="store_const", dest="xml_file", const=None,
                         help="the running cluster's CIB, CIB_shadow or CIB_file (the default)")  # fmt: skip
-    p.add_argument("-V", "--verbose", action="count", default=0, help="numbers in the dot file")
-    p.add_argument("-Q", "--quiet", action="store_true", help="only what was asked for")
+    p.add_argument("-V", "--verbose", action="count", default=0, help="show action numbers in the dot file")
+    p.add_argument("-Q", "--quiet", action="store_true", help="print only the requested output")
     return p
 
 
@@ -77,11 +81,11 @@ def check(options: argparse.Namespace) -> None:
         if len(value) > MAX_EVENT_CHARACTERS:
             raise BadOption(f"{option}: longer than {MAX_EVENT_CHARACTERS} characters")
         if not is_xml(value):
-            raise BadOption(f"{option}: {value!r} has characters that a CIB cannot hold")
+            raise BadOption(f"{option}: {value!r} contains characters that XML does not allow")
     if options.in_place and options.xml_file == "-":
         raise BadOption("--in-place needs --xml-file or a shadow copy: it cannot store the outcome in standard input")
     if options.repeat < 1:
-        raise BadOption("--repeat: at least once")
+        raise BadOption("invalid --repeat: expected 1 or more")
 
 
 def events_are_wanted(options: argparse.Namespace) -> bool:

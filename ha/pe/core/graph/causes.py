@@ -10,7 +10,7 @@ from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
 
 _MARKS = (
-    ("load_stopped_", "capacity of a node is freed before it is taken again"),
+    ("load_stopped_", "a node's capacity must be freed before it is reused"),
     ("maintenance_nodes", "the maintenance mode of a node changed"),
     ("one-or-more:", "an ordering waits for any of several resources"),
     ("clone-one-or-more:", "an ordering waits for enough instances of a clone"),
@@ -37,7 +37,7 @@ def _own_cause(action: Action) -> str:
     if resource is None:
         return _cluster_cause(action)
     if action.has(PSEUDO) and not resource.is_primitive:
-        return f"what is in {resource.id} does so"
+        return f"the members of {resource.id} perform this action"
     return _BY_TASK[action.task](action, resource)
 
 
@@ -46,7 +46,7 @@ def _cluster_cause(action: Action) -> str:
         unfencing = action.meta.get("stonith_action") == "on"
         return "the node must be unfenced before it runs resources" if unfencing else "the node is not safe"
     if action.task == "do_shutdown":
-        return "the node asked to leave"
+        return "the node is shutting down"
     for beginning, words in _MARKS:
         if action.uuid.startswith(beginning):
             return words
@@ -61,7 +61,7 @@ def _start(action: Action, resource: Resource) -> str:
     if here:
         places = ", ".join(other.name for other in here)
         return f"it moves from {places} to {node.name if node is not None else 'nowhere'}"
-    return f"it is wanted {_wanted(resource)} and runs nowhere"
+    return f"it should be {_wanted(resource)} and is not running on any node"
 
 
 def _wanted(resource: Resource) -> str:
@@ -78,7 +78,7 @@ def _stop(action: Action, resource: Resource) -> str:
 
 
 def _promote(action: Action, resource: Resource) -> str:
-    return "its promotion score is among the best"
+    return "its promotion score is among the highest"
 
 
 def _demote(action: Action, resource: Resource) -> str:
@@ -92,28 +92,28 @@ def _migrate(action: Action, resource: Resource) -> str:
 
 def _monitor(action: Action, resource: Resource) -> str:
     if action.interval_ms == 0:
-        return "the cluster has yet to find out whether it is active there"
-    return f"it is watched every {action.interval_ms} ms while {_wanted(resource)}"
+        return "its state on that node is unknown"
+    return f"it is monitored every {action.interval_ms} ms while {_wanted(resource)}"
 
 
 def _cancel(action: Action, resource: Resource) -> str:
-    return f"that operation does not belong to the role {_wanted(resource)}"
+    return f"that operation does not apply to the role {_wanted(resource)}"
 
 
 def _notify(action: Action, resource: Resource) -> str:
-    return f"notify is on for {resource.top.id}"
+    return f"notifications are enabled for {resource.top.id}"
 
 
 def _delete(action: Action, resource: Resource) -> str:
-    return "its history there is out of date"
+    return "its history on that node is out of date"
 
 
 def _clear(action: Action, resource: Resource) -> str:
-    return "its failures there no longer count"
+    return "its failures on that node no longer count"
 
 
 def _reload(action: Action, resource: Resource) -> str:
-    return "a parameter that can be reloaded changed"
+    return "a reloadable parameter changed"
 
 
 _BY_TASK: dict[str, Callable[[Action, Resource], str]] = {
