@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 from ha.cib.language.daemon_options import BASE, CONTROLLER, DEVICE, SCHEDULER, Parameter
 from ha.cib.language.value_types import FENCE_ACTIONS
+from ha.cli.compat.pacemaker_version import COMPATIBLE_VERSION
 from ha.client.exit_codes import Exit
 
 TYPE_CHECKING = False
@@ -74,8 +75,6 @@ def _text(parent: etree._Element, tag: str, text: str, *, language: bool = True)
 
 def _main(daemon: str, text: str, parameters: Iterator[Parameter]) -> int:
     if sys.argv[1:] == ["version"]:
-        from ha.cli.compat.pacemakerd import COMPATIBLE_VERSION
-
         print(f"CRM Version: {COMPATIBLE_VERSION} (Heartbeat)")
         return Exit.OK
     if sys.argv[1:] != ["metadata"]:

@@ -6,7 +6,7 @@ from __future__ import annotations
 import argparse
 from collections.abc import Sequence
 
-from ha.cli.compat.hb_standby import request_parser, run
+from ha.cli.compat.handover_request import request_parser, run
 
 
 def parser() -> argparse.ArgumentParser:

@@ -13,13 +13,12 @@ import sys
 from collections.abc import Sequence
 
 from ha import __version__
+from ha.cli.compat.pacemaker_version import COMPATIBLE_VERSION
 from ha.cli.compat.tool_options import ToolParser, exit_code_of
 from ha.cli.render.result import emit
 from ha.client.exit_codes import Exit
 
 PROGRAM = "pacemakerd"
-COMPATIBLE_VERSION = "2.1.5"
-"""The release whose commands and schemas ours speak: clients compare it."""
 FEATURE_SET = "3.16.2"
 FEATURES = ("acls", "lsb-agents", "monotonic")
 

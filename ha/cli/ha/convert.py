@@ -1,31 +1,23 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha config convert`: configurations of other times and cluster managers into ours, and back."""
+"""`ha config convert`: convert configurations from other cluster managers, and back."""
 
 from __future__ import annotations
 
 import json
-import shutil
 import socket
-import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import NoReturn
 
 import click
 from msgspec.structs import asdict
 
-from ha import __version__
+from ha.cli.compat.haresources2cib import main as haresources2cib  # noqa: F401
+from ha.cli.conversion import INCOMPLETE, RESOURCE_D, fail, report, script_names, stonith_parameters, text_of
 from ha.client.exit_codes import Exit, words
 from ha.client.source.cib import SourceError, read_file
-from ha.config.convert.model import Conversion, ConversionError, Remark
-from ha.directives import MAX_CONFIG_BYTES, ConfigError, decoded
+from ha.config.convert.model import Conversion, ConversionError
 from ha.escaping import printable
-from ha.whole_file import read_text
-
-INCOMPLETE = Exit.ERROR
-STONITH_QUERY_S = 10
-RESOURCE_D = "/etc/ha.d/resource.d"
 
 _TO = click.option("--to", "directory", type=click.Path(), metavar="DIR",
                    help="Write the converted files to DIR, and only the remarks to standard output.")  # fmt: skip
@@ -35,18 +27,18 @@ _FORM = click.option("--output-as", type=click.Choice(("text", "json", "xml")), 
 
 @click.group()
 def convert() -> None:
-    """Configurations of other times and cluster managers.
+    """Convert configurations from Heartbeat, corosync and Pacemaker, and back to Pacemaker.
 
-    The result goes to standard output, or with --to into a directory; what is not as it was is told. Nothing is dropped
-    silently.
+    The result goes to standard output, or with --to into a directory. Every setting that is changed or lost is
+    reported.
 
     \b
     Exit status:
-      0    everything was carried over
+      0    everything was converted
       1    converted, but something is lost: see the lines that begin with "lost"
-      65   the input cannot be used
-      66   there is no such file
-      108  a file of the result is there already (--force replaces it)
+      65   the input is invalid
+      66   the input file does not exist
+      108  an output file already exists (--force overwrites it)
     """
 
 
@@ -61,16 +53,16 @@ def convert() -> None:
 def haresources(
     haresources: str, ha_cf: str, resource_d: str, no_monitor: bool, directory: str | None, force: bool, output_as: str
 ) -> None:
-    """haresources and ha.cf into cib.xml and an ha.cf with a CRM."""
+    """Convert haresources and ha.cf into cib.xml and an ha.cf that enables the CRM.
+
+    \b
+    Example:
+      ha config convert haresources --to converted
+    """
     from ha.config.convert.haresources import Surroundings, convert
 
-    scripts = Path(resource_d)
-    around = Surroundings(
-        scripts=frozenset(entry.name for entry in scripts.iterdir()) if scripts.is_dir() else frozenset(),
-        stonith_parameters=stonith_parameters,
-        monitors=not no_monitor,
-    )
-    sources = ((haresources, _text(haresources)), (ha_cf, _text(ha_cf)))
+    around = Surroundings(script_names(resource_d), stonith_parameters, monitors=not no_monitor)
+    sources = ((haresources, text_of(haresources)), (ha_cf, text_of(ha_cf)))
     _run(lambda: convert(*sources, around), directory, force, output_as)
 
 
@@ -85,7 +77,12 @@ def haresources(
 def corosync(
     corosync_conf: str, interfaces: tuple[str, ...], directory: str | None, force: bool, output_as: str
 ) -> None:
-    """corosync.conf into ha.cf. The CIB beside it is converted with `cib`."""
+    """Convert corosync.conf into ha.cf. Convert the CIB separately, with `cib`.
+
+    \b
+    Example:
+      ha config convert corosync --interface 0=eth0
+    """
     from ha.config.convert.corosync import Surroundings, convert
 
     named = {}
@@ -94,7 +91,7 @@ def corosync(
         if not equals or not ring.isdecimal() or len(ring) > 1 or not name:
             raise click.UsageError(f"invalid --interface {pair!r}: expected RING=NAME")
         named[int(ring)] = name
-    source = (corosync_conf, _text(corosync_conf))
+    source = (corosync_conf, text_of(corosync_conf))
     _run(lambda: convert(source, Surroundings(named, resolve)), directory, force, output_as)
 
 
@@ -104,7 +101,12 @@ def corosync(
 @_FORCE
 @_FORM
 def cib(cib: str, directory: str | None, force: bool, output_as: str) -> None:
-    """A CIB of an older schema, back to Heartbeat 2's, into the present words. "-" is standard input."""
+    """Upgrade a CIB from Pacemaker or Heartbeat 2 to the current schema. "-" is standard input.
+
+    \b
+    Example:
+      ha config convert cib old-cib.xml --to converted
+    """
     from ha.config.convert.older_cib import convert
 
     source = (cib, _bytes(cib))
@@ -117,9 +119,13 @@ def cib(cib: str, directory: str | None, force: bool, output_as: str) -> None:
 @_FORCE
 @_FORM
 def attributes(cib: str, directory: str | None, force: bool, output_as: str) -> None:
-    """What agents have noted about nodes, promotion scores among it, from the CIB of a running cluster into a script.
+    """Write a script that restores the transient node attributes of a CIB, such as promotion scores.
 
-    For a move during which the resources run on. "-" is standard input.
+    Use it to migrate a cluster while its resources keep running. "-" is standard input.
+
+    \b
+    Example:
+      cibadmin --query | ha config convert attributes - --to converted
     """
     from ha.config.convert.node_attributes import convert
 
@@ -134,7 +140,12 @@ def attributes(cib: str, directory: str | None, force: bool, output_as: str) -> 
 @_FORCE
 @_FORM
 def pacemaker(cib: str, nodeids: tuple[str, ...], directory: str | None, force: bool, output_as: str) -> None:
-    """Our CIB into one for Pacemaker 2.1 on corosync. "-" is standard input."""
+    """Convert this cluster's CIB for Pacemaker 2.1 on corosync. "-" is standard input.
+
+    \b
+    Example:
+      cibadmin --query | ha config convert pacemaker - --nodeid n1=1 --nodeid n2=2
+    """
     from ha.config.convert.pacemaker import convert
 
     ids = {}
@@ -147,23 +158,6 @@ def pacemaker(cib: str, nodeids: tuple[str, ...], directory: str | None, force: 
     _run(lambda: convert(source, ids), directory, force, output_as)
 
 
-# Surroundings --------------------------------------------------------------------------------------------------------
-
-
-def stonith_parameters(plugin: str) -> tuple[str, ...] | None:
-    """The names of a Linux-HA plug-in's parameters, as cluster-glue's `stonith` tells them; None when it cannot."""
-    program = shutil.which("stonith")
-    if program is None:
-        return None
-    try:
-        asked = subprocess.run(
-            [program, "-t", plugin, "-n"], capture_output=True, text=True, timeout=STONITH_QUERY_S, check=False
-        )
-    except (OSError, subprocess.TimeoutExpired, ValueError):
-        return None
-    return tuple(asked.stdout.split()) if asked.returncode == 0 else None
-
-
 def resolve(name: str) -> str | None:
     try:
         return str(socket.getaddrinfo(name, None, proto=socket.IPPROTO_UDP)[0][4][0])
@@ -171,30 +165,11 @@ def resolve(name: str) -> str | None:
         return None
 
 
-# Input and output ----------------------------------------------------------------------------------------------------
-
-
 def _bytes(path: str) -> bytes:
     try:
         return read_file(path)
     except SourceError as error:
-        _fail(str(error), error.code)
-
-
-def _text(path: str) -> str:
-    try:
-        if path == "-":
-            return decoded(sys.stdin.buffer.read(MAX_CONFIG_BYTES + 1), path)
-        return read_text(Path(path))
-    except ConfigError as error:
-        _fail(str(error), Exit.DATA_ERROR)
-    except (OSError, ValueError) as error:
-        _fail(f"{path}: {getattr(error, 'strerror', error)}", Exit.NO_INPUT)
-
-
-def _fail(text: str, code: int) -> NoReturn:
-    click.echo(printable(f"ha config convert: {text}"), err=True)
-    raise SystemExit(code)
+        fail(str(error), error.code)
 
 
 def _run(make: Callable[[], Conversion], directory: str | None, force: bool, output_as: str) -> None:
@@ -226,28 +201,16 @@ def _titled(name: str, text: str, count: int) -> str:
     return f"<!-- {name} -->\n{text}" if name.endswith(".xml") else f"# {name}\n{text}"
 
 
-def report(remarks: tuple[Remark, ...]) -> list[str]:
-    """The remarks for people, what is lost first."""
-    lines = []
-    for weight in ("lost", "changed"):
-        for remark in remarks:
-            if remark.weight == weight:
-                lines.append(": ".join(filter(None, (weight, remark.source, remark.where, remark.what))))
-                lines += [f"    {remark.advice}"] if remark.advice else []
-    lost = sum(remark.weight == "lost" for remark in remarks)
-    return [*map(printable, lines), f"{lost} lost, {len(remarks) - lost} changed"]
-
-
 def _write(made: Conversion, directory: Path, force: bool) -> None:
     taken = [name for name in made.files if (directory / name).exists()]
     if taken and not force:
-        _fail(f"{directory / taken[0]} already exists: use --force to overwrite it", Exit.EXISTS)
+        fail(f"{directory / taken[0]} already exists: use --force to overwrite it", Exit.EXISTS)
     try:
         directory.mkdir(parents=True, exist_ok=True)
         for name, text in made.files.items():
             (directory / name).write_text(text, encoding="utf-8")
     except OSError as error:
-        _fail(f"{error.filename}: {error.strerror}", Exit.CANNOT_CREATE)
+        fail(f"{error.filename}: {error.strerror}", Exit.CANNOT_CREATE)
 
 
 def _emit(form: str, made: Conversion | None, code: int, problems: tuple[str, ...] = ()) -> None:
@@ -272,37 +235,3 @@ def _emit(form: str, made: Conversion | None, code: int, problems: tuple[str, ..
         attributes |= {"source": as_xml(remark.source)} if remark.source else {}
         etree.SubElement(result_xml.root, "remark", attributes)
     click.echo(result_xml.finish(code, words(code), problems), nl=False)
-
-
-@click.command(context_settings={"help_option_names": ["-h", "--help"]})
-@click.argument("haresources", default="/etc/ha.d/haresources")
-@click.option("-c", "--ha-cf", default="/etc/ha.d/ha.cf", show_default=True)
-@click.option("--no-monitor", is_flag=True, help="Do not add monitor operations.")
-@click.option("--stdout", "to_stdout", is_flag=True, help="Print the CIB instead of writing it.")
-@click.option("--cib", "target", default="/var/lib/heartbeat/crm/cib.xml", show_default=True, metavar="FILE")
-@click.version_option(__version__, prog_name="haresources2cib")
-def haresources2cib(haresources: str, ha_cf: str, no_monitor: bool, to_stdout: bool, target: str) -> None:
-    """haresources and ha.cf into a CIB. `ha config convert haresources` does this too, and rewrites ha.cf."""
-    from ha.config.convert.haresources import Surroundings, convert
-
-    scripts = Path(RESOURCE_D)
-    names = frozenset(entry.name for entry in scripts.iterdir()) if scripts.is_dir() else frozenset()
-    around = Surroundings(names, stonith_parameters, monitors=not no_monitor)
-    try:
-        made = convert((haresources, _text(haresources)), (ha_cf, _text(ha_cf)), around)
-    except ConversionError as error:
-        for problem in error.problems:
-            click.echo(printable(problem), err=True)
-        raise SystemExit(Exit.DATA_ERROR) from error
-    if to_stdout:
-        click.echo(made.files["cib.xml"], nl=False)
-    elif Path(target).exists() or Path(f"{target}.sig").exists():
-        _fail(f"{target} already exists: move it away, or use --stdout", Exit.EXISTS)
-    else:
-        try:
-            Path(target).write_text(made.files["cib.xml"], encoding="utf-8")
-        except OSError as error:
-            _fail(f"{target}: {error.strerror}", Exit.CANNOT_CREATE)
-    for line in report(made.remarks):
-        click.echo(line, err=True)
-    raise SystemExit(Exit.OK if made.complete else INCOMPLETE)

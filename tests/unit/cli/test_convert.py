@@ -14,7 +14,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from lxml import etree
 
-from ha.cli.ha.convert import convert, haresources2cib
+from ha.cli.compat.haresources2cib import main as haresources2cib
+from ha.cli.ha.convert import convert
 from ha.config.convert import corosync, haresources, node_attributes, older_cib, pacemaker
 from ha.config.convert.agent_arguments import ocf_parameters
 from ha.config.convert.model import Conversion, ConversionError
@@ -238,7 +239,7 @@ def primitive(inner: str, kind: str = 'class="ocf" provider="heartbeat" type="Du
         (primitive('<meta_attributes id="m"><nvpair id="n" name="isolation" value="docker"/></meta_attributes>'),
          "isolation=docker"),
         (primitive('<meta_attributes id="m"><nvpair id="n" name="resource-failure-stickiness" value="-5"/>'
-                   "</meta_attributes>"), "a score of -5"),
+                   "</meta_attributes>"), "the failure score -5"),
         (primitive('<instance_attributes id="m"><nvpair id="n" name="pcmk_arg_map" value="a:b,c:d"/>'
                    "</instance_attributes>"), "pcmk_arg_map"),
     ],

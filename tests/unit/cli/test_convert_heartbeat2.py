@@ -110,7 +110,7 @@ def test_references_follow_repaired_ids():
     root, remarks = convert(resources, '<rsc_order id="数据" from="web site:192.0.2.1" to="数据"/>')
     assert [each.get("id") for each in root.iter("group", "primitive")] == ["web.site", "_192.0.2.1", "数据"]
     assert (root.find(".//rsc_order").get("first"), root.find(".//rsc_order").get("then")) == ("数据", "_192.0.2.1")
-    assert "changed: old.xml:2: primitive 192.0.2.1: the id is no XML name: it is _192.0.2.1 now" in remarks
+    assert "changed: old.xml:2: primitive 192.0.2.1: the id is not a valid XML name: renamed to _192.0.2.1" in remarks
 
 
 @pytest.mark.parametrize(
@@ -146,8 +146,14 @@ def test_times_of_an_operation():
     [
         ('<rsc_order id="x" from="a" to="gone"/>', "changed: old.xml:2: rsc_order x: removed: resource 'gone'"),
         ('<rsc_order id="x" from="a" to="empty"/>', "changed: old.xml:2: rsc_order x: removed: resource 'empty'"),
-        ('<rsc_order id="x" from="a" to="b" action="monitor"/>', "lost: old.xml:2: rsc_order x: the action 'monitor'"),
-        ('<rsc_location id="x" rsc="m:1" node="n" score="1"/>', "lost: old.xml:2: rsc_location x: m:1 is a single"),
+        (
+            '<rsc_order id="x" from="a" to="b" action="monitor"/>',
+            "lost: old.xml:2: rsc_order x: removed: the action 'monitor'",
+        ),
+        (
+            '<rsc_location id="x" rsc="m:1" node="n" score="1"/>',
+            "lost: old.xml:2: rsc_location x: removed: m:1 is a single",
+        ),
         (
             '<rsc_location id="x" rsc="a" node="n"/>',
             "changed: old.xml:2: rsc_location x: removed: the constraint has neither",

@@ -8,12 +8,10 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from ha.cli.ha import status
 from ha.cli.ha.root_group import main
 from ha.client.check import examine
 from ha.heartbeat.io.config import load_as_member
 from ha.heartbeat.model import HaCfError, hostcache
-from ha.pe.view import view_of
 from ha.root import Root
 
 HA_CF = "ucast eth0 192.0.2.1\nucast eth1 198.51.100.1\nnode n1 n2 n3\n"
@@ -37,7 +35,7 @@ def found(root: Root, weight: str) -> list[str]:
 def test_a_sound_configuration_has_no_errors(short_path: Path) -> None:
     root = node(short_path)
     assert found(root, "error") == []
-    assert found(root, "warning") == ["the cluster does not run here: its CIB was not checked"]
+    assert found(root, "warning") == ["the CIB was not checked: the cluster is not running on this node"]
 
 
 @pytest.mark.parametrize(
@@ -47,7 +45,7 @@ def test_a_sound_configuration_has_no_errors(short_path: Path) -> None:
         ({"ha_cf": HA_CF + "nonsense 1\n"}, "ha.cf:4"),
         ({"ha_cf": HA_CF + "deadtime never\n"}, "ha.cf:4"),
         ({"name": "n9"}, "is not in any node line"),
-        ({"keys": "auth 1\n1 crc\n"}, "crc proves nothing"),
+        ({"keys": "auth 1\n1 crc\n"}, "crc does not authenticate"),
         ({"keys": "auth 2\n1 sha1 x\n"}, "authkeys"),
         ({"mode": 0o644}, "chmod 600"),
     ],
@@ -127,25 +125,6 @@ def test_the_cib_is_checked_for_what_does_not_count(short_path: Path, monkeypatc
     root = node(short_path)
     assert any("invalid no-quorum-policy 'frieze'" in error for error in found(root, "error"))
     assert any("is 'maintenance-mode' meant?" in warning for warning in found(root, "warning"))
-
-
-def problems(*, quorum: str = "1", fencing: str = "true", n2: bool = True) -> str:
-    text = CIB.format(
-        quorum=quorum,
-        fencing=fencing,
-        n2="true" if n2 else "false",
-        n2_crmd="online" if n2 else "offline",
-        n2_join="member" if n2 else "down",
-    )
-    return "\n".join(f"{what} | {remedy}" for what, remedy in status.problems(view_of(text.encode(), 0)))
-
-
-def test_status_names_what_is_wrong_and_what_to_do() -> None:
-    assert "no quorum" in problems(quorum="0")
-    assert "fencing is off" in problems(fencing="false")
-    assert "n2 is unclean" in problems(n2=False)
-    assert "stonith_admin --confirm n2" in problems(n2=False)
-    assert "web does not run anywhere | crm_resource --why --resource web" in problems()
 
 
 def test_help_of_every_command_works() -> None:

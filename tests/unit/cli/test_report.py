@@ -14,7 +14,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from ha.cli.ha.report import crm_report, report
+from ha.cli.compat.crm_report import main as crm_report
+from ha.cli.ha.report import report
 from ha.cli.report.archive import ArchiveError, read_archive, write_archive
 from ha.cli.report.evidence import Evidence, collect
 from ha.cli.report.masking import MASK, mask_cib, mask_text, masked_ha_cf, masked_keys, secrets_of
@@ -108,7 +109,7 @@ def test_reports_of_other_nodes_are_put_into_one(root: Root, short_path: Path) -
     with (short_path / "all.tar.gz").open("rb") as made:
         found = read_archive(made)
     assert [each.node for each in found] == ["-oProxyCommand=x", "n1", "n2"] and found[2] == other
-    assert found[0].remarks == ["not asked: that is no host"]
+    assert found[0].remarks == ["not asked: invalid host name '-oProxyCommand=x'"]
 
 
 def garbage() -> list[bytes]:

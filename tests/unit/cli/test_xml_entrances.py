@@ -16,7 +16,7 @@ from lxml import etree
 from ha.cib.io.files import CibFiles
 from ha.cli.arguments import first_invalid
 from ha.cli.compat import cibadmin, crm_diff, crm_shadow, crm_simulate
-from ha.cli.ha.report import crm_report
+from ha.cli.compat.crm_report import main as crm_report
 from ha.client.source import cib as source
 from ha.root import Root
 from ha.toolsd.calls import is_served

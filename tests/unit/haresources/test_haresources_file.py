@@ -35,7 +35,7 @@ def test_groups_with_continued_lines_comments_and_addresses() -> None:
         ("alpha ../../bin/sh\n", "h:1: invalid script name '../../bin/sh'"),
         ("alpha -rf\n", "h:1: invalid script name '-rf'"),
         ("al/pha a\n", "h:1: invalid node name 'al/pha'"),
-        ("alpha x::a\0b\n", "h:1: a NUL byte"),
+        ("alpha x::a\0b\n", "h:1: resource 'x::a\\x00b' contains a NUL byte"),
         ("alpha " + "a" * 2000, "h:1: a resource is longer than 1000 characters"),
         ("alpha " + " ".join(f"a{n}" for n in range(101)), "h:1: more than 100 resources"),
         ("\n".join(f"alpha a{n}" for n in range(501)), "h: more than 500 groups"),

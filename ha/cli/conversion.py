@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Input and output that `ha config convert` and `haresources2cib` share."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from typing import NoReturn
+
+import click
+
+from ha.client.exit_codes import Exit
+from ha.config.convert.model import Remark
+from ha.directives import MAX_CONFIG_BYTES, ConfigError, decoded
+from ha.escaping import printable
+from ha.whole_file import read_text
+
+INCOMPLETE = Exit.ERROR
+STONITH_QUERY_S = 10
+RESOURCE_D = "/etc/ha.d/resource.d"
+
+
+def script_names(directory: str) -> frozenset[str]:
+    """Return the names of the heartbeat-class scripts in a directory, which need not exist."""
+    scripts = Path(directory)
+    return frozenset(entry.name for entry in scripts.iterdir()) if scripts.is_dir() else frozenset()
+
+
+def stonith_parameters(plugin: str) -> tuple[str, ...] | None:
+    """The names of a Linux-HA plug-in's parameters, as cluster-glue's `stonith` tells them; None when it cannot."""
+    program = shutil.which("stonith")
+    if program is None:
+        return None
+    try:
+        asked = subprocess.run(
+            [program, "-t", plugin, "-n"], capture_output=True, text=True, timeout=STONITH_QUERY_S, check=False
+        )
+    except (OSError, subprocess.TimeoutExpired, ValueError):
+        return None
+    return tuple(asked.stdout.split()) if asked.returncode == 0 else None
+
+
+def text_of(path: str) -> str:
+    try:
+        if path == "-":
+            return decoded(sys.stdin.buffer.read(MAX_CONFIG_BYTES + 1), path)
+        return read_text(Path(path))
+    except ConfigError as error:
+        fail(str(error), Exit.DATA_ERROR)
+    except (OSError, ValueError) as error:
+        fail(f"{path}: {getattr(error, 'strerror', error)}", Exit.NO_INPUT)
+
+
+def fail(text: str, code: int) -> NoReturn:
+    click.echo(printable(f"ha config convert: {text}"), err=True)
+    raise SystemExit(code)
+
+
+def report(remarks: tuple[Remark, ...]) -> list[str]:
+    """The remarks for people, what is lost first."""
+    lines = []
+    for weight in ("lost", "changed"):
+        for remark in remarks:
+            if remark.weight == weight:
+                lines.append(": ".join(filter(None, (weight, remark.source, remark.where, remark.what))))
+                lines += [f"    {remark.advice}"] if remark.advice else []
+    lost = sum(remark.weight == "lost" for remark in remarks)
+    return [*map(printable, lines), f"{lost} lost, {len(remarks) - lost} changed"]

@@ -1,0 +1,129 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Collect a report from the nodes and write it. `ha report` and `crm_report` share this."""
+
+from __future__ import annotations
+
+import io
+import os
+import re
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import NoReturn
+
+import click
+from msgspec import Struct
+
+from ha.cli.report.archive import ArchiveError, read_archive, write_archive, write_folder
+from ha.cli.report.evidence import Evidence, collect, mask_parameters
+from ha.cli.report.members import evidence_of_members
+from ha.client.exit_codes import Exit
+from ha.escaping import printable
+from ha.ipc.client import NotConnected
+from ha.root import Root
+
+SSH_TIMEOUT_S = 60
+MAX_AT_ONCE = 100
+
+
+class Wanted(Struct, frozen=True):
+    """What is to be in a report: of the last `seconds`, of this node, and of whom else.
+
+    `only` names members; empty means all. `hosts` are asked by ssh, `given` are files that somebody brought.
+    """
+
+    seconds: float
+    logs_only: bool = False
+    is_of_all: bool = True
+    only: frozenset[str] = frozenset()
+    hosts: tuple[str, ...] = ()
+    given: tuple[Path, ...] = ()
+    more_logs: tuple[Path, ...] = ()
+    """Further log files of this node."""
+    secret_names: re.Pattern[str] | None = None
+    """Further parameters whose values are masked."""
+    as_folder: bool = False
+
+
+def make(target: str, roots: list[Root], wanted: Wanted) -> None:
+    now_s = int(time.time())
+    name = time.strftime("ha-report-%Y%m%d-%H%M%S", time.gmtime(now_s))
+    evidence = _gather(roots, wanted, now_s)
+    if wanted.secret_names is not None:
+        mask_parameters(evidence, wanted.secret_names)
+    if target == "-":
+        write_archive(sys.stdout.buffer, name, evidence, now_s)
+        return
+    path = Path(target or name)
+    if not wanted.as_folder and not path.name.endswith((".tar.gz", ".tgz")):
+        path = path.with_name(path.name + ".tar.gz")
+    try:
+        if wanted.as_folder:
+            write_folder(path, evidence, now_s)
+        else:
+            with open(path, "xb", opener=_private) as out:
+                write_archive(out, name, evidence, now_s)
+    except OSError as error:
+        fail(f"{path}: {error.strerror}", Exit.CANNOT_CREATE)
+    for each in evidence:
+        for remark in each.remarks:
+            click.echo(printable(f"{each.node}: {remark}"), err=True)
+    click.echo(f"{path}: {', '.join(each.node for each in evidence)}")
+
+
+def _gather(roots: list[Root], wanted: Wanted, now_s: int) -> list[Evidence]:
+    """Everybody is asked at once."""
+    with ThreadPoolExecutor(MAX_AT_ONCE) as asking:
+        asked = [asking.submit(_ask, host, int(wanted.seconds)) for host in wanted.hosts]
+        if wanted.is_of_all:
+            asked.append(asking.submit(_members, roots[0], wanted))
+        since_s = now_s - wanted.seconds
+        evidence = [collect(root, since_s, logs_only=wanted.logs_only, more_logs=wanted.more_logs) for root in roots]
+        for path in wanted.given:
+            with path.open("rb") as file:
+                evidence += _read(str(path), file.read())
+        for answer in asked:
+            evidence += answer.result()
+    # Of a node that was asked twice the answer with more in it counts.
+    best = {each.node: each for each in sorted(evidence, key=lambda each: len(each.files))}
+    return [best[node] for node in sorted(best)]
+
+
+def _members(root: Root, wanted: Wanted) -> list[Evidence]:
+    try:
+        return evidence_of_members(root, int(wanted.seconds), logs_only=wanted.logs_only, only=wanted.only)
+    except NotConnected as error:
+        click.echo(f"ha report: cannot reach the other nodes, so the report covers only this node: {error}", err=True)
+        return []
+
+
+def _private(path: str, flags: int) -> int:
+    return os.open(path, flags, 0o600)
+
+
+def _ask(host: str, seconds: int) -> list[Evidence]:
+    """A node's own report by ssh; when it cannot be had, its place with the reason."""
+    try:
+        if host.startswith("-"):
+            raise ArchiveError(f"invalid host name {host!r}")
+        order = ["ssh", "-oBatchMode=yes", host, "ha", "report", "-", "--here", "--since", f"{seconds}s"]
+        done = subprocess.run(order, stdin=subprocess.DEVNULL, capture_output=True, timeout=SSH_TIMEOUT_S, check=False)
+        if done.returncode:
+            raise ArchiveError(f"ssh: exit status {done.returncode}: {done.stderr.decode(errors='replace').strip()}")
+        return read_archive(io.BytesIO(done.stdout))
+    except (OSError, subprocess.TimeoutExpired, ArchiveError) as error:
+        return [Evidence(host.rpartition("@")[2], remarks=[f"not asked: {error}"])]
+
+
+def _read(name: str, data: bytes) -> list[Evidence]:
+    try:
+        return read_archive(io.BytesIO(data))
+    except ArchiveError as error:
+        fail(f"{name}: {error}", Exit.DATA_ERROR)
+
+
+def fail(text: str, code: int) -> NoReturn:
+    click.echo(f"ha report: {text}", err=True)
+    raise SystemExit(code)
