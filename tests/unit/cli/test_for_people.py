@@ -72,8 +72,8 @@ def test_nodes_that_only_ha_cf_names_are_told(short_path: Path) -> None:
     folder = root.state("heartbeat")
     folder.mkdir(parents=True)
     (folder / "hostcache").write_bytes(hostcache.encode({"n1": 1, "n2": 1, "n4": 1}, {}))
-    (warning,) = [text for text in found(root, "warning") if "do not count" in text]
-    assert "nodes that do not count: n3. " in warning
+    (warning,) = [text for text in found(root, "warning") if "not members" in text]
+    assert "not members of the cluster: n3. " in warning
 
 
 @pytest.mark.parametrize(

@@ -152,4 +152,4 @@ def test_no_grace_without_fencing_is_warned_of(
     file.write_text(filled.replace("</cluster_property_set>", option))
     monkeypatch.setenv("CIB_file", str(file))
     warnings = [finding.what for finding in examine(node(short_path)) if finding.weight == "warning"]
-    assert any("nothing keeps a second copy from starting" in warning for warning in warnings) == is_none, warnings
+    assert any("from running on two nodes" in warning for warning in warnings) == is_none, warnings
