@@ -89,7 +89,7 @@ def test_a_killed_node_is_dead_and_comes_back(pair: list[HeartbeatNode]) -> None
     told = CliRunner().invoke(main, ["membership", "why", "n2", "--root", pair[0].root.prefix])
     assert told.exit_code == 0, told.output
     assert "n2 is dead now" in told.output
-    assert "n1 called n2 dead: silent for" in told.output
+    assert "n1 declared n2 dead: silent for" in told.output
     assert "link lo: " in told.output
     assert CliRunner().invoke(main, ["membership", "why", "n9", "--root", pair[0].root.prefix]).exit_code == 105
     pair[1].start()

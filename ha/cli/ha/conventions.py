@@ -10,6 +10,7 @@ from typing import Any
 import click
 import msgspec
 
+from ha.cli.ha.failure import exit_on_error
 from ha.client.source.durations import DurationError, parse_duration
 from ha.root import Root
 
@@ -28,6 +29,21 @@ class Duration(click.ParamType):  # type: ignore[type-arg, unused-ignore]
             return parse_duration(str(value))
         except DurationError as error:
             self.fail(f"{value!r} is {error}", param, ctx)
+
+
+class Verbs(click.Group):
+    """A group that lists its verbs in the order of their definition, each with its whole first sentence."""
+
+    def invoke(self, context: click.Context) -> object:
+        with exit_on_error(f"ha {self.name}"):
+            return super().invoke(context)
+
+    def list_commands(self, context: click.Context) -> list[str]:
+        return list(self.commands)
+
+    def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        with formatter.section("Commands"):
+            formatter.write_dl([(name, verb.get_short_help_str(200)) for name, verb in self.commands.items()])
 
 
 class Mode(msgspec.Struct, frozen=True):

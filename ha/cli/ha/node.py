@@ -1,124 +1,182 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha node`: which nodes the cluster consists of, while it runs."""
+"""`ha node`."""
 
 from __future__ import annotations
 
-import time
-from collections.abc import Collection, Iterator
-from contextlib import contextmanager
-
 import click
 
-from ha.ccm.msg import GetMembership, MembershipEvent
 from ha.cib.language.node_names import node_key
+from ha.cli.ha.changing import carry_out
+from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, key_values, output_option, root_option
+from ha.cli.render import terminal
+from ha.cli.render.terminal import Styled
+from ha.client import nodes
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.crm.msg import MAX_VOTES, AddNode, Done, RemoveNode
-from ha.ipc.client import Connection, NotConnected, TimedOut
-from ha.root import Root, RootError
+from ha.client.names import unknown_name
+from ha.crm.msg import MAX_VOTES
+from ha.root import Root
 
-ASK_TIMEOUT_MS = 10_000
-DC_POLL_S = 0.1
-"""Between two questions whether there is a DC again."""
-
-_root = click.option("--root", "prefix", help="The node's root directory (default: HA_ROOT, else this machine's own).")
 _names = click.argument("names", metavar="NAME...", nargs=-1, required=True)
+_names_or_local = click.argument("names", metavar="[NODE]...", nargs=-1)
 
 
-@click.group()
+@click.group(cls=Verbs, epilog=examples("ha node standby n1", "ha node online n1"))
 def node() -> None:
-    """Which nodes the cluster consists of: all of them count for quorum, whether they are there or not."""
+    """Take nodes out of service and back, set their attributes, add and delete them."""
 
 
-@node.command(name="list")
-@_root
-def list_nodes(prefix: str | None) -> None:
-    """Every node with its votes, and whether it is a member now."""
-    with _connected(prefix, "ccm") as ccm:
-        answer = ccm.ask(GetMembership(), ASK_TIMEOUT_MS)
-        if not isinstance(answer, MembershipEvent):
-            raise NotConnected(f"ccm answered {type(answer).__name__}: is it another version?")
-    if answer.view is None:
-        click.echo("ha node: this node is in no cluster now", err=True)
-        raise SystemExit(Exit.NOT_CONNECTED)
-    view = answer.view
-    members = view.names()
-    for name, votes in sorted(view.votes.items()):
-        click.echo(f"{name}  {votes} {'vote' if votes == 1 else 'votes'}  {'member' if name in members else 'away'}")
-    source = f"node list {view.node_list}, agreed while the cluster ran" if view.node_list else "as in ha.cf"
-    click.echo(f"{source}; {'with' if view.quorate else 'WITHOUT'} quorum")
+@node.command(name="list", epilog=examples("ha node list"))
+@output_option
+@root_option
+def list_nodes(root: Root, as_json: bool) -> None:
+    """List the nodes and their votes.
+
+    Every node counts for quorum, whether it is a member now or not.
+    """
+    found = nodes.node_list(root)
+    if as_json:
+        terminal.print_json(found)
+        return
+    states = {True: Styled("member", "good"), False: Styled("away", "bad")}
+    votes = ["1 vote" if each.votes == 1 else f"{each.votes} votes" for each in found.nodes]
+    terminal.table((), ((each.name, text, states[each.member]) for each, text in zip(found.nodes, votes, strict=True)))
+    source = f"node list {found.revision}, agreed while the cluster ran" if found.revision else "as in ha.cf"
+    terminal.line(f"{source}; ", "with quorum" if found.quorum else Styled("WITHOUT quorum", "bad"))
 
 
-@node.command()
+@node.command(epilog=examples("ha node standby n1", "ha node standby n1 --dry-run"))
+@_names_or_local
+@change_options
+@root_option
+def standby(names: tuple[str, ...], mode: Mode, root: Root) -> None:
+    """Move all resources off a node.
+
+    The node (default: this one) stays a member and still votes. Standby lasts until `ha node online`, also across a
+    reboot.
+    """
+    names = names or (root.node_name(),)
+    carry_out(root, nodes.standby(root, names), mode, _state(names, "in standby"))
+
+
+@node.command(epilog=examples("ha node maintenance n1"))
+@_names_or_local
+@click.option("--off", is_flag=True, help="End the maintenance, and leave a standby as it is.")
+@change_options
+@root_option
+def maintenance(names: tuple[str, ...], off: bool, mode: Mode, root: Root) -> None:
+    """Leave a node's resources running, but unmanaged.
+
+    The cluster does not monitor, start or stop anything on the node (default: this one) until `ha node online`.
+    """
+    names = names or (root.node_name(),)
+    done = _state(names, "out of maintenance" if off else "in maintenance")
+    carry_out(root, nodes.maintenance(root, names, on=not off), mode, done)
+
+
+@node.command(epilog=examples("ha node online n1"))
+@_names_or_local
+@change_options
+@root_option
+def online(names: tuple[str, ...], mode: Mode, root: Root) -> None:
+    """End a node's standby and maintenance.
+
+    The default is this node. To start a node that is stopped, run `ha cluster start` on it.
+    """
+    names = names or (root.node_name(),)
+    done, unchanged = _state(names, "back in service"), _state(names, "in neither standby nor maintenance")
+    carry_out(root, nodes.online(root, names), mode, done, unchanged=unchanged)
+
+
+def _state(names: tuple[str, ...], state: str) -> str:
+    unique = dict.fromkeys(map(node_key, names))
+    return f"{', '.join(unique)} {'is' if len(unique) == 1 else 'are'} {state}"
+
+
+@node.command(epilog=examples("ha node attribute", "ha node attribute n1 rack=a", "ha node attribute n1 --unset rack"))
+@click.argument("name", metavar="[NODE]", required=False)
+@click.argument("words", metavar="[KEY=VALUE]...", nargs=-1)
+@click.option("--unset", metavar="KEY", multiple=True, help="Remove this attribute.")
+@click.option("--transient", is_flag=True, help="Keep the values only until the node leaves the cluster.")
+@output_option
+@change_options
+@root_option
+def attribute(
+    name: str | None, words: tuple[str, ...], unset: tuple[str, ...], transient: bool, as_json: bool, mode: Mode,
+    root: Root,
+) -> None:  # fmt: skip
+    """Show or set node attributes.
+
+    Without KEY=VALUE, show the attributes of NODE or of all nodes. With a bare KEY, show that attribute.
+    """
+    if unset or any("=" in word for word in (name or "", *words)):
+        if name is None or "=" in name:
+            raise click.UsageError("name the node first, as in: ha node attribute n1 rack=a")
+        values = {**dict.fromkeys(unset), **key_values(words)}
+        proposal = nodes.set_attributes(root, name, values, transient=transient)
+        carry_out(
+            root, proposal, mode, f"changed {', '.join(values)} of {node_key(name)}", unchanged="nothing to change"
+        )
+        return
+    found = nodes.attributes(root, name)
+    for key in words:
+        if all(each.name != key for each in found):
+            raise unknown_name("attribute", key, (each.name for each in found))
+    found = [each for each in found if not words or each.name in words]
+    if as_json:
+        terminal.print_json({"attributes": found})
+    elif found:
+        rows = ((each.node, each.name, each.value, "transient" if each.transient else "permanent") for each in found)
+        terminal.table(("NODE", "ATTRIBUTE", "VALUE", "LIFETIME"), rows)
+    else:
+        terminal.line("no attributes are set")
+
+
+@node.command(epilog=examples("ha node add n4"))
 @_names
 @click.option("--votes", type=click.IntRange(0, MAX_VOTES), default=1, show_default=True,
               help="Its weight in the quorum, as ha.cf's node_weight.")  # fmt: skip
-@_root
-def add(names: tuple[str, ...], votes: int, prefix: str | None) -> None:
-    """Let each NAME be a node of the running cluster.
+@change_options
+@root_option
+def add(names: tuple[str, ...], votes: int, mode: Mode, root: Root) -> None:
+    """Add nodes to the running cluster.
 
-    It counts for quorum from now on, also before it is started. What it needs itself: the cluster's authkeys, and its
-    ha.cf with the line `autojoin any`.
+    A node counts for quorum at once, even before it is started. It needs the cluster's authkeys, and an ha.cf with the
+    line `autojoin any`: `ha cluster join --new` writes both. The command returns when the members have agreed, also
+    with --no-wait.
     """
     for name in map(node_key, names):
-        done = _changed(prefix, name, votes)
-        click.echo(f"{name} is a node of the cluster ({done.reason})")
+        if mode.dry_run:
+            others = sum(each.votes for each in nodes.node_list(root).nodes if each.name != name)
+            terminal.line(f"{name} would be a node of the cluster, with {votes} of {others + votes} votes")
+            continue
+        remark = nodes.add(root, name, votes)
+        terminal.line(f"{name} is a node of the cluster ({remark})")
 
 
-@node.command()
+@node.command(epilog=examples("ha node delete n4"))
 @_names
-@_root
-def delete(names: tuple[str, ...], prefix: str | None) -> None:
-    """Let each NAME be a node of the cluster no longer, and forget its history and attributes.
+@change_options
+@root_option
+def delete(names: tuple[str, ...], mode: Mode, root: Root) -> None:
+    """Delete nodes, with their history and attributes.
 
-    The cluster must have been stopped on it, or it was fenced. It does not come back by itself: only by `ha node add`.
+    A node must be stopped or fenced first. It can come back only by `ha node add`. The command returns when the
+    members have agreed, also with --no-wait.
     """
     for name in map(node_key, names):
-        _changed(prefix, name, None)
-        click.echo(f"{name} is deleted")
+        if mode.dry_run:
+            _show_deletion(nodes.node_list(root), name)
+            continue
+        nodes.delete(root, name)
+        terminal.line(f"{name} is deleted")
 
 
-def _changed(prefix: str | None, name: str, votes: int | None) -> Done:
-    done = change(prefix, name, votes)
-    if done.rc:
-        click.echo(f"ha node: {name}: {done.reason}", err=True)
-        raise SystemExit(done.rc)
-    return done
-
-
-def change(
-    prefix: str | None, name: str, votes: int | None, transient: Collection[int] = (Exit.NOT_CONNECTED,)
-) -> Done:
-    """Add the node with so many votes, or delete it when that is None. Returns what the DC says.
-
-    Each change makes a new view, in which the DC takes a moment before it serves the next one: answers with a
-    `transient` code are waited out.
-    """
-    deadline = time.monotonic() + ASK_TIMEOUT_MS / 1000
-    with _connected(prefix, "crmd") as crmd:
-        while True:
-            number = crmd.new_request_id()
-            request = (
-                RemoveNode(request_id=number, node=name)
-                if votes is None
-                else AddNode(request_id=number, node=name, votes=votes)
-            )
-            done = crmd.ask(request, ASK_TIMEOUT_MS)
-            if not isinstance(done, Done):
-                raise NotConnected(f"crmd answered {type(done).__name__}: is it another version?")
-            if done.rc not in transient or time.monotonic() >= deadline:
-                return done
-            time.sleep(DC_POLL_S)
-
-
-@contextmanager
-def _connected(prefix: str | None, worker: str) -> Iterator[Connection]:
-    """A connection to a worker of this node; its errors end the command with a line and a code."""
-    try:
-        with Connection.open(Root.choose(prefix), worker, program="ha") as connection:
-            yield connection
-    except RootError as error:
-        click.echo(f"ha node: {error}", err=True)
-        raise SystemExit(Exit.USAGE) from error
-    except NotConnected as error:
-        click.echo(f"ha node: {error}", err=True)
-        raise SystemExit(Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED) from error
+def _show_deletion(listed: nodes.NodeList, name: str) -> None:
+    found = next((each for each in listed.nodes if each.name == name), None)
+    if found is None:
+        raise unknown_name("node", name, (each.name for each in listed.nodes))
+    if found.member:
+        raise ClientError(Exit.ERROR, f"{name} is a member; first run `ha cluster stop` on it")
+    left = sum(each.votes for each in listed.nodes) - found.votes
+    terminal.line(f"{name} would be deleted, with its history and attributes; {left} votes would remain")

@@ -6,46 +6,36 @@ from __future__ import annotations
 import click
 
 from ha import __version__
-from ha.client.errors import ClientError
-from ha.client.exit_codes import Exit
-from ha.escaping import printable_lines
+from ha.cli.ha.failure import exit_on_error
 
 
 class LazyGroup(click.Group):
-    """Imports a command when it is called: `ha --help` is quick."""
+    """Imports a command only when it is called, which keeps `ha --help` quick."""
 
     COMMANDS = {
-        "apphb": ("ha.cli.ha.apphb", "apphb", "Who is watched on this node and how well; have a script watched."),
-        "apply": ("ha.cli.ha.plan", "apply", "Have a plan carried out, if the cluster is as it was then."),
-        "cluster": ("ha.cli.ha.cluster", "cluster", "Make a cluster: the first node, and those that join it."),
-        "config": ("ha.cli.ha.config", "config", "The node's configuration."),
-        "docs": ("ha.cli.ha.docs", "docs", "Man pages and shell completion of all commands."),
-        "explain": ("ha.cli.ha.explain", "explain", "Why a resource is where it is, and what would move it."),
-        "fencing": ("ha.cli.ha.fencing", "fencing", "Which device would shoot whom, proved before it is needed."),
-        "keys": ("ha.cli.ha.keys", "keys", "The keys of the cluster, and changing them while it runs."),
-        "log": ("ha.cli.ha.log", "log", "What is logged on this node."),
-        "membership": ("ha.cli.ha.membership", "membership", "Who is there, and why somebody was taken for dead."),
-        "metrics": ("ha.cli.ha.metrics", "metrics", "The node and the cluster for a monitoring system."),
-        "node": ("ha.cli.ha.node", "node", "Which nodes the cluster consists of, while it runs."),
-        "plan": ("ha.cli.ha.plan", "plan", "What a change would make the cluster do, before it is made."),
-        "playground": ("ha.cli.ha.playground", "playground", "A whole cluster on this machine."),
-        "report": ("ha.cli.ha.report", "report", "The evidence of an incident in one file, without secrets."),
-        "status": ("ha.cli.ha.root_group", "status", "What runs where, what is wrong, and what to do about it."),
-        "timeline": ("ha.cli.ha.timeline", "timeline", "What happened in an incident, on all nodes, and when."),
+        "apphb": ("ha.cli.ha.apphb", "apphb", "Watch applications on this node, and show their state."),
+        "apply": ("ha.cli.ha.plan", "apply", "Make a YAML file or a saved plan the configuration."),
+        "cluster": ("ha.cli.ha.cluster", "cluster", "Create, join, start and stop a cluster."),
+        "commands": ("ha.cli.ha.commands", "commands", "Switch crm_mon and the other names to Heartbeat, or back."),
+        "config": ("ha.cli.ha.config", "config", "Check, export, edit and restore the configuration."),
+        "docs": ("ha.cli.ha.docs", "docs", "Write man pages and shell completion."),
+        "explain": ("ha.cli.ha.explain", "explain", "Explain why a resource runs where it does, or not at all."),
+        "fencing": ("ha.cli.ha.fencing", "fencing", "Configure and test fence devices, and fence by hand."),
+        "keys": ("ha.cli.ha.keys", "keys", "Create and change the cluster's keys."),
+        "log": ("ha.cli.ha.log", "log", "Show the log, and change what is logged."),
+        "membership": ("ha.cli.ha.membership", "membership", "Show why a node was declared dead, or go on without it."),
+        "metrics": ("ha.cli.ha.metrics", "metrics", "Print metrics for a monitoring system."),
+        "node": ("ha.cli.ha.node", "node", "Put nodes into standby or maintenance; add and delete them."),
+        "plan": ("ha.cli.ha.plan", "plan", "Show what a change would do, without making it."),
+        "playground": ("ha.cli.ha.playground", "playground", "Run a whole cluster on this machine."),
+        "report": ("ha.cli.ha.report", "report", "Collect the evidence of an incident, without secrets."),
+        "status": ("ha.cli.ha.status_command", "status", "Show what runs where, what is wrong, and the remedy."),
+        "timeline": ("ha.cli.ha.timeline", "timeline", "Show what happened in an incident, on all nodes."),
     }
 
     def invoke(self, context: click.Context) -> object:
-        """Run the command, and turn a failed request into its message and exit code."""
-        from ha.root import RootError
-
-        try:
+        with exit_on_error("ha"):
             return super().invoke(context)
-        except RootError as error:
-            click.echo(f"ha: {error}", err=True)
-            raise SystemExit(Exit.USAGE) from error
-        except ClientError as error:
-            click.echo(f"ha: {printable_lines(str(error))}", err=True)
-            raise SystemExit(error.code) from error
 
     def list_commands(self, context: click.Context) -> list[str]:
         return sorted(self.COMMANDS)
@@ -68,15 +58,4 @@ class LazyGroup(click.Group):
 @click.group(cls=LazyGroup)
 @click.version_option(__version__, prog_name="ha")
 def main() -> None:
-    """Look at a Heartbeat cluster, check its configuration, and play with one on this machine."""
-
-
-@click.command()
-@click.option("--root", "prefix", help="The node's root directory (default: HA_ROOT, else this machine's own).")
-@click.option("--json", "as_json", is_flag=True, help="Print the status as JSON, for programs.")
-def status(prefix: str | None, as_json: bool) -> None:
-    """What runs where, what is wrong, and what to do about it."""
-    from ha.cli.ha.status import show
-    from ha.root import Root
-
-    raise SystemExit(show(Root.choose(prefix), as_json=as_json))
+    """Set up, operate and inspect a Heartbeat cluster."""

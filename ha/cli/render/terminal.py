@@ -82,11 +82,13 @@ def table(headers: Sequence[str], rows: Iterable[Sequence[Cell]], *, indent: int
     if not cells:
         return
     texts = [[_plain(cell) for cell in row] for row in cells]
-    widths = [max(map(_width, column)) for column in zip(*texts, strict=True)]
+    widths = [max(map(text_width, column)) for column in zip(*texts, strict=True)]
     if sys.stdout.isatty():
         _table_on_terminal(cells, widths, indent, has_header=bool(headers))
         return
-    padded = ((text + " " * (width - _width(text)) for text, width in zip(row, widths, strict=True)) for row in texts)
+    padded = (
+        (text + " " * (width - text_width(text)) for text, width in zip(row, widths, strict=True)) for row in texts
+    )
     print("\n".join((" " * indent + _GAP.join(row)).rstrip() for row in padded), flush=True)
 
 
@@ -174,8 +176,11 @@ def _rich_text(cell: Cell) -> Text:
     return text
 
 
-def _width(text: str) -> int:
+def text_width(text: str) -> int:
     """Return the number of columns that the text takes: East Asian characters take two, combining marks none."""
     if text.isascii():
         return len(text)
     return sum(0 if unicodedata.combining(c) else 2 if unicodedata.east_asian_width(c) in "WF" else 1 for c in text)
+
+
+_width = text_width

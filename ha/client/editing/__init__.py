@@ -5,9 +5,10 @@ editor      a CIB source with the scheduler's view of it, and lookup by name
 draft       a CIB source in memory, on which `ha` collects the writes of one plan
 moves       move, ban and clear
 values      parameters and meta attributes of a resource
+references  delete elements with all that refers to them
 restart     stop a resource and let it start again
 failures    cleanup
 transient   node attributes that last until the node leaves
 
-crm_resource and crm_attribute import these modules, so they stay cheap to import.
+crm_resource and crm_attribute import most of these modules, so they stay cheap to import.
 """

@@ -157,7 +157,7 @@ def test_what_the_commands_print(
 @pytest.mark.parametrize(
     ("words", "code", "text"),
     [
-        (["list"], 0, "n1  1 vote  member\nn2  2 votes  away\nnode list 3, agreed while the cluster ran; with quorum"),
+        (["list"], 0, "n1  1 vote   member\nn2  2 votes  away\nnode list 3, agreed while the cluster ran; with quorum"),
         (["add", "N4", "--votes", "2"], 0, "n4 is a node of the cluster (node list 2)\n"),
         (["add", "n5"], 0, "n5 is a node of the cluster (node list 1)\n"),
         (["delete", "n2", "n9"], 105, "n2 is deleted\nha node: n9: there is no node n9\n"),

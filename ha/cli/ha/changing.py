@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""How a verb shows its plan, or makes its change and reports the outcome."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Callable, Iterable, Iterator
+
+from ha.cli.ha.conventions import Mode
+from ha.cli.render import terminal
+from ha.cli.render.plan import MAX_LISTED, describe
+from ha.cli.render.terminal import Styled
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.idle import await_idle
+from ha.client.plan.model import Plan
+from ha.client.plan.outcome import Progress
+from ha.client.proposals import Placement, Proposal, Result, commit, enumerate_names
+from ha.ipc.client import NotConnected
+from ha.root import Root
+
+WAITING = "waiting for the cluster"
+
+
+def carry_out(root: Root, proposal: Proposal, mode: Mode, done: str, *, unchanged: str = "") -> None:
+    """Show the proposal or commit it. `done` is printed once it is written; `unchanged` if nothing needs writing."""
+    for warning in proposal.warnings:
+        terminal.warn(warning)
+    if mode.dry_run:
+        show_plan(proposal)
+        return
+    text = unchanged if proposal.is_empty and unchanged else done
+    with waiting() as on_progress:
+        result = commit(
+            root, proposal, wait=mode.wait, timeout_s=mode.timeout_s, on_progress=on_progress,
+            action=lambda: terminal.line(text),
+        )  # fmt: skip
+    show_result(result)
+
+
+def await_recovery(root: Root, mode: Mode) -> None:
+    """Wait until the cluster is idle. A busy cluster is only a warning: the command's own work is done."""
+    try:
+        with waiting():
+            if not await_idle(root, time.monotonic() + mode.timeout_s):
+                terminal.warn(f"the cluster is still busy after {mode.timeout_s:g} s; see ha status")
+    except NotConnected as error:
+        terminal.warn(f"cannot wait for the recovery: {error}")
+
+
+def show_plan(proposal: Proposal) -> None:
+    """Print the differences and the actions of a proposal."""
+    for each in proposal.transient:
+        change = "removed" if each.value is None else f"set to {each.value}"
+        terminal.line(f"The transient attribute {each.name} of {each.node} would be {change}.")
+    if proposal.transient and not proposal.plan.patch:
+        show_actions(proposal.plan)
+    else:
+        _print(describe(proposal.plan))
+
+
+def show_actions(plan: Plan) -> None:
+    """Print only the actions of a plan that does not change the configuration."""
+    _print(list(describe(plan))[2:])
+
+
+def deleted(proposal: Proposal) -> str:
+    """Return the sentence that names all that a proposal deletes."""
+    return f"deleted {enumerate_names(f'{each.kind} {each.name}' for each in proposal.plan.deletions)}"
+
+
+def _print(lines: Iterable[str]) -> None:
+    for line in lines:
+        terminal.line(line.lstrip(), indent=len(line) - len(line.lstrip()))
+
+
+@contextlib.contextmanager
+def waiting(text: str = WAITING) -> Iterator[Callable[[Progress], None]]:
+    """Show the progress of a plan on a terminal. Yields the function to pass as `on_progress`."""
+    with terminal.progress(text) as update:
+
+        def on_progress(progress: Progress) -> None:
+            running = enumerate_names(f"{step.operation} {step.resource} on {step.node}" for step in progress.running)
+            count = f" ({len(progress.done)} of {progress.total} actions done)" if progress.total else ""
+            update((running or text) + count)
+
+        yield on_progress
+
+
+def show_result(result: Result) -> None:
+    """Print what started, stopped or moved. Raises ClientError (1) with the causes if the outcome is a failure."""
+    for placement in result.placements[:MAX_LISTED]:
+        terminal.line(f"{placement.resource} ", _what_happened(placement), indent=2)
+    if (more := len(result.placements) - MAX_LISTED) > 0:
+        terminal.line(f"and {more} more; see ha resource list", indent=2)
+    if result.stopped:
+        names = enumerate_names(result.stopped)
+        terminal.warn(f"not running: {names}; for the reason, run: ha explain {result.stopped[0]}")
+    if result.failures:
+        raise ClientError(Exit.ERROR, "\n".join(result.failures))
+
+
+def _what_happened(placement: Placement) -> Styled:
+    before, after = ", ".join(placement.before), ", ".join(placement.after)
+    if not after:
+        return Styled(f"stopped on {before}", "warning")
+    if not before:
+        return Styled(f"started on {after}", "good")
+    if len(placement.before) == len(placement.after) == 1 and before.split()[0] != after.split()[0]:
+        return Styled(f"moved from {before} to {after}", "good")
+    return Styled(f"now runs on {after}", "good")

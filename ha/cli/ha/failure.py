@@ -1,0 +1,24 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""How a failed request ends a command of `ha`."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+
+import click
+
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.escaping import printable_lines
+from ha.root import RootError
+
+
+@contextlib.contextmanager
+def exit_on_error(program: str) -> Iterator[None]:
+    """Turn a ClientError or an invalid root directory into a message and an exit code."""
+    try:
+        yield
+    except (ClientError, RootError) as error:
+        click.echo(f"{program}: {printable_lines(str(error))}", err=True)
+        raise SystemExit(error.code if isinstance(error, ClientError) else Exit.USAGE) from error

@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The checks before an operator fences a node or confirms that it is off. All functions raise ClientError."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+from ha.cib.language.node_names import is_same_node, node_key
+from ha.client import nodes
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.fencing import requests
+from ha.client.names import unknown_name
+from ha.client.proposals import read_cluster
+from ha.client.workers import require_running_cluster
+from ha.root import Root
+from ha.stonith.msg import FenceEvent
+
+
+class Target(Struct, frozen=True):
+    """A node that may be fenced."""
+
+    node: str
+    levels: list[list[str]]
+    """The devices that can fence it, level by level."""
+    resources: tuple[str, ...]
+    """The resources that are active there."""
+    action: Literal["reboot", "off"]
+    """What the cluster itself would do."""
+
+
+def target(root: Root, name: str, *, must_be_lost: bool = False) -> Target:
+    """Return what fencing this node involves. With `must_be_lost`, refuse (107) a member of this partition."""
+    require_running_cluster("fencing")
+    cluster, name = read_cluster(root), node_key(name)
+    levels = {each.node: each.levels for each in requests.status(root).nodes}
+    node = cluster.node(name)
+    if node is None and name not in levels:
+        raise unknown_name("node", name, [*levels, *(each.name for each in cluster.nodes)])
+    if must_be_lost and (view := nodes.current_view(root)) is not None and name in view.names():
+        raise ClientError(
+            Exit.UNSAFE, f"{name} is a member, so it is not off. To fence it, run: ha fencing fence {name}"
+        )
+    resources = tuple(each.xml_id for each in node.running if each.is_primitive) if node is not None else ()
+    return Target(name, levels.get(name, []), resources, "reboot" if cluster.fence_action == "reboot" else "off")
+
+
+def history(root: Root, name: str = "") -> list[FenceEvent]:
+    """Return the fencing history of a node, or of all. A name without history must be that of a node."""
+    events = requests.history(root, name)
+    if name and not events:
+        known = [each.node for each in requests.status(root).nodes]
+        if not any(is_same_node(each, name) for each in known):
+            raise unknown_name("node", name, known)
+    return events

@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Requests to this node's stonithd. All functions raise ClientError. `program` names the caller in the history."""
+
+from __future__ import annotations
+
+import time
+
+from ha.cib.language.node_names import node_key
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.workers import ASK_TIMEOUT_MS, ask
+from ha.root import Root
+from ha.stonith.msg import (
+    ConfirmFenced,
+    DrillDevices,
+    DrillsBegun,
+    FenceAction,
+    Fenced,
+    FenceEvent,
+    FenceHistory,
+    FenceNode,
+    FencingStatus,
+    ForgetFenceHistory,
+    GetFenceHistory,
+    GetFencingStatus,
+)
+
+FENCE_TIMEOUT_S = 120
+ANSWER_MARGIN_MS = 5_000
+"""How much longer than the fencing itself stonithd may take to answer."""
+POLL_S = 0.2
+
+
+def fence(
+    root: Root, node: str, action: FenceAction = "reboot", *, timeout_s: float = FENCE_TIMEOUT_S, delay_s: float = 0,
+    program: str = "ha",
+) -> Fenced:  # fmt: skip
+    """Fence a node, and return when a device has confirmed it. Fails with 105 if no device can fence the node."""
+    target, timeout_ms, delay_ms = node_key(node), int(timeout_s * 1000), int(delay_s * 1000)
+
+    def request(number: str) -> FenceNode:
+        return FenceNode(request_id=number, target=target, action=action, timeout_ms=timeout_ms, delay_ms=delay_ms)
+
+    answer = ask(
+        root, "stonithd", Fenced, request, timeout_ms=timeout_ms + delay_ms + ANSWER_MARGIN_MS, program=program
+    )
+    if not answer.ok:
+        code = Exit.NO_SUCH_OBJECT if answer.reason.startswith("none of ") else Exit.ERROR
+        raise ClientError(code, f"{target} was not fenced ({action}): {answer.reason}")
+    return answer
+
+
+def confirm(root: Root, node: str, *, timeout_ms: int = ASK_TIMEOUT_MS, program: str = "ha") -> None:
+    """Tell the cluster that a node is powered off. If that is not true, its resources can run twice."""
+    answer = ask(
+        root, "stonithd", Fenced, lambda number: ConfirmFenced(request_id=number, target=node_key(node)),
+        timeout_ms=timeout_ms, program=program,
+    )  # fmt: skip
+    if not answer.ok:
+        raise ClientError(Exit.ERROR, f"the confirmation for {node} was refused: {answer.reason}")
+
+
+def history(
+    root: Root, node: str = "", *, forget: bool = False, timeout_ms: int = ASK_TIMEOUT_MS, program: str = "ha"
+) -> list[FenceEvent]:
+    """Return the fencing history of a node, or of all nodes, oldest first. With `forget`, erase it on every node."""
+    kind = ForgetFenceHistory if forget else GetFenceHistory
+    answer = ask(
+        root, "stonithd", FenceHistory, lambda number: kind(request_id=number, target=node_key(node)),
+        timeout_ms=timeout_ms, program=program,
+    )  # fmt: skip
+    return answer.events
+
+
+def status(root: Root) -> FencingStatus:
+    """Return the devices of each node, the last results of their tests, and what would hinder fencing."""
+    return ask(root, "stonithd", FencingStatus, lambda number: GetFencingStatus(request_id=number))
+
+
+def drill(root: Root, device: str = "", *, timeout_s: float = FENCE_TIMEOUT_S) -> FencingStatus:
+    """Test a device, or all, from every node that may use it, without switching anything. Return the new status."""
+    deadline = time.monotonic() + timeout_s
+    begun = ask(root, "stonithd", DrillsBegun, lambda number: DrillDevices(request_id=number, device=device))
+    if not begun.expected:
+        text = f"there is no fence device {device}" if device else "no fence device is configured"
+        raise ClientError(Exit.NO_SUCH_OBJECT, text)
+    while True:
+        answer = status(root)
+        finished = {(name, node) for order, name, node in answer.orders if order == begun.order}
+        missing = [f"{name} from {node}" for name, node in begun.expected if (name, node) not in finished]
+        if not missing:
+            return answer
+        if time.monotonic() > deadline:
+            raise ClientError(Exit.TIMEOUT, f"no result within {timeout_s:g} s for {', '.join(missing)}")
+        time.sleep(POLL_S)
+
+
+def await_arming(root: Root, disarmed_until_s: int, timeout_s: float) -> None:
+    """Wait until stonithd has applied the end of a disarming: this Unix time, or 0 for armed."""
+    deadline = time.monotonic() + timeout_s
+    while status(root).disarmed_until_s != (disarmed_until_s if disarmed_until_s > time.time() else 0):
+        if time.monotonic() > deadline:
+            raise ClientError(Exit.TIMEOUT, f"stonithd has not applied the change after {timeout_s:g} s")
+        time.sleep(POLL_S / 10)

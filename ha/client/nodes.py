@@ -1,0 +1,174 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Operate nodes. Functions that return a Proposal change nothing: see `ha.client.proposals`.
+
+Node names match in any letter case. All functions raise ClientError.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Collection, Mapping, Sequence
+
+from msgspec import Struct
+
+from ha.ccm.msg import GetMembership, MembershipEvent, View
+from ha.cib.language.node_names import node_key
+from ha.cib.language.values import is_true
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.names import unknown_name
+from ha.client.proposals import Goal, Proposal, Proposer, TransientValue
+from ha.client.source.pairs import Pairs
+from ha.client.workers import ASK_TIMEOUT_MS, ask
+from ha.crm.msg import AddNode, Done, RemoveNode
+from ha.pe.view import is_shown
+from ha.root import Root
+
+POLL_S = 0.1
+
+
+class Member(Struct, frozen=True):
+    """A node that counts for quorum. `member` is True while it is in this node's partition."""
+
+    name: str
+    votes: int
+    member: bool
+
+
+class NodeList(Struct, frozen=True):
+    """`revision` counts the changes of the list while the cluster ran. It is 0 for the list in ha.cf."""
+
+    nodes: tuple[Member, ...]
+    quorum: bool
+    revision: int
+
+
+class Attribute(Struct, frozen=True):
+    """A node attribute. A transient one lasts until its node leaves the cluster."""
+
+    node: str
+    name: str
+    value: str
+    transient: bool
+
+
+def standby(root: Root, names: Sequence[str]) -> Proposal:
+    """Move all resources off the nodes, and keep them off until `online`."""
+    proposer = Proposer(root)
+    nodes = [proposer.editor.node(name) for name in names]
+    transient = _switch_on(proposer, nodes, "standby")
+    return proposer.propose(*(Goal("stopped", node=node) for node in nodes), transient=transient)
+
+
+def maintenance(root: Root, names: Sequence[str], *, on: bool = True) -> Proposal:
+    """Leave the nodes' resources as they are, without monitoring or recovery; or end that."""
+    proposer = Proposer(root)
+    nodes = [proposer.editor.node(name) for name in names]
+    if on:
+        return proposer.propose(transient=_switch_on(proposer, nodes, "maintenance"))
+    return proposer.propose(transient=[each for node in nodes for each in _unset(proposer, node, "maintenance")])
+
+
+def online(root: Root, names: Sequence[str]) -> Proposal:
+    """End the standby and the maintenance of the nodes, permanent or transient."""
+    proposer = Proposer(root)
+    nodes = [proposer.editor.node(name) for name in names]
+    transient = [each for node in nodes for name in ("standby", "maintenance") for each in _unset(proposer, node, name)]
+    return proposer.propose(transient=transient)
+
+
+def _switch_on(proposer: Proposer, nodes: Sequence[str], name: str) -> list[TransientValue]:
+    """Set a permanent attribute to true. Return the deletions of transient values, which would override it."""
+    for node in nodes:
+        pairs = Pairs(proposer.editor.cib, "nodes", node)
+        found = pairs.find(name)
+        for pair in found:
+            if not is_true(pair.value):
+                pairs.update(pair, "on")
+        if not found:
+            pairs.create(name, "on")
+    return [each for node in nodes for each in _transient_deletion(proposer, node, name)]
+
+
+def _unset(proposer: Proposer, node: str, name: str) -> list[TransientValue]:
+    """Delete a permanent attribute. Return the deletion of the transient one, if there is one."""
+    pairs = Pairs(proposer.editor.cib, "nodes", node)
+    for pair in pairs.find(name):
+        pairs.delete(pair)
+    return _transient_deletion(proposer, node, name)
+
+
+def _transient_deletion(proposer: Proposer, node: str, name: str) -> list[TransientValue]:
+    return [TransientValue(node, name, None)] if Pairs(proposer.editor.cib, "status", node).find(name) else []
+
+
+def attributes(root: Root, name: str | None = None) -> list[Attribute]:
+    """Return the attributes of a node, or of all nodes. Fail counts and the cluster's own are left out."""
+    editor = Proposer(root).editor
+    return [
+        Attribute(node, pair.name, pair.value, section == "status")
+        for node in ([editor.node(name)] if name else [each.name for each in editor.cluster.nodes])
+        for section in ("nodes", "status")
+        for pair in Pairs(editor.cib, section, node).find()
+        if pair.name == "standby" or is_shown(pair.name)
+    ]
+
+
+def set_attributes(root: Root, name: str, values: Mapping[str, str | None], *, transient: bool = False) -> Proposal:
+    """Set attributes of a node. The value None removes both the permanent and the transient one."""
+    proposer = Proposer(root)
+    node = proposer.editor.node(name)
+    pairs, changed = Pairs(proposer.editor.cib, "nodes", node), []
+    for key, value in values.items():
+        if value is None:
+            known = [each.name for each in (*pairs.find(), *Pairs(proposer.editor.cib, "status", node).find())]
+            if key not in known:
+                raise unknown_name("attribute", key, known)
+            changed += _unset(proposer, node, key)
+        elif transient:
+            changed.append(TransientValue(node, key, value))
+        else:
+            pairs.set(key, value)
+    return proposer.propose(transient=changed)
+
+
+def current_view(root: Root) -> View | None:
+    """Return the membership as this node's ccm knows it, or None while the node is in no cluster."""
+    return ask(root, "ccm", MembershipEvent, lambda _: GetMembership()).view
+
+
+def node_list(root: Root) -> NodeList:
+    """Return the nodes that count for quorum."""
+    view = current_view(root)
+    if view is None:
+        raise ClientError(Exit.NOT_CONNECTED, "this node is not a member of a cluster now")
+    members = view.names()
+    nodes = tuple(Member(name, votes, name in members) for name, votes in sorted(view.votes.items()))
+    return NodeList(nodes, view.quorate, view.node_list)
+
+
+def add(root: Root, name: str, votes: int = 1) -> str:
+    """Add a node to the running cluster, where it counts for quorum at once. Returns the DC's remark."""
+    done = _change(root, lambda number: AddNode(request_id=number, node=node_key(name), votes=votes))
+    _expect(name, done)
+    return done.reason
+
+
+def delete(root: Root, name: str, *, retried: Collection[int] = ()) -> None:
+    """Delete a node that is down, with its history and attributes. Refusals with a `retried` code are retried."""
+    _expect(name, _change(root, lambda number: RemoveNode(request_id=number, node=node_key(name)), retried))
+
+
+def _change(root: Root, request: Callable[[str], AddNode | RemoveNode], retried: Collection[int] = ()) -> Done:
+    """Return the DC's answer. Each change makes a new view, in which there is no DC for a moment: that is retried."""
+    deadline = time.monotonic() + ASK_TIMEOUT_MS / 1000
+    while True:
+        done = ask(root, "crmd", Done, request)
+        if done.rc not in (Exit.NOT_CONNECTED, *retried) or time.monotonic() >= deadline:
+            return done
+        time.sleep(POLL_S)
+
+
+def _expect(name: str, done: Done) -> None:
+    if done.rc:
+        raise ClientError(done.rc, f"{node_key(name)}: {done.reason}")

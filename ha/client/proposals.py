@@ -1,0 +1,221 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What the verbs share: a change is first proposed, which changes nothing, and then committed.
+
+    proposal = resources.move(root, "web", "n2")
+    print(proposal.plan.steps)
+    result = commit(root, proposal)
+
+The modules resources, constraints, nodes and fencing.devices make proposals. All functions raise ClientError.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Literal
+
+from lxml.etree import _Element as Element
+from msgspec import Struct
+
+from ha.client import changes
+from ha.client.editing.draft import Draft
+from ha.client.editing.editor import Editor
+from ha.client.editing.transient import set_transient
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.plan.model import Plan
+from ha.client.plan.outcome import Progress
+from ha.client.source.cib import CibSource, open_cib
+from ha.client.source.pairs import Pairs
+from ha.config.agents import Catalog, installed_catalog
+from ha.config.validation import validate
+from ha.pe import view
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.roles import Role
+from ha.root import Root
+
+MAX_NAMED = 10
+"""How many resources one sentence names."""
+
+
+class Goal(Struct, frozen=True):
+    """A state that must hold once the cluster is idle, or the change has failed."""
+
+    state: Literal["running", "promoted", "stopped", "not promoted"]
+    resource: str = ""
+    """Empty, with the state "stopped": every managed resource."""
+    node: str = ""
+    """Empty: on any node for running and promoted, else on all nodes."""
+
+
+class TransientValue(Struct, frozen=True):
+    """A node attribute that lasts until its node leaves the cluster. The value None deletes it."""
+
+    node: str
+    name: str
+    value: str | None
+
+
+class Proposal(Struct, frozen=True):
+    """A change that is checked and planned, but not made."""
+
+    plan: Plan
+    warnings: tuple[str, ...] = ()
+    goals: tuple[Goal, ...] = ()
+    transient: tuple[TransientValue, ...] = ()
+
+    @property
+    def is_empty(self) -> bool:
+        """True if everything is as proposed already."""
+        return not self.plan.patch and not self.transient
+
+
+class Placement(Struct, frozen=True):
+    """The nodes of a primitive before and after a change. A promoted instance is written `NODE (promoted)`."""
+
+    resource: str
+    before: tuple[str, ...]
+    after: tuple[str, ...]
+
+
+class Result(Struct, frozen=True):
+    """What the cluster did until it was idle. Empty if nobody waited, or the CIB is a file."""
+
+    placements: tuple[Placement, ...] = ()
+    """Only of the resources whose nodes changed."""
+    failures: tuple[str, ...] = ()
+    """One sentence for each failed operation or missed goal. The change itself stays in the configuration."""
+    stopped: tuple[str, ...] = ()
+    """New or changed resources that are enabled and do not run."""
+
+
+class Proposer:
+    """Collects one change on a copy of the CIB. `editor` writes to the copy."""
+
+    def __init__(self, root: Root) -> None:
+        self.root = root
+        self.before = changes.current_cib(root)
+        self.catalog: Catalog = installed_catalog(root)
+        self._draft = Draft(self.before)
+        self.editor = Editor(self._draft)
+
+    def propose(
+        self, *goals: Goal, configuration: Element | None = None, transient: Sequence[TransientValue] = (),
+        check: bool = False,
+    ) -> Proposal:  # fmt: skip
+        """Plan the editor's writes, or the given <configuration>. With `check`, refuse (78) new mistakes in it."""
+        after = self._draft.root.find("configuration") if configuration is None else configuration
+        if after is None:
+            raise ClientError(Exit.NO_SUCH_OBJECT, "the CIB has no configuration that this user may read")
+        warnings = self._check(after) if check else ()
+        assumed = Draft(self.before)
+        for value in transient:
+            _write_into_status(assumed, value)
+
+        def edit(cib: Element) -> None:
+            for old in cib.findall("configuration"):
+                cib.replace(old, copy.deepcopy(after))
+
+        plan = changes.plan_edit(self.root, edit, cib=assumed.root if transient else self.before)
+        return Proposal(plan, warnings, goals, tuple(transient))
+
+    def _check(self, configuration: Element) -> tuple[str, ...]:
+        before = self.before.find("configuration")
+        findings = validate(configuration, self.catalog, before, offline=not changes.is_live())
+        if errors := [str(each) for each in findings if each.severity == "error"]:
+            raise ClientError(Exit.CONFIGURATION, "\n".join(errors))
+        return tuple(str(each) for each in findings if not each.existing)
+
+
+def commit(
+    root: Root, proposal: Proposal, *, wait: bool = True, timeout_s: float = changes.DEFAULT_TIMEOUT_S,
+    on_progress: Callable[[Progress], None] | None = None, before: Callable[[], object] | None = None,
+    action: Callable[[], object] | None = None,
+) -> Result:  # fmt: skip
+    """Make the change and, with `wait`, wait until the cluster is idle (124 after `timeout_s`).
+
+    `before` and `action` run before and after the write, for requests that belong to the change, such as a cleanup.
+    """
+    wait = wait and changes.is_live()
+    former = _placements(read_cluster(root)) if wait else {}
+    if before is not None:
+        before()
+    changes.write(root, proposal.plan)
+    for value in proposal.transient:
+        if changes.is_live():
+            set_transient(root, value.node, value.name, value.value)
+        else:
+            _write_into_status(open_cib(root, changes.PROGRAM), value)
+    if action is not None:
+        action()
+    if not wait:
+        return Result()
+    outcome = changes.wait(root, proposal.plan, timeout_s=timeout_s, on_progress=on_progress)
+    cluster = read_cluster(root)
+    after = _placements(cluster)
+    placements = [Placement(name, former.get(name, ()), after.get(name, ())) for name in {**former, **after}]
+    failures = [failure.text for failure in outcome.failures]
+    failures = failures or [text for goal in proposal.goals for text in _misses(goal, cluster)]
+    changed = tuple(each for each in placements if each.before != each.after)
+    return Result(changed, tuple(dict.fromkeys(failures)), outcome.stopped)
+
+
+def read_cluster(root: Root) -> Cluster:
+    """Return the scheduler's view of the cluster, or of the file that the environment names."""
+    return Editor(Draft(changes.current_cib(root))).cluster
+
+
+def enumerate_names(names: Iterable[str]) -> str:
+    """Join names for a sentence, and count those beyond the first few."""
+    unique = list(dict.fromkeys(names))
+    more = len(unique) - MAX_NAMED
+    return ", ".join(unique[:MAX_NAMED]) + (f" and {more} more" if more > 0 else "")
+
+
+def _write_into_status(cib: CibSource, value: TransientValue) -> None:
+    pairs = Pairs(cib, "status", value.node)
+    if value.value is not None:
+        pairs.set(value.name, value.value)
+    else:
+        for pair in pairs.find(value.name):
+            pairs.delete(pair)
+
+
+def _placements(cluster: Cluster) -> dict[str, tuple[str, ...]]:
+    nodes: dict[str, set[str]] = {}
+    for instance in view.primitives(cluster.resources):
+        suffix = " (promoted)" if instance.orig_role is Role.PROMOTED else ""
+        nodes.setdefault(instance.xml_id, set()).update(node.name + suffix for node in instance.active)
+    return {name: tuple(sorted(each)) for name, each in nodes.items()}
+
+
+def _misses(goal: Goal, cluster: Cluster) -> Iterator[str]:
+    """Yield a sentence if the goal is not reached, and before it the failed operations that explain that."""
+    where = f" on {goal.node}" if goal.node else ""
+    if not goal.resource:
+        parts = [each for each in view.primitives(cluster.resources) if each.managed or each.blocked]
+    elif (resource := cluster.find(goal.resource)) is not None:
+        parts = list(view.instances(resource))
+    else:
+        return
+    needs_promotion = goal.state in ("promoted", "not promoted")
+    present = {
+        each.xml_id
+        for each in parts
+        if any(goal.node in ("", node.name) for node in each.active)
+        and (each.orig_role is Role.PROMOTED or not needs_promotion)
+    }
+    if goal.state in ("running", "promoted"):
+        wrong = [each.xml_id for each in parts if each.xml_id not in present and not view.disabled(each)]
+        text = f"not {goal.state}{where}"
+    else:
+        wrong = [each.xml_id for each in parts if each.xml_id in present]
+        text = f"still {'promoted' if needs_promotion else 'running'}{where}"
+    if not wrong:
+        return
+    for failure in cluster.failed:
+        if (failed := cluster.find(failure.resource_id)) is not None and failed.xml_id in wrong:
+            operation = failure.element.get("operation")
+            yield f"{operation} of {failed.xml_id} failed on {failure.node.name}: {view.reason_of(failure)}"
+    verb = "is" if len(set(wrong)) == 1 else "are"
+    yield f"{enumerate_names(wrong)} {verb} {text}; for the reason, run: ha explain {wrong[0]}"
