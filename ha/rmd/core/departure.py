@@ -112,9 +112,12 @@ class Departure:
         return []
 
     def left(self, alive: Alive, now: Instant, *, nothing_runs: bool) -> list[Order]:
-        """The crmd has left; does it vouch for it that nothing of the cluster's runs here any more? It leaves
-        unasked when the others take this node for fenced."""
-        if self.phase is not Phase.LEAVING and (self.phase is not Phase.HERE or nothing_runs):
+        """Handle crmd's report that it has left the cluster. With `nothing_runs`, no resource is active here.
+
+        crmd leaves without being asked by rmd if the others consider this node fenced, or if `ha cluster stop --all`
+        has set the node's attribute `shutdown`.
+        """
+        if self.phase not in (Phase.HERE, Phase.LEAVING):
             return []
         if not nothing_runs:
             return self._become_stopping("crmd has left the cluster, but resources may be active", alive, now)

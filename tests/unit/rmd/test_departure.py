@@ -82,8 +82,12 @@ def test_a_crmd_that_leaves_and_does_not_vouch_is_not_enough(alive: Alive, expec
 def test_a_crmd_that_leaves_unasked_has_the_resources_stopped() -> None:
     """The others take the node for fenced."""
     departure = Departure(TIMEOUT_MS)
-    assert departure.left(BOTH, 1, nothing_runs=True) == []
     assert kinds(departure.left(BOTH, 1, nothing_runs=False)) == [AskLrmd]
+
+
+def test_a_node_that_the_dc_lets_go_stops() -> None:
+    """Another node has set its attribute `shutdown`."""
+    assert kinds(Departure(TIMEOUT_MS).left(BOTH, 1, nothing_runs=True)) == [EndWorkers]
 
 
 @pytest.mark.parametrize(("failed", "expected"), [((), [EndWorkers]), (("web",), [ResetNode, EndWorkers])])
@@ -162,7 +166,8 @@ def test_workers_end_only_when_somebody_vouches_for_the_resources(course: list[t
                 orders = departure.stopped(("web",) if what == "failed" else ())
         done = kinds(orders)
         if EndWorkers in done:
-            vouched = (what == "left" and not at_once and asked is AskCrmd) or (what == "stopped" and asked is AskLrmd)
+            by_crmd = what == "left" and not at_once and asked in (None, AskCrmd)
+            vouched = by_crmd or (what == "stopped" and asked is AskLrmd)
             assert vouched or done[0] is ResetNode, (what, asked, done)
             assert departure.phase is Phase.GONE
         asked = next((kind for kind in done if kind in (AskCrmd, AskLrmd)), asked)
