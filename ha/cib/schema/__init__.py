@@ -13,27 +13,28 @@ from ha.cib.model.schema import Schema
 from ha.cib.model.schema_faults import RNG
 
 
-def _grammar(name: str) -> etree._Element:
+def grammar(name: str) -> etree._Element:
+    """Return one file of the grammar, with the files that it includes."""
     data = pkgutil.get_data(__name__, name)
     assert data is not None, name
     root = parse_own(data)
     for include in root.findall(f"{RNG}include"):
         root.remove(include)
-        root.extend(list(_grammar(include.get("href", ""))))
+        root.extend(list(grammar(include.get("href", ""))))
     return root
 
 
 @lru_cache(maxsize=1)
 def load() -> Schema:
     """The one schema, read from the package and compiled once in a process."""
-    return Schema(_grammar("cib.rng"))
+    return Schema(grammar("cib.rng"))
 
 
 @lru_cache(maxsize=1)
 def load_lenient() -> Schema:
     """Return the schema without our checks of times, booleans and ports, which Pacemaker's schema leaves free."""
-    grammar = _grammar("cib.rng")
-    for define in grammar.iterchildren(f"{RNG}define"):
+    lenient = grammar("cib.rng")
+    for define in lenient.iterchildren(f"{RNG}define"):
         if define.get("name") in ("interval", "boolean", "port"):
             define[:] = [etree.Element(f"{RNG}text")]
-    return Schema(grammar)
+    return Schema(lenient)

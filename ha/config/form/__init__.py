@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The YAML form of the configuration (docs/reference/yaml.md). No module here touches a file or a cluster.
+
+reading, writing    YAML text to a tree with line numbers; plain data to YAML text
+vocabulary          every key and the CIB element or attribute that it stands for
+fields              the building blocks of the vocabulary; each can read, export and describe itself
+attribute_sets, resources, constraints
+                    the parts of the vocabulary that have short forms
+drafts              elements as the file describes them, before they have ids
+advice              completes drafts from the agents' metadata
+matching, updating  pair drafts with existing elements, and change those as little as possible
+checking            ids, references and grammar of the result
+preserved           what stays although the file lacks it
+merging             form + CIB -> new configuration
+export              CIB -> form
+json_schema         the vocabulary for editors
+"""

@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Elements as a file describes them, and the cursor with which the vocabulary reads the file."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from msgspec import Struct, field
+
+from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place, quoted, shortened, suggestion
+from ha.config.form.reading import Node
+
+
+class Secret(Struct, frozen=True):
+    """A parameter whose value is kept out of the CIB. Exactly one of `file` and `env` is set."""
+
+    resource: str
+    parameter: str
+    file: str | None
+    env: str | None
+    place: Place
+
+
+class Draft(Struct, eq=False):
+    """A CIB element that the file describes. It has an `id` attribute only if the file gives one."""
+
+    tag: str
+    place: Place
+    attributes: dict[str, str] = field(default_factory=dict)
+    children: list[Draft] = field(default_factory=list)
+    places: dict[str, Place] = field(default_factory=dict)
+    """Where each attribute is set."""
+    id_words: tuple[str, ...] | None = None
+    """What follows the parent's id in a derived id. None if no id is ever derived."""
+    is_id_absolute: bool = False
+    """A derived id consists of `id_words` alone."""
+    is_ordered: bool = True
+    """An existing element moves to where the file has it."""
+    is_exact: bool = False
+    """For a constraint: the name of a cloned resource does not stand for its clone."""
+    wants_advice: bool = False
+    """For a primitive or template: the file does not list its operations, so the agent's metadata supplies them."""
+    name: str | None = None
+    """For a resource: its key in the file."""
+    secret: Secret | None = None
+
+    def set(self, attribute: str, value: str, place: Place) -> None:
+        self.attributes[attribute] = value
+        self.places[attribute] = place
+
+    def walk(self) -> Iterator[Draft]:
+        yield self
+        for child in self.children:
+            yield from child.walk()
+
+
+class Item:
+    """A value of the file with its place. Asking for the wrong shape records a mistake and returns an empty value."""
+
+    __slots__ = ("_mistakes", "place", "value")
+
+    def __init__(self, node: Node, place: Place, mistakes: list[Mistake]) -> None:
+        self.value = node.value
+        self.place = place
+        self._mistakes = mistakes
+
+    def complain(self, text: str) -> None:
+        self._mistakes.append(Mistake(self.place, text))
+        if len(self._mistakes) >= MAX_MISTAKES:
+            raise FormError(*self._mistakes)
+
+    def text(self) -> str:
+        if isinstance(self.value, str):
+            return self.value
+        if self.value is None:
+            self.complain("the value is missing; write \"\" for empty text, and quote text that begins with '#'")
+        else:
+            self.complain(f"expected one value, found {self._found()}; quote text that begins with '[' or '{{'")
+        return ""
+
+    def entries(self, known: Collection[str] | None = None) -> dict[str, Item]:
+        """Return the entries of a mapping. If `known` is given, any other key is a mistake and is left out."""
+        if not isinstance(self.value, dict):
+            if self.value is not None:
+                self.complain(f"expected 'key: value' pairs, found {self._found()}")
+            return {}
+        prefix = f"{self.place.key}." if self.place.key else ""
+        entries = {}
+        for key, node in self.value.items():
+            item = Item(node, Place(self.place.source, node.line, prefix + shortened(key)), self._mistakes)
+            if known is None or key in known:
+                entries[key] = item
+            else:
+                item.complain(f"unknown key {quoted(key)}{suggestion(key, known)}")
+        return entries
+
+    def items(self) -> list[Item]:
+        """Return the items of a list. Any other value counts as a list of one."""
+        if not isinstance(self.value, list):
+            return [] if self.value is None else [self]
+        return [
+            Item(node, Place(self.place.source, node.line, f"{self.place.key}[{index}]"), self._mistakes)
+            for index, node in enumerate(self.value)
+        ]
+
+    def as_key(self) -> Item:
+        """Return the text `word` as the mapping `word:`."""
+        return Item(Node({self.text(): Node(None, self.place.line)}), self.place, self._mistakes)
+
+    @property
+    def mistake_count(self) -> int:
+        """The number of mistakes so far, in the whole file."""
+        return len(self._mistakes)
+
+    def _found(self) -> str:
+        if isinstance(self.value, str):
+            return quoted(self.value)
+        return "a list" if isinstance(self.value, list) else "'key: value' pairs"

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""From a CIB to the YAML form. Applying the result to that CIB changes nothing."""
+
+from __future__ import annotations
+
+from itertools import takewhile
+
+from lxml import etree
+
+from ha.cib.model.sections import SECTIONS as CIB_SECTIONS
+from ha.config.form.fields import Data, Element, Usage, by_name, cannot_export
+from ha.config.form.preserved import RESOURCE_TAGS
+from ha.config.form.resources import export_fence_device, export_resource, export_resources, is_fence_device
+from ha.config.form.vocabulary import PARTS, SECTIONS
+from ha.config.form.writing import to_yaml
+
+
+def export_text(cib: Element) -> str:
+    """Return the configuration of a <cib> as YAML. Raises FormError if it is outside the CIB language."""
+    return to_yaml(export_data(cib))
+
+
+def export_data(cib: Element) -> Data:
+    """Return the configuration of a <cib> as mappings, lists and text.
+
+    Empty sections are included, so that applying the export also removes what has been added since.
+    """
+    configuration = configuration_of(cib)
+    for section in configuration.iterchildren("*"):
+        if section.tag not in CIB_SECTIONS or configuration.find(section.tag) is not section:
+            raise cannot_export(section, "it is not a section of the CIB, or occurs twice")
+    usage = Usage.of(configuration)
+    data: Data = {section: [] if section == "constraints" else {} for section in SECTIONS if section != "expect"}
+    resources = configuration.findall("resources/*")
+    # New devices go before all other resources. Any device that stands later must stay there.
+    if devices := by_name(takewhile(is_fence_device, resources)):
+        data["fencing"]["devices"] = {name: export_fence_device(device, usage) for name, device in devices.items()}
+    data["resources"] = export_resources(resources[len(devices) :], usage)
+    for part in PARTS:
+        if (section := configuration.find(part.kind.tag)) is not None:
+            (data[part.section] if part.is_nested else data).update(part.kind.export(section, usage))
+    return data
+
+
+def resource_data(cib: Element, resource_id: str) -> Data:
+    """Return `{name: settings}` for one resource, with its clone if it has one. Raises KeyError if it is unknown."""
+    configuration = configuration_of(cib)
+    for resource in configuration.iter(*RESOURCE_TAGS):
+        if resource.get("id") == resource_id:
+            parent = resource.getparent()
+            outer = parent if parent is not None and parent.tag in ("clone", "master") else resource
+            return dict([export_resource(outer, Usage.of(configuration))])
+    raise KeyError(resource_id)
+
+
+def configuration_of(cib: Element) -> Element:
+    configuration = cib.find("configuration")
+    return etree.Element("configuration") if configuration is None else configuration

@@ -1,0 +1,288 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""From a form and the current CIB to the new configuration."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Collection, Iterator, Mapping
+from itertools import islice
+
+from lxml import etree
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ha.cib.language.attribute_sets import unconditional_values
+from ha.cib.language.ids import derive_id
+from ha.cib.language.node_names import node_key
+from ha.cib.language.references import References
+from ha.cib.language.values import interval_ms
+from ha.cib.model.document import attributes_of
+from ha.config.agents import Catalog
+from ha.config.form.advice import agent_of, complete_agent, complete_operations, needs_metadata
+from ha.config.form.checking import as_cib, check
+from ha.config.form.constraints import RESOURCE_ATTRIBUTES, id_words
+from ha.config.form.drafts import Draft, Item, Secret
+from ha.config.form.export import configuration_of
+from ha.config.form.fields import POINTERS, Element
+from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place, quoted
+from ha.config.form.preserved import RESOURCE_TAGS, is_temporary_constraint
+from ha.config.form.reading import Form, Node
+from ha.config.form.resources import is_fence_device, read_fence_device, read_resource
+from ha.config.form.updating import Updater
+from ha.config.form.vocabulary import NESTED_KEYS, PARTS, SECTIONS, Expectation, read_expectation
+from ha.runner import secrets
+
+__all__ = ["Expectation", "Merged", "Secret", "add", "merge"]
+
+_APPENDABLE = ("resources", "constraints", "fencing")
+_CLONES = ("clone", "master")
+
+
+class Merged(Struct, frozen=True):
+    configuration: Element
+    """The new <configuration>. Elements that the file does not change are byte for byte as before."""
+    secrets: list[Secret]
+    """The CIB has `lrm://` for these. The caller reads the values and stores them."""
+    expectations: list[Expectation]
+    new_nodes: dict[str, Place]
+    """Cluster nodes that the file lists and the CIB did not have. On a running cluster, they are likely typos."""
+    drafts: Mapping[str, Draft]
+    """What the file says about each id. Use `place`."""
+
+    def place(self, element_id: str, key: str | None = None) -> Place | None:
+        """Return where the file describes an element, or None if it does not.
+
+        `key` narrows the place to an attribute of the element, or to one of its parameters or meta attributes.
+        """
+        draft = self.drafts.get(element_id)
+        if draft is None:
+            return None
+        attribute = "type" if key == "agent" else key
+        if attribute in draft.places:
+            return draft.places[attribute]
+        pairs = (pair for each in draft.children for pair in each.children if pair.tag == "nvpair")
+        return next((pair.place for pair in pairs if key and pair.attributes.get("name") == key), draft.place)
+
+
+def merge(form: Form, cib: Element, advice: Catalog | None = None) -> Merged:
+    """Return the configuration of `cib` with the sections of `form` in place of its own. Raises FormError.
+
+    Without `advice`, agents need their full names, and no operations are added.
+    """
+    return _merge(form, cib, advice, is_adding=False)
+
+
+def add(form: Form, cib: Element, advice: Catalog | None = None) -> Merged:
+    """Like `merge`, but append the form's resources, constraints, fence devices and levels, and delete nothing."""
+    assert set(form.sections) <= set(_APPENDABLE), form.sections.keys()
+    return _merge(form, cib, advice, is_adding=True)
+
+
+def _merge(form: Form, cib: Element, catalog: Catalog | None, *, is_adding: bool) -> Merged:
+    mistakes: list[Mistake] = []
+    given = Item(Node(form.sections), Place(form.source), mistakes).entries(SECTIONS)
+    drafts = _read_sections(given)
+    expectations = list(map(read_expectation, given["expect"].items())) if "expect" in given else []
+    found_secrets = list(_secrets(drafts, mistakes))
+    _raise_any(mistakes)
+
+    old = configuration_of(cib)
+    new_nodes = _complete_nodes(drafts["nodes"], cib) if "nodes" in drafts else {}
+    if "resources" in drafts:
+        _raise_any(list(_complete_resources(drafts["resources"], old, catalog, _default_timeout_ms(drafts, old))))
+    kept = {tag: _kept(tag, draft, old, given, is_adding=is_adding) for tag, draft in drafts.items()}
+    _resolve_names(drafts, old, kept.get("resources"))
+    if is_adding and "resources" in drafts:
+        for draft in drafts["resources"].children:
+            draft.is_ordered = True  # at the end, a fence device cannot shift the placement of other resources
+
+    updater = Updater(old, drafts.values())
+    built = {tag: updater.section(draft, old.find(tag), kept[tag]) for tag, draft in drafts.items()}
+    _raise_any(updater.mistakes)
+    configuration = etree.Element("configuration", attributes_of(old))
+    configuration.extend([built.pop(each.tag) if each.tag in built else copy.deepcopy(each) for each in old])
+    configuration.extend(section for section in built.values() if len(section))
+    _drop_orphaned_moves(configuration, old, updater.origins)
+    root = as_cib(configuration)
+    _raise_any(list(islice(check(root, cib, updater.origins, form.source), MAX_MISTAKES)))
+    root.remove(configuration)
+    return Merged(configuration, found_secrets, expectations, new_nodes, _by_id(drafts, updater.origins))
+
+
+def _raise_any(mistakes: list[Mistake]) -> None:
+    if mistakes:
+        raise FormError(*sorted(dict.fromkeys(mistakes), key=lambda each: each.place.line)[:MAX_MISTAKES])
+
+
+def _read_sections(given: Mapping[str, Item]) -> dict[str, Draft]:
+    """Return a draft for each section of the CIB that the file sets, by tag."""
+    nested = {section: given[section].entries(keys) for section, keys in NESTED_KEYS.items() if section in given}
+    drafts = {
+        part.kind.tag: part.kind.read_entries(nested[part.section] if part.is_nested else given, given[part.section])
+        for part in PARTS
+        if part.section in given
+    }
+    if owner := given.get("resources") or given.get("fencing"):
+        drafts["resources"] = resources = Draft("resources", owner.place)
+        if devices := nested.get("fencing", {}).get("devices"):
+            resources.children.extend(read_fence_device(*entry) for entry in devices.entries().items())
+        if "resources" in given:
+            resources.children.extend(read_resource(*entry) for entry in given["resources"].entries().items())
+    return drafts
+
+
+def _with_parents(draft: Draft, parents: tuple[Draft, ...] = ()) -> Iterator[tuple[Draft, tuple[Draft, ...]]]:
+    yield draft, parents
+    for child in draft.children:
+        yield from _with_parents(child, (*parents, draft))
+
+
+def _secrets(drafts: Mapping[str, Draft], mistakes: list[Mistake]) -> Iterator[Secret]:
+    seen: dict[tuple[str, str], Secret] = {}
+    for pair, parents in (each for section in drafts.values() for each in _with_parents(section)):
+        if pair.secret is None:
+            continue
+        resource, name = parents[-2].attributes.get("id", ""), pair.attributes.get("name", "")
+        secret = replace(pair.secret, resource=resource, parameter=name)
+        first = seen.setdefault((resource, name), secret)
+        if (parents[-2].tag, parents[-1].tag) != ("primitive", "instance_attributes"):
+            mistakes.append(
+                Mistake(pair.place, "only a parameter of a primitive resource or fence device can be a secret")
+            )
+        elif not (secrets.NAME.fullmatch(resource) and secrets.NAME.fullmatch(name)):
+            mistakes.append(Mistake(pair.place, "a secret needs resource and parameter names in ASCII, without spaces"))
+        elif not (secret.file or secret.env):
+            mistakes.append(Mistake(pair.place, "the name of the file or environment variable is empty"))
+        elif first is secret:
+            yield secret
+        elif (first.file, first.env) != (secret.file, secret.env):
+            mistakes.append(
+                Mistake(pair.place, f"the secret {quoted(name)} has another source on line {first.place.line}")
+            )
+
+
+def _complete_nodes(nodes: Draft, cib: Element) -> dict[str, Place]:
+    """Give existing nodes their ids, and add those that the file lacks. Return the cluster nodes that are new."""
+    existing: dict[str, list[Element]] = {}
+    for node in cib.iterfind("configuration/nodes/node"):
+        existing.setdefault(node_key(node.get("uname", "")), []).append(node)
+    state_ids = {node_key(state.get("uname", "")): state.get("id") for state in cib.iterfind("status/node_state")}
+    new: dict[str, Place] = {}
+    seen: set[str] = set()
+    for draft in nodes.children:
+        name = draft.attributes["uname"]
+        if others := existing.get(node_key(name)):
+            old = min(others, key=lambda each: each.get("uname") != name)
+            others.remove(old)
+            own = {key: value for key, value in attributes_of(old).items() if key in ("id", "uname", "type")}
+            draft.attributes = own | draft.attributes | {key: own[key] for key in ("id", "uname") if key in own}
+        elif node_key(name) in seen and "id" not in draft.attributes:
+            raise FormError(Mistake(draft.place, f"node {quoted(name)} is listed twice; case makes no difference"))
+        else:
+            draft.attributes.setdefault("id", state_ids.get(node_key(name)) or name)
+            if draft.attributes.get("type") != "remote":
+                new[name] = draft.place
+        seen.add(node_key(name))
+    unlisted = (node for others in existing.values() for node in others)
+    nodes.children.extend(Draft("node", nodes.place, attributes_of(node), is_ordered=False) for node in unlisted)
+    return new
+
+
+def _default_timeout_ms(drafts: Mapping[str, Draft], old: Element) -> int:
+    """Return the timeout that the new configuration gives all operations, or 0 if it sets none."""
+    if "op_defaults" not in drafts:
+        values = unconditional_values(old.find("op_defaults"), "meta_attributes", References(old).resolve)
+        return interval_ms(values.get("timeout"))
+    sets = (each for each in drafts["op_defaults"].children if all(pair.tag == "nvpair" for pair in each.children))
+    pairs = (pair.attributes for each in sets for pair in each.children)
+    return min((interval_ms(pair.get("value")) for pair in pairs if pair.get("name") == "timeout"), default=0)
+
+
+def _complete_resources(resources: Draft, old: Element, catalog: Catalog | None, timeout_ms: int) -> Iterator[Mistake]:
+    """Give clones their ids, and primitives their full agent names and their operations."""
+    existing = {each.get("id"): each for each in old.iter(*RESOURCE_TAGS)}
+    for clone in (each for each in resources.children if each.tag in _CLONES and "id" not in each.attributes):
+        content_id = clone.children[-1].attributes["id"]
+        parent = existing[content_id].getparent() if content_id in existing else None
+        known_id = parent.get("id") if parent is not None and parent.tag in _CLONES else None
+        clone.attributes["id"] = known_id or derive_id(content_id, clone.tag)
+    primitives = [each for each in _with_parents(resources) if each[0].tag in ("primitive", "template")]
+    for draft, _ in primitives:
+        yield from complete_agent(draft, existing.get(draft.attributes["id"]), catalog)
+    incomplete = [(draft, parents) for draft, parents in primitives if needs_metadata(draft)]
+    if catalog is not None:
+        catalog.load(filter(None, (agent_of(draft) for draft, _ in incomplete)))
+    for draft, parents in incomplete:
+        complete_operations(draft, parents[1:], existing.get(draft.attributes["id"]), catalog, timeout_ms)
+
+
+def _kept(tag: str, draft: Draft, old: Element, given: Collection[str], *, is_adding: bool) -> set[Element]:
+    """Return the entries of an old section that stay although the file sets the section."""
+    entries = old.findall(f"{tag}/*")
+    if is_adding:
+        return set(entries)
+    if tag == "resources" and "resources" not in given:
+        return {each for each in entries if not is_fence_device(each)}
+    if tag == "constraints" or (tag == "resources" and "fencing" not in given):
+        listed = {each.attributes.get("id") for each in draft.walk() if each.tag != "resource_ref"}
+        stays = is_temporary_constraint if tag == "constraints" else is_fence_device
+        return {each for each in entries if stays(each) and each.get("id") not in listed}
+    return set()
+
+
+def _resolve_names(drafts: Mapping[str, Draft], old: Element, kept_resources: Collection[Element] | None) -> None:
+    """Replace the names in constraints, tags and templates by ids, and name the constraints after those.
+
+    A key stands for its resource's `id`. In a constraint, a cloned resource stands for its clone.
+    """
+    kept = old.findall("resources/*") if kept_resources is None else kept_resources
+    resources = (
+        [each for each in drafts["resources"].walk() if each.tag in RESOURCE_TAGS] if "resources" in drafts else []
+    )
+    clones = {each.children[-1].attributes["id"]: each.attributes["id"] for each in resources if each.tag in _CLONES}
+    for clone in (each for each in kept if each.tag in _CLONES):
+        clones.update((each.get("id", ""), clone.get("id", "")) for each in clone.iterchildren("primitive", "group"))
+    ids = {derive_id(content, "clone"): clone for content, clone in clones.items()}
+    ids.update((each.name, each.attributes["id"]) for each in resources if each.name is not None)
+    ids.update((each.attributes["id"],) * 2 for each in resources)
+    ids.update((each.get("id", ""),) * 2 for top in kept for each in top.iter(*RESOURCE_TAGS))
+
+    def resolve(draft: Draft, attribute: str, outer: Mapping[str, str]) -> None:
+        if (name := draft.attributes.get(attribute)) is not None:
+            name = ids.get(name, name)
+            draft.attributes[attribute] = outer.get(name, name)
+
+    for resource in resources:
+        resolve(resource, "template", {})
+    for tag in drafts["tags"].children if "tags" in drafts else ():
+        for member in tag.children:
+            resolve(member, "id", {})
+    for constraint in drafts["constraints"].children if "constraints" in drafts else ():
+        members = [each for each in constraint.walk() if each.tag == "resource_ref"]
+        for draft, attribute in (
+            *((constraint, name) for name in RESOURCE_ATTRIBUTES),
+            *((each, "id") for each in members),
+        ):
+            resolve(draft, attribute, {} if constraint.is_exact else clones)
+        constraint.id_words = id_words(
+            constraint.tag, constraint.attributes, [each.attributes["id"] for each in members]
+        )
+
+
+def _drop_orphaned_moves(configuration: Element, old: Element, from_file: Collection[Element]) -> None:
+    """Remove the moves and bans of resources that the file deletes."""
+    deleted = {each.get("id") for each in old.iter(*RESOURCE_TAGS)}
+    deleted -= {each.get("id") for each in configuration.iter(*RESOURCE_TAGS)}
+    for section in configuration.iterchildren("constraints"):
+        for each in list(section):
+            if is_temporary_constraint(each) and each.get("rsc") in deleted and each not in from_file:
+                section.remove(each)
+
+
+def _by_id(sections: Mapping[str, Draft], origins: Mapping[Element, Draft]) -> dict[str, Draft]:
+    """Index the drafts by id. Sections are also found by their tag, and nodes by their name."""
+    drafts = dict(sections)
+    drafts.update((draft.attributes["uname"], draft) for draft in origins.values() if draft.tag == "node")
+    owners = ((element.get("id"), draft) for element, draft in origins.items() if draft.tag not in POINTERS)
+    drafts.update((identity, draft) for identity, draft in owners if identity is not None)
+    return drafts

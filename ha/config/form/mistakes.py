@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Mistakes in a YAML file, and where they are."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec import Struct
+
+from ha.config.spelling import nearest, with_suggestion
+from ha.escaping import printable
+from ha.saved_text import ConfigError
+
+MAX_MISTAKES = 20
+"""Reading stops after this many."""
+_SHOWN_CHARACTERS = 80
+
+
+class Place(Struct, frozen=True):
+    """A key in a file. `line` counts from 1 and is 0 if unknown; `key` is a path such as `resources.vip.params.ip`."""
+
+    source: str
+    line: int = 0
+    key: str = ""
+
+    def __str__(self) -> str:
+        position = f"{self.source}:{self.line}" if self.line else self.source
+        return ": ".join(part for part in (position, self.key) if part)
+
+
+class Mistake(Struct, frozen=True):
+    place: Place
+    text: str
+
+    def __str__(self) -> str:
+        return printable(": ".join(part for part in (str(self.place), self.text) if part))
+
+
+class FormError(ConfigError):
+    """The file cannot be used. The text has one line for each of `mistakes`."""
+
+    def __init__(self, *mistakes: Mistake) -> None:
+        super().__init__(*mistakes)
+        self.mistakes = mistakes
+
+    def __str__(self) -> str:
+        return "\n".join(map(str, self.mistakes))
+
+
+def shortened(text: str) -> str:
+    return text if len(text) <= _SHOWN_CHARACTERS else f"{text[:_SHOWN_CHARACTERS]}..."
+
+
+def quoted(text: str) -> str:
+    return f"'{shortened(text)}'"
+
+
+def suggestion(word: str, known: Iterable[str], *, or_list: bool = True) -> str:
+    """Return the end of a message about an unknown word: the nearest valid word or, if none is near, all of them."""
+    words = list(dict.fromkeys(known))
+    if like := nearest(word, words):
+        return with_suggestion("", like)
+    return f"; expected one of: {', '.join(words)}" if or_list and words else ""

@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What stays in the configuration although the file lacks it: temporary state, and what the cluster itself writes."""
+
+from __future__ import annotations
+
+from lxml import etree
+
+STAMPS = frozenset(("dc-version", "cluster-infrastructure", "last-lrm-refresh"))
+"""Cluster options that record facts and configure nothing. An export leaves them out, as they would go stale."""
+RESOURCE_TAGS = ("primitive", "template", "group", "clone", "master", "bundle")
+
+_OPTIONS = STAMPS | {"cluster-name", "have-watchdog", "maintenance-mode", "fencing-disarmed-until"}
+_NODE_ATTRIBUTES = ("standby", "maintenance")
+_META_ATTRIBUTES = ("target-role", "maintenance")
+_PROMOTION_SCORE_PREFIX = "master-"
+_CONSTRAINT_PREFIXES = ("cli-prefer-", "cli-ban-", "drbd-fence-by-")
+"""Moves, bans, and the constraints with which DRBD keeps outdated data from being promoted."""
+
+
+def is_preserved_pair(owner_tag: str, set_tag: str, name: str) -> bool:
+    if owner_tag == "crm_config":
+        return name in _OPTIONS
+    if owner_tag == "node" and set_tag == "instance_attributes":
+        return name in _NODE_ATTRIBUTES or name.startswith(_PROMOTION_SCORE_PREFIX)
+    return owner_tag in RESOURCE_TAGS and set_tag == "meta_attributes" and name in _META_ATTRIBUTES
+
+
+def is_temporary_constraint(element: etree._Element) -> bool:
+    return element.tag == "rsc_location" and element.get("id", "").startswith(_CONSTRAINT_PREFIXES)

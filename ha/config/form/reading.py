@@ -1,0 +1,208 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""From YAML text to a tree of text, lists and mappings, with line numbers.
+
+The tree is built from the parser's events, so no scalar is ever converted: `on`, `010` and `1.10` stay text. Limits
+are checked at each event, before the rest of the file is parsed.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any, NoReturn
+
+from msgspec import Struct
+from ruamel.yaml import YAML, events
+from ruamel.yaml.error import MarkedYAMLError
+from ruamel.yaml.reader import ReaderError
+
+from ha.cib.language.characters import NOT_XML, name_of
+from ha.config.form.mistakes import FormError, Mistake, Place, quoted
+from ha.saved_text import ConfigError, decoded
+
+MAX_FORM_BYTES = 4 * 1024 * 1024
+"""An export of 1,000 resources has about 0.3 MB."""
+MAX_FORM_NESTING = 150
+"""A nested rule takes two levels, so this is enough for the deepest CIB."""
+MAX_ALIASED_VALUES = 200_000
+"""Values that all aliases together may repeat."""
+MAX_ALIASED_CHARACTERS = 4 * MAX_FORM_BYTES
+
+_MERGE_KEY = "<<"
+_not_xml = re.compile(NOT_XML).search
+
+
+class Node(Struct, frozen=True):
+    """A value of the file. `value` is None if nothing was typed. In a mapping, `line` is that of the key."""
+
+    value: str | list[Node] | dict[str, Node] | None
+    line: int = 0
+
+
+class Form(Struct, frozen=True):
+    """A YAML file that is well-formed. Its keys are checked when it is merged."""
+
+    source: str
+    sections: dict[str, Node]
+
+
+def read_form(data: bytes, source: str) -> Form:
+    """Parse a YAML file. `source` names it in messages. Raises FormError."""
+    try:
+        text = decoded(data, source, MAX_FORM_BYTES)
+    except ConfigError as error:
+        raise FormError(Mistake(Place(""), str(error))) from error
+    try:
+        root = _Composer(YAML(typ="base", pure=True).parse(text), source).document()
+    except ReaderError as error:
+        place = Place(source, text.count("\n", 0, error.position) + 1)
+        raise FormError(Mistake(place, f"invalid character {name_of(text[error.position])}")) from error
+    except MarkedYAMLError as error:
+        raise FormError(_syntax_mistake(error, text, source)) from error
+    except (AssertionError, ValueError, OverflowError) as error:  # from ruamel.yaml, for "%YAML 1.9" or "\UFFFFFFFF"
+        if isinstance(error, FormError):
+            raise
+        raise FormError(Mistake(Place(source), f"invalid YAML: {error}")) from error
+    return _form(root, source)
+
+
+def form_of(data: Mapping[str, object], source: str = "") -> Form:
+    """Return the form for plain data: mappings, lists, text, integers and booleans. Raises FormError."""
+    return _form(_node_of(data, source), source)
+
+
+def _form(root: Node, source: str) -> Form:
+    if not root.value:
+        raise FormError(Mistake(Place(source, 1), "the file is empty; expected sections such as 'resources:'"))
+    if not isinstance(root.value, dict):
+        raise FormError(Mistake(Place(source, root.line), "expected sections such as 'resources:' or 'options:'"))
+    return Form(source, root.value)
+
+
+def _node_of(data: object, source: str) -> Node:
+    if isinstance(data, Mapping):
+        return Node({_checked(str(key), Place(source)): _node_of(value, source) for key, value in data.items()})
+    if isinstance(data, list | tuple):
+        return Node([_node_of(each, source) for each in data])
+    if data is None:
+        return Node(None)
+    return Node(str(data).lower() if isinstance(data, bool) else _checked(str(data), Place(source)))
+
+
+def _checked(text: str, place: Place) -> str:
+    if found := _not_xml(text):
+        raise FormError(Mistake(place, f"invalid character {name_of(found[0])}: the CIB cannot store it"))
+    return text
+
+
+def _syntax_mistake(error: MarkedYAMLError, text: str, source: str) -> Mistake:
+    mark = error.problem_mark or error.context_mark
+    lines = text.rstrip("\n").split("\n")
+    line = min(text.count("\n", 0, mark.index) + 1, len(lines))
+    if text[mark.index : mark.index + 1] == "\t" or re.match(r" *\t", lines[line - 1]):
+        return Mistake(Place(source, line), "found a tab; YAML needs spaces for indentation and between words")
+    message = f"invalid YAML: {error.problem or error.context}"
+    if error.problem and error.context and error.context_mark is not None:
+        message += f" ({error.context} that begins on line {error.context_mark.line + 1})"
+    return Mistake(Place(source, line), message)
+
+
+class _Anchored(Struct, frozen=True):
+    """The value of an anchor, and its size with all aliases in it expanded."""
+
+    node: Node
+    values: int
+    characters: int
+    height: int
+
+
+class _Composer:
+    def __init__(self, stream: Iterator[Any], source: str) -> None:
+        self._events = stream
+        self._source = source
+        self._anchors: dict[str, _Anchored] = {}
+        self._values = self._characters = self._deepest = 0
+        self._aliased_values = self._aliased_characters = 0
+
+    def document(self) -> Node:
+        root = Node(None)
+        for event in self._events:
+            if isinstance(event, events.DocumentStartEvent):
+                node = self._node(next(self._events), 0)
+                if root.value is not None and node.value is not None:
+                    self._fail(event, "found a second YAML document; the configuration must be one document")
+                root = root if node.value is None else node
+        return root
+
+    def _fail(self, event: Any, text: str) -> NoReturn:
+        raise FormError(Mistake(Place(self._source, event.start_mark.line + 1), text))
+
+    def _node(self, event: Any, depth: int) -> Node:
+        if isinstance(event, events.AliasEvent):
+            return self._alias(event, depth)
+        self._reach(event, depth)
+        if event.anchor is None:
+            return self._content(event, depth)
+        values, characters, deepest, self._deepest = self._values, self._characters, self._deepest, depth
+        node = self._content(event, depth)
+        size = self._values - values, self._characters - characters, self._deepest - depth
+        self._anchors[event.anchor] = _Anchored(node, *size)
+        self._deepest = max(self._deepest, deepest)
+        return node
+
+    def _reach(self, event: Any, depth: int) -> None:
+        if depth > MAX_FORM_NESTING:
+            self._fail(event, f"nested deeper than {MAX_FORM_NESTING} levels")
+        self._deepest = max(self._deepest, depth)
+
+    def _alias(self, event: Any, depth: int) -> Node:
+        anchored = self._anchors.get(event.anchor)
+        if anchored is None:
+            self._fail(
+                event, f"alias {quoted('*' + event.anchor)} has no complete anchor before it; quote it if it is text"
+            )
+        self._reach(event, depth + anchored.height)
+        self._values += anchored.values
+        self._characters += anchored.characters
+        self._aliased_values += anchored.values
+        self._aliased_characters += anchored.characters
+        if self._aliased_values > MAX_ALIASED_VALUES:
+            self._fail(event, f"aliases expand to more than {MAX_ALIASED_VALUES} values")
+        if self._aliased_characters > MAX_ALIASED_CHARACTERS:
+            self._fail(event, f"aliases expand to more than {MAX_ALIASED_CHARACTERS} characters")
+        return Node(anchored.node.value, event.start_mark.line + 1)
+
+    def _content(self, event: Any, depth: int) -> Node:
+        line = event.start_mark.line + 1
+        self._values += 1
+        if event.tag is not None and not str(event.tag).startswith("tag:yaml.org,2002:"):
+            self._fail(event, f"unknown YAML tag {quoted(str(event.tag))}; quote text that begins with '!'")
+        if isinstance(event, events.ScalarEvent):
+            self._characters += len(event.value)
+            is_typed = event.value or event.style
+            return Node(_checked(str(event.value), Place(self._source, line)) if is_typed else None, line)
+        if isinstance(event, events.MappingStartEvent):
+            return Node(self._mapping(depth + 1), line)
+        items = []
+        while not isinstance(event := next(self._events), events.SequenceEndEvent):
+            items.append(self._node(event, depth + 1))
+        return Node(items, line)
+
+    def _mapping(self, depth: int) -> dict[str, Node]:
+        entries: dict[str, Node] = {}
+        inherited: dict[str, Node] = {}
+        while not isinstance(event := next(self._events), events.MappingEndEvent):
+            key = self._node(event, depth)
+            if not isinstance(key.value, str):
+                self._fail(event, "a key must be text; quote a value that begins with '{' or '['")
+            if key.value in entries:
+                self._fail(event, f"duplicate key {quoted(key.value)}, first used on line {entries[key.value].line}")
+            node = self._node(next(self._events), depth)
+            if key.value == _MERGE_KEY and isinstance(event, events.ScalarEvent) and not event.style:
+                for other in node.value if isinstance(node.value, list) else [node]:
+                    if not isinstance(other.value, dict):
+                        self._fail(event, "'<<' needs a mapping or a list of mappings")
+                    inherited = other.value | inherited
+            else:
+                entries[key.value] = Node(node.value, key.line)
+        return inherited | entries
