@@ -26,11 +26,16 @@ def status_lines(status: Status, screen: Screen, *, full: bool = False) -> Itera
     yield from _resources(status, screen, full)
     yield ""
     yield from _problems(status.problems, screen, full)
-    if status.waiting:
+    yield from waiting_lines(status.waiting, screen)
+
+
+def waiting_lines(waits: Sequence[str], screen: Screen) -> Iterator[str]:
+    """Yield what the DC waits for, under a heading. An idle DC gives no lines."""
+    if waits:
         yield ""
         yield from screen.text(Styled("The DC is waiting:", "bold"))
-        for wait in status.waiting:
-            yield from screen.text("-", wait, indent=2)
+    for wait in waits:
+        yield from screen.text("-", wait, indent=2)
 
 
 def _summary(status: Status) -> Iterator[Part]:

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The engine's reasons in words: where a resource is and will be, and what speaks for and against each node."""
+"""The scheduler's reasons in words: where a resource is and will be, and the terms of each node's score."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import NamedTuple
+
+from msgspec import Struct
 
 from ha.cib.language.element import within
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY, readable
@@ -21,13 +24,13 @@ from ha.pe.view import primitives, reason_of
 
 _RULES = {
     NODE_STATE: "the node is down, leaving, or a container",
-    "masked probe failure": "whether it runs there could not be found out",
-    "fatal error": "a failure says that it is configured wrongly, for any node: mend it, then crm_resource --cleanup",
-    "hard error": "a failure says that this node cannot run it: mend it, then crm_resource --cleanup",
+    "masked probe failure": "the probe failed there: the agent or a program that it needs is missing",
+    "fatal error": "the agent reported an invalid configuration, which bans it from every node",
+    "hard error": "the agent reported that this node cannot run it",
     "resource-stickiness": "it runs there (resource-stickiness)",
     "migration-threshold": "it failed there as often as migration-threshold allows",
     "no sbd daemon": "no sbd daemon runs there, so the node could not be fenced",
-    "target-role": "it is not to run anywhere (target-role)",
+    "target-role": "it is disabled (target-role)",
     "promotion score": "the promotion score that its agent gives the node",
     "remote_connection_default": "a remote connection may run anywhere",
     GROUP_MEMBERS: "the members of its group run together",
@@ -40,15 +43,20 @@ def whereabouts(judged: Judgement, resource: Resource) -> str:
     """One sentence: where it is, and what is to become of that."""
     here = present(resource)
     there = homes(judged.cluster, resource)
+    lost = [node.name for node in judged.cluster.nodes if node.name in here and (node.unclean or node.out_of_reach)]
+    if lost and lost == here:
+        elsewhere = ", ".join(name for name in there if name not in lost)
+        outlook = f"it will start on {elsewhere} once that is safe" if elsewhere else "it cannot be recovered yet"
+        return f"{resource.id} was last seen on {', '.join(lost)}, which is lost; {outlook}"
     if not here:
         if not there:
-            return f"{resource.id} runs nowhere, and is not going to"
-        return f"{resource.id} runs nowhere; it is to start on {', '.join(there)}"
+            return f"{resource.id} is not running, and the cluster will not start it"
+        return f"{resource.id} is not running yet; it will start on {', '.join(there)}"
     if not there:
-        return f"{resource.id} runs on {', '.join(here)}, and is to stop"
+        return f"{resource.id} runs on {', '.join(here)} and will be stopped"
     if sorted(here) == sorted(there):
-        return f"{resource.id} runs on {', '.join(here)}, and is to stay there"
-    return f"{resource.id} runs on {', '.join(here)}; it is to run on {', '.join(there)}"
+        return f"{resource.id} runs on {', '.join(here)} and will stay there"
+    return f"{resource.id} runs on {', '.join(here)}; it will run on {', '.join(there)}"
 
 
 def circumstances(judged: Judgement, resource: Resource) -> Iterator[str]:
@@ -59,10 +67,10 @@ def circumstances(judged: Judgement, resource: Resource) -> Iterator[str]:
         if target_role(level) == Role.STOPPED:
             yield f"target-role of {level.id} is Stopped"
         level = level.parent
-    if not resource.managed:
+    if not resource.managed and not _lacks_fence_device(judged):
         yield "it is not managed: the cluster neither starts nor stops it"
     if resource.any_within("blocked"):
-        yield "it is blocked after a failure that the cluster may not act on: mend it, then crm_resource --cleanup"
+        yield "it is blocked after a failure: fix the cause, then run `ha resource cleanup`"
     if resource.removed:
         yield "it is not in the configuration any more"
     if cluster.in_maintenance:
@@ -71,8 +79,8 @@ def circumstances(judged: Judgement, resource: Resource) -> Iterator[str]:
         yield "stop-all-resources is set"
     if not cluster.quorate and cluster.no_quorum_policy != "ignore":
         yield f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy})"
-    if cluster.fencing_enabled and not cluster.have_fencing:
-        yield "fencing is on but there is no device for it: nothing is started or stopped"
+    if _lacks_fence_device(judged):
+        yield "fencing is enabled and there is no fence device, so nothing is started or stopped: ha fencing add"
 
 
 def planned(judged: Judgement, resource: Resource) -> Iterator[str]:
@@ -94,21 +102,48 @@ def planned(judged: Judgement, resource: Resource) -> Iterator[str]:
 # One node ----------------------------------------------------------------------------------------------------------
 
 
-def verdict(judged: Judgement, resource: Resource, node: Node) -> Iterator[str]:
-    """Why it is to run on the node, or why not: a headline, then the terms of the score, one a line."""
+class ScoreTerm(Struct, frozen=True):
+    """One contribution to a node's score."""
+
+    score: str
+    reason: str
+
+
+class NodeAccount(NamedTuple):
+    """Why a resource is going to run on a node, or why not."""
+
+    reason: str
+    terms: tuple[ScoreTerm, ...]
+    failures: tuple[str, ...]
+
+
+def node_account(judged: Judgement, resource: Resource, node: Node) -> NodeAccount:
+    """Return the reason for or against the node, the terms of its score, and the resource's failures there."""
     one = subject(judged, resource, node)
     entry = one.allowed.get(node.id)
     terms = counting(judged.reasons.terms(one, node)) if entry is not None else []
     whose = "" if one is resource else f" of {one.id}"
+    if _lacks_fence_device(judged):
+        return NodeAccount("there is no fence device, so nothing is started or moved", (), ())
     if reaches(resource, node):
-        shown = "without a score" if entry is None else f"score{whose} {readable(entry.score)}"
-        yield f"why on {node.name}: {shown}"
+        reason = "without a score" if entry is None else f"score{whose} {readable(entry.score)}"
     else:
-        against = list(_obstacles(judged, resource, one, node))
-        yield f"why not on {node.name}: {'; '.join(against)}"
-    for term in _telling(terms):
-        yield f"{readable(term.amount):>12}  {_words(judged, term.cause)}"
-    yield from _failures(resource, node)
+        reason = "; ".join(_obstacles(judged, resource, one, node))
+    scores = tuple(ScoreTerm(readable(term.amount), cause_in_words(judged, term.cause)) for term in _telling(terms))
+    return NodeAccount(reason, scores, tuple(dict.fromkeys(_failures(resource, node))))
+
+
+def verdict(judged: Judgement, resource: Resource, node: Node) -> Iterator[str]:
+    """Yield `node_account` as plain lines."""
+    found = node_account(judged, resource, node)
+    yield f"why {'on' if reaches(resource, node) else 'not on'} {node.name}: {found.reason}"
+    yield from (f"{term.score:>12}  {term.reason}" for term in found.terms)
+    yield from (f"{'':12}  {failure}" for failure in found.failures)
+
+
+def _lacks_fence_device(judged: Judgement) -> bool:
+    """The scheduler then treats every resource as unmanaged."""
+    return judged.cluster.fencing_enabled and not judged.cluster.have_fencing
 
 
 def _obstacles(judged: Judgement, resource: Resource, one: Resource, node: Node) -> Iterator[str]:
@@ -136,18 +171,18 @@ def _score_obstacles(resource: Resource, one: Resource, node: Node) -> Iterator[
     if not available(node):
         return
     if one.assigned is not None and one.assigned.node is node:
-        yield "it is meant to run there, but cannot be started"
+        yield "it is assigned to that node, but cannot be started"
         return
     home = None if one.assigned is None else one.assigned.node
     best = None if home is None else one.allowed.get(home.id)
     if home is None or best is None:
-        yield f"{whose} there is {readable(entry.score)}, but it gets no place"
+        yield f"{whose} there is {readable(entry.score)}, but it is assigned to no node"
     elif best.score > entry.score:
         yield f"{whose} there is {readable(entry.score)}, on {home.name} it is {readable(best.score)}"
     else:
         yield (
-            f"{whose} is {readable(entry.score)} there as on {home.name}: of equals the node with fewer resources "
-            "counts, then the present one, then the first by name"
+            f"{whose} is {readable(entry.score)} there as on {home.name}: a tie goes to the node with fewer "
+            "resources, then to the current one, then to the first by name"
         )
 
 
@@ -172,7 +207,8 @@ def _telling(terms: list[Term]) -> list[Term]:
     return found
 
 
-def _words(judged: Judgement, cause: str) -> str:
+def cause_in_words(judged: Judgement, cause: str) -> str:
+    """Return the cause of a term of a score for people: a rule of the scheduler, or a constraint."""
     known = _RULES.get(cause)
     if known is not None:
         return known
@@ -206,14 +242,14 @@ def _failures(resource: Resource, node: Node) -> Iterator[str]:
     ids = {instance.id for instance in primitives([resource])}
     for failure in resource.cluster.failed:
         if failure.node is node and failure.resource_id in ids:
-            yield f"{'':12}  {failure.element.get('operation')} of {failure.resource_id} failed: {reason_of(failure)}"
+            yield f"{failure.element.get('operation')} of {failure.resource_id} failed: {reason_of(failure)}"
     for instance in primitives([resource]):
         count = fail_count(node, instance)[0]
         if count:
             limit = instance.ban_after_failures
             shown = "INFINITY" if count >= INFINITY else str(count)
             outcome = f"migration-threshold {limit} reached" if count >= limit else "still allowed there"
-            yield f"{'':12}  {instance.printable_id} failed {shown} times there ({outcome})"
+            yield f"{instance.printable_id} failed {shown} times there ({outcome})"
 
 
 # Promotion ---------------------------------------------------------------------------------------------------------
@@ -229,6 +265,6 @@ def promotions(judged: Judgement, resource: Resource) -> Iterator[str]:
             terms = counting(judged.reasons.promotion_terms(instance))
             if place is None or not terms:
                 continue
-            role = "promoted" if instance.state(False) is Role.PROMOTED else "not promoted"
-            causes = ", ".join(f"{readable(term.amount)} {_words(judged, term.cause)}" for term in terms)
-            yield f"{instance.id} is to be {role} on {place.node.name}: {causes}"
+            role = "promoted" if instance.state(False) is Role.PROMOTED else "unpromoted"
+            causes = ", ".join(f"{readable(term.amount)} {cause_in_words(judged, term.cause)}" for term in terms)
+            yield f"{instance.id} will be {role} on {place.node.name}: {causes}"

@@ -170,7 +170,7 @@ class Candidates:
                 paths.append(path_of(entry))
         if paths:
             command = f"crm_resource --cleanup --resource {quote(self.definition)} --node {quote(self.node.name)}"
-            words = f"mend what failed, then clear the failures of {self.definition} on {self.node.name}"
+            words = f"fix the cause, then clear the failures of {self.definition} on {self.node.name}"
             yield Change(words, command, _remover(paths))
 
     def _node(self) -> Iterator[Change]:
@@ -189,7 +189,7 @@ class Candidates:
                 edited.set_node(name, up=True)
                 root[:] = list(edited.root)
 
-            yield Change(f"start Heartbeat on {name}", f"systemctl start heartbeat (on {name})", bring_up)
+            yield Change(f"start the cluster on {name}", f"ha cluster start  # on {name}", bring_up)
 
     def _switches(self) -> Iterator[Change]:
         for id, meta in self._meta_attributes(self.ids | self._needed()):
@@ -227,7 +227,7 @@ class Candidates:
                 edited.set_ticket(id, "standby", False)
                 root[:] = list(edited.root)
 
-            yield Change(f"grant ticket {id} to this site", "", grant)
+            yield Change(f"grant ticket {id} to this site", f"crm_ticket --ticket {quote(id)} --grant --force", grant)
 
     # Numbers ---------------------------------------------------------------------------------------------------
 
@@ -289,7 +289,7 @@ class Candidates:
                 yield Change(f"remove {kind} {id}", command, _remover([path_of(element)]))
         if not self.judged.cluster.quorate:
             yield Change(
-                "give this partition quorum: start Heartbeat on more nodes", "",
+                "give this partition quorum: start more nodes", "",
                 lambda root: root.set("have-quorum", "1"),
             )  # fmt: skip
 

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from lxml.etree import _Element as Element
 
 from ha.pe.core.engine import schedule
-from ha.pe.model.action import RUNNABLE
+from ha.pe.model.action import OPTIONAL, RUNNABLE
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import Node
 from ha.pe.model.reasons import Reasons, counting
@@ -44,9 +44,12 @@ def _primitive_reaches(resource: Resource, node: Node) -> bool:
     place = resource.assigned
     if place is None or place.node is not node or resource.next_role is Role.STOPPED:
         return False
-    if node in resource.active:
-        return True
     start = resource.first_action("start", place)
+    if node in resource.active:
+        stop = resource.first_action("stop", place)
+        is_stopping = stop is not None and stop.has(RUNNABLE) and not stop.has(OPTIONAL)
+        if not is_stopping:
+            return True
     return start is not None and start.has(RUNNABLE)
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import itertools
 import shlex
-import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -15,8 +14,10 @@ from lxml import etree
 
 from ha.cib.language import scores
 from ha.cli.compat import cibadmin, crm_attribute, crm_resource, crm_standby
-from ha.cli.ha.explain import explanation
 from ha.cli.ha.root_group import main as ha
+from ha.cli.render.explanation import explanation_lines
+from ha.cli.render.screen import Screen
+from ha.client.explanation import explain_cib
 from ha.pe.explain.changes import Change
 from ha.pe.explain.search import LIMIT_S, Found, Search
 from ha.pe.explain.trial import judge, reaches
@@ -42,12 +43,12 @@ BY_ATTRIBUTE = RULE.replace('score="20"', 'score-attribute="pref"')
 
 
 def said(text: bytes, resource: str = "a", node: str | None = "n2") -> list[str]:
-    return list(explanation(text, resource, node, NOW, time.monotonic))
+    return list(explanation_lines(explain_cib(text, resource, node, NOW), Screen()))
 
 
 def commands(lines: list[str]) -> list[str]:
     """What to type for the first suggestion."""
-    start = next(number for number, line in enumerate(lines) if "smallest change" in line or "two together" in line)
+    start = next(number for number, line in enumerate(lines) if "smallest change" in line)
     indented = itertools.takewhile(lambda line: line.startswith("      "), lines[start + 1 :])
     return [line.strip() for line in indented if not line.strip().startswith("(")]
 
@@ -162,13 +163,13 @@ def test_failures_are_named_and_cleared() -> None:
     )  # fmt: skip
     lines = said(text)
     assert any("a failed INFINITY times there" in line for line in lines)
-    assert any(line.endswith(": mend what failed, then clear the failures of a on n2") for line in lines), lines
+    assert any(line.endswith(": fix the cause, then clear the failures of a on n2") for line in lines), lines
 
 
 def test_a_node_that_is_down_is_to_be_started() -> None:
     lines = said(cib(resources=STICKY, history=ON_N1, down=["n2"], constraints=MUST_N2))
     assert "why not on n2: the node is offline" in lines
-    assert any(line.endswith(": start Heartbeat on n2") for line in lines)
+    assert any(line.endswith(": start the cluster on n2") for line in lines)
 
 
 def test_without_a_change_that_helps_it_says_so() -> None:
@@ -179,7 +180,7 @@ def test_without_a_change_that_helps_it_says_so() -> None:
         options={"stonith-enabled": "true"},
     )  # fmt: skip
     lines = said(text)
-    assert lines[-1] == "  no single change that I know would have it run on n2"
+    assert lines[-1] == "  no simple change of the configuration makes it run on n2"
 
 
 def test_what_moves_with_it_is_told() -> None:
@@ -197,8 +198,8 @@ def test_a_member_of_a_group_stays_with_the_others() -> None:
 def test_a_search_ends_in_time() -> None:
     ticks = itertools.count(0, int(LIMIT_S) + 1)
     text = cib(resources=STICKY, history=ON_N1)
-    lines = list(explanation(text, "a", "n2", NOW, lambda: float(next(ticks))))
-    assert lines[-1] == "  no change that would have it run on n2 was found within 20 s"
+    lines = list(explanation_lines(explain_cib(text, "a", "n2", NOW, lambda: float(next(ticks))), Screen()))
+    assert lines[-1] == "  no change that makes it run on n2 was found within 20 s"
 
 
 @pytest.mark.parametrize("arguments", [["a"], ["a", "--node", "n2"]])
@@ -210,17 +211,17 @@ def test_the_command_reads_the_file(
     monkeypatch.setenv("CIB_file", str(path))
     result = CliRunner().invoke(ha, ["explain", *arguments])
     assert result.exit_code == 0, result.output
-    assert result.output.startswith("a runs on n1, and is to stay there\n")
+    assert result.output.startswith("a runs on n1 and will stay there\n")
     assert crm_resource.main(["--why", "--resource", "a"]) == 0
     told = capsys.readouterr().out
-    assert "Resource a runs on n1, and is to stay there" in told
+    assert "Resource a runs on n1 and will stay there" in told
     assert "  * why not on n2: " in told
 
 
 @pytest.mark.parametrize(
     ("arguments", "code", "words"),
     [
-        (["absent"], 105, "resource 'absent' is not configured; there are: a"),
+        (["absent"], 105, "resource 'absent' is not configured"),
         (["a", "--node", "absent"], 105, "node 'absent' is not known; the nodes are: n1 n2"),
         ([], 2, "Missing argument"),
     ],

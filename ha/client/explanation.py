@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Why a resource runs where it does, or not at all, and which change would bring it to another node."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from typing import Literal
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.source.cib import read_cib
+from ha.client.source.waits import dc_waits
+from ha.config.spelling import nearest, with_suggestion
+from ha.pe.explain import account
+from ha.pe.explain.causes import Cause, root_causes, sentence
+from ha.pe.explain.search import Found, OutOfTime, Search
+from ha.pe.explain.trial import Judgement, homes, judge, present, reaches
+from ha.pe.io.collector import paused_collector
+from ha.pe.model.document import CibError, lxml_tree
+from ha.pe.model.node import Node
+from ha.pe.model.resource import Resource
+from ha.pe.view import primitives
+from ha.root import Root
+
+MAX_SEARCHED_NODES = 8
+"""In a larger cluster, changes are searched only for a node that is named."""
+
+SearchResult = Literal["skipped", "found", "nothing", "timeout"]
+
+
+class Suggestion(Struct, frozen=True):
+    """A change that brings the resource to a node. It was tried on a copy of the CIB."""
+
+    text: str
+    commands: tuple[str, ...]
+    side_effects: tuple[str, ...]
+    """Other resources that would move."""
+
+
+class NodeVerdict(Struct, frozen=True):
+    """Why the resource is going to run on one node, or why not."""
+
+    node: str
+    chosen: bool
+    reason: str
+    scores: tuple[account.ScoreTerm, ...]
+    failures: tuple[str, ...]
+    search: SearchResult = "skipped"
+    suggestions: tuple[Suggestion, ...] = ()
+    """Alternatives, the smallest first."""
+
+
+class Explanation(Struct, frozen=True):
+    """The answer of `ha explain`."""
+
+    resource: str
+    summary: str
+    runs_on: tuple[str, ...]
+    will_run_on: tuple[str, ...]
+    causes: tuple[Cause, ...]
+    """Why the resource, or a part of it, does not run. Each text is a whole sentence."""
+    notes: tuple[str, ...]
+    """Circumstances, planned actions and promotions."""
+    nodes: tuple[NodeVerdict, ...]
+    waiting: tuple[str, ...] = ()
+    """What keeps the DC from being idle."""
+
+
+def explain(root: Root, resource: str, node: str | None = None) -> Explanation:
+    """Explain a resource of the running cluster or of CIB_file, for every node or for one. Raises ClientError."""
+    cib, waiting = read_cib(root, "ha"), dc_waits(root)
+    with paused_collector():  # the search collects between its trials
+        return replace(explain_cib(cib, resource, node, int(time.time())), waiting=waiting)
+
+
+def explain_cib(
+    cib: bytes, resource_id: str, node_name: str | None, now_s: int, clock: Callable[[], float] = time.monotonic
+) -> Explanation:
+    """Explain a resource of this CIB. `clock` limits the search for changes. Raises ClientError."""
+    try:
+        judged = judge(cib, now_s)
+    except CibError as error:
+        raise ClientError(Exit.DATA_ERROR, f"the CIB cannot be used: {error}") from error
+    resource, nodes = _resource(judged, resource_id), _nodes(judged, node_name)
+    causes = [replace(cause, text=sentence(resource_id, cause)) for cause in root_causes(judged, resource)]
+    is_hopeless = judged.cluster.fencing_enabled and not judged.cluster.have_fencing
+    tree = lxml_tree(cib)
+    verdicts = []
+    for node in sorted(nodes, key=lambda node: not reaches(resource, node)):
+        found = account.node_account(judged, resource, node)
+        verdict = NodeVerdict(node.name, reaches(resource, node), found.reason, found.terms, found.failures)
+        if not verdict.chosen and len(nodes) <= MAX_SEARCHED_NODES and not is_hopeless:
+            verdict = _with_suggestions(verdict, Search(tree, judged, resource, node, now_s, clock))
+        verdicts.append(verdict)
+    circumstances = () if causes else account.circumstances(judged, resource)
+    return Explanation(
+        resource=resource.id,
+        summary=account.whereabouts(judged, resource),
+        runs_on=tuple(present(resource)),
+        will_run_on=tuple(homes(judged.cluster, resource)),
+        causes=tuple(causes),
+        notes=(*circumstances, *account.planned(judged, resource), *account.promotions(judged, resource)),
+        nodes=tuple(verdicts),
+    )
+
+
+def _resource(judged: Judgement, name: str) -> Resource:
+    """The configured name of something that is cloned stands for its clone or bundle."""
+    parts = list(primitives(judged.cluster.resources))
+    for part in parts:
+        is_named = name == part.xml_id or (part.parent is not None and name == part.parent.xml_id)
+        if is_named and part.id != part.xml_id:
+            return part.outermost
+    if (resource := judged.cluster.find(name)) is not None:
+        return resource
+    known = {part.xml_id for part in parts} | {each.id for each in judged.cluster.resources}
+    text = with_suggestion(f"resource {name!r} is not configured", nearest(name, known))
+    raise ClientError(Exit.NO_SUCH_OBJECT, text)
+
+
+def _nodes(judged: Judgement, name: str | None) -> list[Node]:
+    nodes = [node for node in judged.cluster.nodes if not node.is_bundle_node]
+    if name is None:
+        return nodes
+    if (node := judged.cluster.node(name)) is None:
+        known = " ".join(each.name for each in nodes)
+        raise ClientError(Exit.NO_SUCH_OBJECT, f"node {name!r} is not known; the nodes are: {known}")
+    return [node]
+
+
+def _with_suggestions(verdict: NodeVerdict, search: Search) -> NodeVerdict:
+    try:
+        found = search.run()
+        if not found and (pair := search.run_pairs()) is not None:
+            found = [pair]
+    except OutOfTime:
+        return replace(verdict, search="timeout")
+    return replace(verdict, search="found" if found else "nothing", suggestions=tuple(map(_suggestion, found)))
+
+
+def _suggestion(found: Found) -> Suggestion:
+    return Suggestion(found.change.words, tuple(found.change.command.strip().splitlines()), tuple(found.elsewhere))

@@ -1,0 +1,329 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The root causes that keep a resource from running, each with its remedy.
+
+A cause holds for the whole cluster, for the resource, or for one node. A stopped dependency is not a root cause: the
+search continues with that dependency.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterator, Sequence
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ha.cib.language.scores import INFINITY
+from ha.pe.core.placement.node_scores import NODE_STATE
+from ha.pe.explain.account import cause_in_words, constraint_named
+from ha.pe.explain.trial import GROUP_MEMBERS, Judgement, family, reaches
+from ha.pe.model.action import MIN_RUNNABLE, OPTIONAL, RUNNABLE, UNRUNNABLE_FIRST_BLOCKS, Action
+from ha.pe.model.node import Node, available
+from ha.pe.model.reasons import counting
+from ha.pe.model.resource import Resource
+from ha.pe.model.roles import Role
+from ha.pe.view import NOT_INSTALLED, agent_name, is_in_maintenance, is_there, primitives, reason_of
+
+MAX_NAMED_DEPENDENCIES = 5
+_FAILURE_RULES = (
+    "fatal error", "hard error", "masked probe failure", "migration-threshold", "not installed", "on-fail=migrate",
+    "stop failed",
+)  # fmt: skip
+
+
+class Cause(Struct, frozen=True):
+    """One reason why a resource does not run."""
+
+    text: str
+    remedy: str
+    nodes: tuple[str, ...] = ()
+    """The nodes for which it holds. Empty: all."""
+    through: tuple[str, ...] = ()
+    """The chain of stopped dependencies that leads to it, the nearest first."""
+
+
+def root_causes(judged: Judgement, resource: Resource) -> list[Cause]:
+    """Return why any part of the resource is not going to run, or waits for a lost node. Empty if all of it runs."""
+    queue: deque[tuple[Resource, tuple[str, ...]]] = deque((part, ()) for part in primitives([resource]))
+    seen = set(primitives([resource]))
+    found: dict[tuple[str, str], Cause] = {}
+    while queue:
+        part, through = queue.popleft()
+        for cause in _causes(judged, part):
+            if isinstance(cause, Cause):
+                known = found.setdefault((cause.text, cause.remedy), replace(cause, through=through))
+                found[cause.text, cause.remedy] = replace(known, nodes=tuple(dict.fromkeys(known.nodes + cause.nodes)))
+                continue
+            for needed in primitives([cause]):
+                if needed not in seen:
+                    seen.add(needed)
+                    queue.append((needed, (*through, needed.xml_id)))
+    return list(found.values())
+
+
+def sentence(resource_id: str, cause: Cause) -> str:
+    """Return the cause with its nodes and its chain of dependencies."""
+    text = f"on {', '.join(cause.nodes)}: {cause.text}" if cause.nodes else cause.text
+    if not cause.through:
+        return text
+    *between, last = cause.through
+    named = ", ".join(between[:MAX_NAMED_DEPENDENCIES]) + (", ..." if len(between) > MAX_NAMED_DEPENDENCIES else "")
+    return f"{resource_id} depends on {last}{f' (through {named})' if between else ''}; {text}"
+
+
+def _causes(judged: Judgement, part: Resource) -> Iterator[Cause | Resource]:
+    """Yield the direct causes of one primitive instance, and the dependencies that hold it back."""
+    if part.removed:
+        return
+    nodes = judged.cluster.nodes
+    is_placed = any(reaches(part, node) for node in nodes)
+    if is_placed and any(is_there(node) and not node.unclean for node in part.active) and not part.blocked:
+        yield from _not_promoted(judged, part)
+        return
+    yield from _lost_nodes(judged)
+    if is_placed and not part.blocked:
+        return
+    general = [*_of_cluster(judged, part), *_of_resource(judged, part)]
+    yield from general
+    if general:
+        return
+    start = part.first_action("start")
+    if part.assigned is not None and start is not None and not start.has(RUNNABLE):
+        yield from _blockers(start)
+        return
+    for node in nodes:
+        if not node.is_bundle_node or part.is_bundled:
+            yield from (
+                replace(found, nodes=(node.name,)) if isinstance(found, Cause) else found
+                for found in _on_node(judged, part, node)
+            )
+
+
+def _lost_nodes(judged: Judgement) -> Iterator[Cause]:
+    for node in judged.cluster.nodes:
+        confirm = f"make sure that it is powered off, then: ha fencing confirm {node.name}"
+        if node.unclean and not node.is_guest:
+            yield Cause(
+                f"node {node.name} is unclean: it may still run resources and has not been fenced yet",
+                f"see why with `ha fencing history`; if no device can fence it, {confirm}",
+            )
+        elif node.out_of_reach:
+            yield Cause(f"node {node.name} is unreachable and may still run resources", f"bring it back; or {confirm}")
+
+
+def _of_cluster(judged: Judgement, part: Resource) -> Iterator[Cause]:
+    cluster = judged.cluster
+    if cluster.fencing_enabled and not cluster.have_fencing:
+        yield Cause(
+            "fencing is enabled and there is no fence device, so no resource is started",
+            "choose an agent from `ha agent list`, then: ha fencing add NAME AGENT KEY=VALUE...",
+        )
+    if not cluster.quorate and cluster.no_quorum_policy != "ignore" and part.needs_quorum:
+        missing = " ".join(node.name for node in cluster.nodes if not node.is_remote_kind and not is_there(node))
+        last_resort = f"; if they are permanently off: ha membership go-on-without {missing}" if missing else ""
+        yield Cause(
+            f"this partition has no quorum (no-quorum-policy is {cluster.no_quorum_policy})",
+            f"start the missing nodes or repair the network{last_resort}",
+        )
+    if cluster.in_maintenance:
+        yield Cause("the cluster is in maintenance mode", "ha option unset maintenance-mode")
+    if cluster.stop_all:
+        yield Cause("stop-all-resources is set", "ha option unset stop-all-resources")
+
+
+def _of_resource(judged: Judgement, part: Resource) -> Iterator[Cause]:
+    cluster = judged.cluster
+    if part.meta.get("target-role", "").lower() == "stopped":
+        name = _holder(part, "target-role")
+        yield Cause(f"{name} is disabled: its target-role is Stopped", f"ha resource start {name}")
+    elif part.blocked or any(cause in ("on-fail=stop", "failure") for _, cause in judged.reasons.roles(part)):
+        if part.blocked or part.next_role is Role.STOPPED:
+            for node in cluster.nodes:
+                yield from (replace(cause, nodes=(node.name,)) for cause in _failures(part, node))
+    is_held = cluster.in_maintenance or any(node.maintenance for node in part.active)
+    if not (part.managed or part.blocked or is_held or (cluster.fencing_enabled and not cluster.have_fencing)):
+        key, value = ("maintenance", "false") if part.maintenance else ("is-managed", "true")
+        name = _holder(part, key)
+        yield Cause(f"{name} is not managed ({key})", f"ha resource set {name} --meta {key}={value}")
+
+
+def _holder(part: Resource, key: str) -> str:
+    """Return the id of the resource, `part` or a parent, that sets a meta attribute."""
+    level: Resource | None = part
+    while level is not None and level.xml.find(f"meta_attributes/nvpair[@name='{key}']") is None:
+        level = level.parent
+    return (level or part).xml_id
+
+
+def _blockers(start: Action) -> Iterator[Resource]:
+    """Yield the resources whose impossible actions are ordered before an impossible start."""
+    queue, seen = [start], {start}
+    while queue:
+        for relation in queue.pop().before:
+            action = relation.action
+            if action in seen or action.has(RUNNABLE) or not relation.flags & (UNRUNNABLE_FIRST_BLOCKS | MIN_RUNNABLE):
+                continue
+            seen.add(action)
+            owner = action.resource
+            is_outer = owner is not None and start.resource is not None and start.resource.is_within(owner)
+            if owner is None or is_outer:
+                queue.append(action)
+            elif not (action.has(OPTIONAL) and owner.is_active(True) and action.task == "start"):
+                yield owner
+
+
+def _not_promoted(judged: Judgement, part: Resource) -> Iterator[Cause]:
+    clone = part.top
+    if not clone.promotable or any(each.next_role is Role.PROMOTED for each in primitives([clone])):
+        return
+    name = clone.outermost.id
+    if part.meta.get("target-role", "").lower() in ("unpromoted", "slave"):
+        yield Cause(f"{name} is not promoted: its target-role is Unpromoted", f"ha resource start {name}")
+        return
+    yield Cause(
+        f"no instance of {name} is promoted: none has a promotion score that allows it",
+        "the agent sets these scores: see `crm_mon -1A`, and its messages in: ha log show",
+    )
+
+
+# One node ------------------------------------------------------------------------------------------------------------
+
+
+def _on_node(judged: Judgement, part: Resource, node: Node) -> Iterator[Cause | Resource]:
+    siblings = (each for each in node.running if each is not part and each.xml_id == part.xml_id)
+    if any(reaches(each, node) for each in siblings):
+        return  # another instance of the clone has this node
+    if node.remote is not None and not node.online:
+        yield node.remote.launcher or node.remote
+    elif not available(node):
+        yield from _node_state(node)
+    elif node.id not in part.allowed:
+        if not node.is_bundle_node and not part.is_bundled:
+            name = part.outermost.id
+            yield Cause(f"no location constraint lets {name} run there", f"ha constraint location {name} NODE")
+    elif part.allowed[node.id].score < 0:
+        for term in counting(judged.reasons.terms(part, node)):
+            if term.amount < 0:
+                yield from _of_term(judged, part, node, term.cause)
+
+
+def _node_state(node: Node) -> Iterator[Cause]:
+    name = node.name
+    if node.unclean or node.out_of_reach:
+        return  # `_lost_nodes` has it
+    if node.pending:
+        yield Cause("the node is still joining the cluster", "wait; if it takes long, run there: ha status")
+    elif not node.online or node.shutdown:
+        yield Cause("the node is offline or shutting down", "run there: ha cluster start")
+    elif node.fail_standby:
+        yield Cause("the node is in standby after a failure", f"fix the cause, then: ha resource cleanup --node {name}")
+    elif node.standby:
+        yield Cause("the node is in standby", f"ha node online {name}")
+    elif is_in_maintenance(node):
+        yield Cause("the node is in maintenance", f"ha node maintenance {name} --off")
+
+
+def _of_term(judged: Judgement, part: Resource, node: Node, rule: str) -> Iterator[Cause | Resource]:
+    """Interpret one negative term of the node's score."""
+    name = part.xml_id
+    if rule in _FAILURE_RULES:
+        relatives = [part] if _failures(part, node) else list(primitives([part.outermost]))
+        places = judged.cluster.nodes if rule == "fatal error" else [node]
+        failures = [cause for each in relatives for place in places for cause in _failures(each, place)]
+        yield from failures or [_unrecorded_failure(judged, part, rule)]
+    elif rule == GROUP_MEMBERS and part.parent is not None:
+        yield from _group_members(judged, part, node, part.parent.children)
+    elif rule == "no sbd daemon":
+        yield Cause("no sbd daemon runs, so the node could not be fenced", "to see how to start it: ha fencing status")
+    elif rule.startswith("utilization: "):
+        yield Cause(
+            f"not enough capacity for {name} ({rule})", "raise the node's utilization, or lower that of the resource"
+        )
+    elif tickets := [each.ticket.id for one in family(part) for each in one.tickets if rule.startswith(f"{each.id}: ")]:
+        ticket = tickets[0]
+        remedy = f"make sure that no other site has it, then: crm_ticket --ticket {ticket} --grant --force"
+        if judged.cluster.tickets[ticket].granted:
+            yield Cause(f"ticket {ticket} is in standby", f"crm_ticket --ticket {ticket} --activate")
+        else:
+            yield Cause(f"ticket {ticket} is not granted to this site", remedy)
+    elif rule != NODE_STATE:
+        yield from _of_constraint(judged, part, node, rule)
+
+
+def _group_members(
+    judged: Judgement, part: Resource, node: Node, members: Sequence[Resource]
+) -> Iterator[Cause | Resource]:
+    """A member follows the one before it. The first one is kept away by the others' own causes."""
+    position = members.index(part)
+    if position:
+        yield members[position - 1]
+        return
+    for member in members[1:]:
+        for term in counting(judged.reasons.terms(member, node)):
+            if term.amount < 0 and term.cause != GROUP_MEMBERS:
+                yield from _of_term(judged, member, node, term.cause)
+
+
+def _of_constraint(judged: Judgement, part: Resource, node: Node, rule: str) -> Iterator[Cause | Resource]:
+    levels = list(family(part))
+    name = part.xml_id
+    for colocation in (each for level in levels for each in level.this_with if each.id == rule):
+        primary = colocation.primary
+        if colocation.score >= INFINITY:
+            yield primary
+            if not any(reaches(each, other) for each in primitives([primary]) for other in judged.cluster.nodes):
+                return
+        relation = "with" if colocation.score > 0 else "apart from"
+        yield Cause(f"{name} must run {relation} {primary.id} (colocation {rule})", f"ha constraint delete {rule}")
+        return
+    for location in (each for level in levels for each in level.locations if each.id == rule):
+        constraint = _location_id(judged, rule)
+        owner = location.resource.xml_id
+        if constraint.startswith("cli-ban-"):
+            yield Cause(f"{owner} is banned by hand", f"ha resource clear {owner}")
+        else:
+            text = f"location constraint {constraint} keeps {owner} away"
+            yield Cause(text, f"change it, or remove it: ha constraint delete {constraint}")
+        return
+    if constraint_named(judged, rule) is not None:
+        yield Cause(f"{cause_in_words(judged, rule)} keeps {name} away", "see: ha constraint list")
+    elif part.outermost is part or part.outermost.is_group:  # else the clone's own rule: it has no node to give
+        yield Cause(cause_in_words(judged, rule), f"see the scores: ha explain {name} --node {node.name}")
+    else:
+        yield from (each.primary for level in levels for each in level.this_with if each.score >= INFINITY)
+
+
+def _location_id(judged: Judgement, rule: str) -> str:
+    for location in judged.cluster.document.root.iterfind("configuration/constraints/rsc_location"):
+        if any(each.get("id") == rule for each in location.iter("rule")):
+            return location.get("id", rule)
+    return rule
+
+
+def _failures(part: Resource, node: Node) -> list[Cause]:
+    cluster, name = part.cluster, part.xml_id
+    causes = []
+    for failure in cluster.failed:
+        failed = cluster.find(failure.resource_id) if failure.node is node else None
+        if failed is None or failed.xml_id != name:
+            continue
+        if failure.element.get("rc-code") == str(NOT_INSTALLED) and not failure.element.get("exit-reason"):
+            causes.append(_missing_agent(part))
+        else:
+            text = f"{failure.element.get('operation')} of {name} failed: {reason_of(failure)}"
+            causes.append(Cause(text, f"fix the cause (see `ha log show`), then: ha resource cleanup {name}"))
+    return causes
+
+
+def _missing_agent(part: Resource) -> Cause:
+    return Cause(
+        f"the agent {agent_name(part)} of {part.xml_id}, or a program that it needs, is not installed",
+        f"install it or correct its name (see `ha config check`), then: ha resource cleanup {part.xml_id}",
+    )
+
+
+def _unrecorded_failure(judged: Judgement, part: Resource, rule: str) -> Cause:
+    if rule in ("not installed", "masked probe failure"):
+        return _missing_agent(part)
+    name = part.xml_id
+    return Cause(f"{name}: {cause_in_words(judged, rule)}", f"fix the cause, then: ha resource cleanup {name}")
