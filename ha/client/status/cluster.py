@@ -11,7 +11,6 @@ from ha.config.cib_findings import fences
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import is_there
 
-NO_FENCE_DEVICE = "no fence device"
 ADD_FENCE_DEVICE = "ha fencing add NAME AGENT KEY=VALUE..."
 
 
@@ -83,7 +82,7 @@ def _fencing_problems(cluster: Cluster) -> Iterator[Problem]:
         )
     elif not fences(cluster):
         yield error(
-            f"fencing is enabled and there is {NO_FENCE_DEVICE}, so no resource is started",
+            "fencing is enabled and there is no fence device, so no resource is started",
             f"choose an agent from `ha agent list`, then: {ADD_FENCE_DEVICE}",
         )
     if left_s := disarmed_for_s(cluster.options, cluster.now):

@@ -11,6 +11,7 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from ha.apphbd.msg import Clients, GetClients
+from ha.client.check import current_findings
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import history
@@ -47,7 +48,8 @@ def read_status(root: Root) -> Status:
     """Return the cluster's status as this node sees it, or that of the file in CIB_file. Raises ClientError."""
     if chosen_file() is not None:
         cib = read_cib(root, "ha")
-        return _with_problems(status_of(_view(cib)), [], _check_problems(root, cib))
+        cluster = _view(cib)
+        return _with_problems(status_of(cluster), [], _check_problems(root, cib, cluster))
     try:
         return _pair_status(root) if haresources_mode(root) else live_status(root, read_cib(root, "ha"))
     except (SourceError, NotConnected) as failure:
@@ -79,7 +81,7 @@ def live_status(root: Root, cib: bytes) -> Status:
             last += local.restart_problems(state.restart_loops)
             status = _with_dc_state(status, state)
     status = replace(status, cluster=status.cluster or _cluster_name(root))
-    return _with_problems(status, first, (*last, *_check_problems(root, cib)))
+    return _with_problems(status, first, (*last, *_check_problems(root, cib, cluster)))
 
 
 def _pair_status(root: Root) -> Status:
@@ -88,7 +90,7 @@ def _pair_status(root: Root) -> Status:
         holding = worker.ask(GetHolding(), ANSWER_TIMEOUT_MS)
     assert isinstance(holding, Holding), holding
     down = _down_workers(root, is_dc=False)
-    last = (*(() if "heartbeat" in down else _silences(root)), *_check_problems(root, None))
+    last = (*(() if "heartbeat" in down else _silences(root)), *_check_problems(root, None, None))
     return _with_problems(status_of_pair(holding, _cluster_name(root)), local.worker_problems(root, down), last)
 
 
@@ -115,8 +117,14 @@ def _with_dc_state(status: Status, state: State) -> Status:
     return replace(status, restarting=restarting, waiting=state.waits)
 
 
-def _check_problems(root: Root, cib: bytes | None) -> Iterator[Problem]:
-    yield from ()
+def _check_problems(root: Root, cib: bytes | None, cluster: Cluster | None) -> Iterator[Problem]:
+    """Yield the errors of `ha config check`, except the missing fence device, which `status_of` reports."""
+    for finding in current_findings(root, cib, cluster):
+        if finding.code != "no-fence-device":
+            remedy = finding.remedy or "correct it, then: ha config check"
+            if finding.checked_at and finding.remedy:
+                remedy += "; then check again: ha config check"
+            yield Problem(finding.weight, finding.what, remedy, finding.checked_at or None)
 
 
 def _ask(root: Root, worker: str, question: Message, kind: type[M], timeout_ms: int = ANSWER_TIMEOUT_MS) -> M | None:

@@ -17,7 +17,7 @@ from ha.cib.language.scores import INFINITY
 from ha.pe.core.placement.node_scores import NODE_STATE
 from ha.pe.explain.account import cause_in_words, constraint_named
 from ha.pe.explain.trial import GROUP_MEMBERS, Judgement, family, reaches
-from ha.pe.model.action import MIN_RUNNABLE, OPTIONAL, RUNNABLE, UNRUNNABLE_FIRST_BLOCKS, Action
+from ha.pe.model.action import MIN_RUNNABLE, RUNNABLE, UNRUNNABLE_FIRST_BLOCKS, Action
 from ha.pe.model.node import Node, available
 from ha.pe.model.reasons import counting
 from ha.pe.model.resource import Resource
@@ -161,14 +161,15 @@ def _blockers(start: Action) -> Iterator[Resource]:
     while queue:
         for relation in queue.pop().before:
             action = relation.action
-            if action in seen or action.has(RUNNABLE) or not relation.flags & (UNRUNNABLE_FIRST_BLOCKS | MIN_RUNNABLE):
-                continue
-            seen.add(action)
             owner = action.resource
-            is_outer = owner is not None and start.resource is not None and start.resource.is_within(owner)
-            if owner is None or is_outer:
+            if action in seen or action.has(RUNNABLE):
+                continue
+            is_blocking = relation.flags & (UNRUNNABLE_FIRST_BLOCKS | MIN_RUNNABLE)
+            is_parent = owner is not None and start.resource is not None and start.resource.is_within(owner)
+            if is_parent or (owner is None and is_blocking):
+                seen.add(action)
                 queue.append(action)
-            elif not (action.has(OPTIONAL) and owner.is_active(True) and action.task == "start"):
+            elif owner is not None and is_blocking:
                 yield owner
 
 
