@@ -122,7 +122,7 @@ def _check_problems(root: Root, cib: bytes | None, cluster: Cluster | None) -> I
     for finding in current_findings(root, cib, cluster):
         if finding.code != "no-fence-device":
             remedy = finding.remedy or "correct it, then: ha config check"
-            if finding.checked_at and finding.remedy:
+            if finding.checked_at and "ha config check" not in remedy:
                 remedy += "; then check again: ha config check"
             yield Problem(finding.weight, finding.what, remedy, finding.checked_at or None)
 

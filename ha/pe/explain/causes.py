@@ -136,10 +136,11 @@ def _of_resource(judged: Judgement, part: Resource) -> Iterator[Cause]:
     if part.meta.get("target-role", "").lower() == "stopped":
         name = _holder(part, "target-role")
         yield Cause(f"{name} is disabled: its target-role is Stopped", f"ha resource start {name}")
-    elif part.blocked or any(cause in ("on-fail=stop", "failure") for _, cause in judged.reasons.roles(part)):
-        if part.blocked or part.next_role is Role.STOPPED:
-            for node in cluster.nodes:
-                yield from (replace(cause, nodes=(node.name,)) for cause in _failures(part, node))
+    elif part.blocked or any(
+        role is Role.STOPPED and rule in ("on-fail=stop", "failure") for role, rule in judged.reasons.roles(part)
+    ):
+        for node in cluster.nodes:
+            yield from (replace(cause, nodes=(node.name,)) for cause in _failures(part, node))
     is_held = cluster.in_maintenance or any(node.maintenance for node in part.active)
     if not (part.managed or part.blocked or is_held or (cluster.fencing_enabled and not cluster.have_fencing)):
         key, value = ("maintenance", "false") if part.maintenance else ("is-managed", "true")

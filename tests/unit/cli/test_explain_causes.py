@@ -92,8 +92,8 @@ CASES = [
         "no instance of bs is promoted", "crm_mon -1A",
     ),
     (
-        cib(resources=f'<clone id="as">{A}</clone>', history=[running("a", "n1"), failed("a", "start", 1)["history"][1]],
-            transient={"n2": {"fail-count-a#start_0": "INFINITY"}}),
+        cib(resources=f'<clone id="as">{A}</clone>', transient={"n2": {"fail-count-a#start_0": "INFINITY"}},
+            history=[running("a", "n1"), failed("a", "start", 1)["history"][1]]),
         "on n2: start of a failed", "cleanup a",
     ),
 ]  # fmt: skip
