@@ -16,7 +16,7 @@ EXCEPTIONS = {
     "colocation-influence.xml": "influence='invalid' is not allowed",  # tests how the scheduler takes a bad value
     "failcount-block.xml": "lacks the attribute 'id'",  # a node_state of a node without an id
     "intervals.xml": "timeout='bad' is not allowed",  # as the first
-    "resource-discovery.xml": "<lrm> has no place in <status>",  # a history outside of its node_state
+    "resource-discovery.xml": "<lrm> is not allowed in <status>",  # a history outside of its node_state
 }
 
 

@@ -63,7 +63,7 @@ def _check_times(settings: Settings) -> None:
     if 0 < timeout_ms < 2 * settings.watchdog_interval_ms:
         raise ConfigError(
             f"watchdog_timeout_ms {timeout_ms} is less than twice watchdog_interval_ms "
-            f"{settings.watchdog_interval_ms}: one late beat would reset the node"
+            f"{settings.watchdog_interval_ms}: one late keepalive would reset the node"
         )
     if 0 < timeout_ms <= settings.watchdog_pretimeout_ms:
         raise ConfigError(

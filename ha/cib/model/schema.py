@@ -162,7 +162,7 @@ def _check_name(root: etree._Element) -> Refusal | None:
     if name is None or name == "none" or _KNOWN_SCHEMAS.fullmatch(name):
         return None
     known = f"pacemaker-1.0 to pacemaker-{NEWEST_SCHEMA_MAJOR}.0, or none"
-    rule = f"validate-with={name!r} is no schema known here ({known})"
+    rule = f"invalid validate-with {name!r}: expected {known}"
     return Refusal(Rc.CONFIG, rule, describe(root), line_of(root))
 
 
@@ -172,7 +172,7 @@ def _beyond_limits(root: etree._Element) -> Refusal | None:
         return Refusal(Rc.DATA, f"is nested deeper than {MAX_NESTING} levels", describe(deep), line_of(deep))
     for part in root.iterfind("*/*"):
         if has_long_tag(etree.tostring(part, encoding="utf-8")):
-            rule = f"holds an element whose attributes have more than {MAX_TAG_BYTES} bytes"
+            rule = f"contains an element whose attributes have more than {MAX_TAG_BYTES} bytes"
             return Refusal(Rc.DATA, rule, describe(part), line_of(part))
     return None
 

@@ -99,7 +99,7 @@ class FaultFinder:
             if child.tag not in union.children:
                 yield (
                     child,
-                    f"has no place in {describe(element)}, which may hold {', '.join(union.children) or 'nothing'}",
+                    f"is not allowed in {describe(element)}, which takes {', '.join(union.children) or 'nothing'}",
                 )
         yield from _form_faults(forms, element, children)
         for child in children:
@@ -191,7 +191,7 @@ def _form_faults(forms: list[_Form], element: Element, children: list[Element]) 
     seen: dict[str, None] = {}
     for child in children:
         if child.tag in seen and not any(child.tag in form.repeatable for form in closest):
-            yield child, f"is one too many: {describe(element)} may hold only one <{child.tag}>"
+            yield child, f"is repeated: {describe(element)} may contain only one <{child.tag}>"
         for earlier in seen:
             if (child.tag, earlier) in order and (earlier, child.tag) not in order:
                 yield child, f"must come before <{earlier}> in {describe(element)}"
@@ -202,6 +202,6 @@ def _lack(alternatives: list[list[str]]) -> str:
     """Name what all alternatives need, if anything; else list the alternatives."""
     for needed in alternatives[0]:
         if all(needed in other for other in alternatives):
-            return f"holds no {needed}" if needed[0] == "<" else f"lacks the attribute {needed}"
+            return f"contains no {needed}" if needed[0] == "<" else f"lacks the attribute {needed}"
     least = [one for one in alternatives if not any(set(other) < set(one) for other in alternatives)]
     return f"lacks {', or '.join(dict.fromkeys(' and '.join(one) for one in least))}"

@@ -27,7 +27,7 @@ def request_parser(program: str, description: str) -> argparse.ArgumentParser:
     p.add_argument(
         "what", nargs="?", choices=WHAT, default="all",
         help="which groups: all (the default), those that prefer this node (local), or those that prefer the "
-            "other node (foreign, also called failback)",
+        "other node (foreign, also called failback)",
     )  # fmt: skip
     add_output_options(p, "text", "xml")
     return p

@@ -122,7 +122,7 @@ class Slots:
                 refusal = stale = IS_ENDING
         refusal = refusal or self._check_limits(order, queue)
         if refusal:
-            note = Note("warning", f"{_name(order)} refused: {refusal}")
+            note = Note("warning", f"rejecting {_name(order)}: {refusal}")
             return [*effects, note, Send(CRMD, refused_result(order, refusal, stale=bool(stale)))]
         if queue is None:
             queue = self.queues[order.resource.id] = ResourceQueue(order.resource)

@@ -55,7 +55,7 @@ def test_taken(inner: str) -> None:
     ("inner", "words"),
     [
         ("<recipient id='r'/>", "line 3, <recipient id=\"r\">: lacks the attribute 'value'"),
-        ("<select><select_everything/></select>", "line 3, <select_everything>: has no place in <select>"),
+        ("<select><select_everything/></select>", "line 3, <select_everything>: is not allowed in <select>"),
         ("<select><select_attributes><attribute id='s'/></select_attributes></select>", "lacks the attribute 'name'"),
         ("<select><select_nodes>\n<attribute id='s' name='x'/></select_nodes></select>", "line 4, <attribute"),
         ("<select/>\n<select/>", "line 4, <select>: an alert may have only one <select>"),

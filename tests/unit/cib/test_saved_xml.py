@@ -101,7 +101,7 @@ def test_metadata_keeps_its_text():
     ('"v"', '"\x1b"', 3, "U+001B is not allowed"),
     ('id="m"', 'id="m\u200b"', 6, "U+200B (ZERO WIDTH SPACE)"),
     ('id="o1"', 'id="o1" id-ref="x"', 3, "cannot have both 'id-ref' and 'id'"),
-    ("</clone>", '<primitive id="z" class="lsb" type="z"/></clone>', 8, "may hold only one <primitive>"),
+    ("</clone>", '<primitive id="z" class="lsb" type="z"/></clone>', 8, "may contain only one <primitive>"),
     ("</resources>", "\n# note\n</resources>", 10, "text '# note'"),
     ("</operations>", "", 7, "operations line 6"),
 ])  # fmt: skip

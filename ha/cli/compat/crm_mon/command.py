@@ -98,7 +98,7 @@ def parser() -> argparse.ArgumentParser:
     show.add_argument(
         "-m", "--fence-history", nargs="?", const="2", choices=fencing_history.LEVELS, metavar="LEVEL",
         help="fencing history: 0 none, 1 failed and pending actions (default without the option), 2 also "
-            "successful ones (default without LEVEL), 3 everything",
+        "successful ones (default without LEVEL), 3 everything",
     )  # fmt: skip
     show.add_argument("-V", "--verbose", action="count", default=0)
     show.add_argument("-Q", "--quiet", action="store_true", help="leave out the times in the summary")
