@@ -15,6 +15,9 @@ from typing import Any
 
 import msgspec
 
+RECOVERY_PREFIX = "recovery: "
+"""Begins the sentence of each RecoveryPhase. The time line leaves it out."""
+
 
 def _event_name(class_name: str) -> str:
     return re.sub(r"(?<!^)(?=[A-Z])", "-", class_name).lower()
@@ -72,6 +75,114 @@ class OperationFinished(LogEvent, frozen=True):
     duration_ms: int
 
 
+# ccm -----------------------------------------------------------------------------------------------------------------
+
+
+class ViewInDoubt(LogEvent, frozen=True):
+    """Not all members of the view reach each other."""
+
+    view: int
+
+
+class ViewProposed(LogEvent, frozen=True):
+    view: int
+
+
+class ViewAgreed(LogEvent, frozen=True):
+    view: int
+
+
+class Evicted(LogEvent, frozen=True):
+    """The other members have formed a view without this node."""
+
+
+# stonithd, and the crmd and ccm when they receive its results. Unfencing has no event --------------------------------
+
+
+class FencingRequested(LogEvent, frozen=True):
+    node: str
+
+
+class NodeFenced(LogEvent, frozen=True):
+    node: str
+
+
+class FencingFailed(LogEvent, frozen=True):
+    node: str
+
+
+# crmd ----------------------------------------------------------------------------------------------------------------
+
+
+class DcElected(LogEvent, frozen=True):
+    """This node has become the DC."""
+
+    view: int
+
+
+class RecoveryPhase(LogEvent, frozen=True):
+    """Base of the phases of a recovery, which one crmd measures by one clock."""
+
+    at_ms: int
+    """Unix time. A loss is logged when the new view is agreed, and dated when it was first seen."""
+
+
+class RecoveryNodesLost(RecoveryPhase, frozen=True):
+    """Nodes are missing from the new view, and did not shut down cleanly."""
+
+    nodes: tuple[str, ...]
+
+
+class RecoveryResourceFailed(RecoveryPhase, frozen=True):
+    resource: str
+    operation: str
+    node: str
+
+
+class RecoveryView(RecoveryPhase, frozen=True):
+    view: int
+
+
+class RecoveryDecided(RecoveryPhase, frozen=True):
+    """The scheduler has decided on this generation of the CIB."""
+
+    generation: int
+    has_work: bool
+
+
+class RecoveryFencing(RecoveryPhase, frozen=True):
+    node: str
+
+
+class RecoveryFenced(RecoveryPhase, frozen=True):
+    node: str
+
+
+class RecoveryStartSent(RecoveryPhase, frozen=True):
+    """The DC has requested a start or a promotion."""
+
+    resource: str
+    node: str
+
+
+class RecoveryStarted(RecoveryPhase, frozen=True):
+    """A start or a promotion has succeeded."""
+
+    resource: str
+    node: str
+
+
+class RecoveryDone(RecoveryPhase, frozen=True):
+    """The DC is idle."""
+
+    reason: str
+    quorate: bool
+    not_running: tuple[str, ...]
+    """The first of the affected resources that do not run."""
+    not_running_count: int | None
+    """0 if the recovery has succeeded. None in logs of release 0.1.0, which did not record it."""
+
+
 def fields_of(event: LogEvent) -> dict[str, Any]:
     """Return the event as it is sent to logd and stored: its `name`, then its fields."""
     fields: dict[str, Any] = msgspec.to_builtins(event)
@@ -89,4 +200,5 @@ def event_of(fields: dict[str, Any]) -> LogEvent | None:
 
 @functools.cache
 def _any_event() -> Any:
-    return functools.reduce(operator.or_, LogEvent.__subclasses__())
+    kinds = [each for each in globals().values() if isinstance(each, type) and issubclass(each, LogEvent)]
+    return functools.reduce(operator.or_, [each for each in kinds if each not in (LogEvent, RecoveryPhase)])

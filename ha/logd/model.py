@@ -97,7 +97,7 @@ def read_logd_cf(text: str, source: str, settings: Settings) -> Settings:
             case name if name in _UNUSED_OF_LOGD_CF:
                 settings = replace(settings, warnings=(*settings.warnings, f"{where}: {name} has no effect"))
             case name:
-                raise ConfigError(f"{where}: {name!r} is no directive of logd.cf")
+                raise ConfigError(f"{where}: unknown directive {name!r}")
     return settings
 
 
@@ -106,7 +106,7 @@ def _facility(value: str, where: str) -> str:
     if name == "none":
         return ""
     if name not in FACILITIES:
-        raise ConfigError(f"{where}: logfacility is none or one of {', '.join(FACILITIES)}, not {value!r}")
+        raise ConfigError(f"{where}: invalid logfacility {value!r}: expected none or one of {', '.join(FACILITIES)}")
     return name
 
 
@@ -116,12 +116,12 @@ def log_format(value: str, where: str) -> Format:
             return "text"
         case "json":
             return "json"
-    raise ConfigError(f"{where}: the log's format is text or json, not {value!r}")
+    raise ConfigError(f"{where}: invalid log format {value!r}: expected text or json")
 
 
 def _mode(value: str, where: str) -> int:
     if not value or not set(value) <= set("01234567") or int(value, 8) > 0o777:
-        raise ConfigError(f"{where}: logmode is an octal mode such as 0640, not {value!r}")
+        raise ConfigError(f"{where}: invalid logmode {value!r}: expected an octal mode such as 0640")
     return int(value, 8)
 
 

@@ -38,6 +38,7 @@ class BeatTimes(Struct, frozen=True):
 PROFILE_BEATS = {
     "default": BeatTimes(),
     "fast": BeatTimes(interval_ms=120, warntime_ms=210, deadline_ms=300),
+    "vm": BeatTimes(),  # a pause of the whole guest stalls apphbd too, which then extends the deadlines
 }
 """By ha.cf's `profile`, for workers whose hang must be found as fast as the profile promises."""
 

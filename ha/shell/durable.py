@@ -44,7 +44,7 @@ def load(folder: Path) -> dict[str, bytes]:
         is_pair = path.name.endswith(pair_file.SUFFIX)
         limit = MAX_PAIR_BYTES if is_pair else MAX_PERSISTED_BYTES
         if path.stat().st_size > limit:
-            raise DurableError(f"{path}: larger than {limit} bytes; this is not a file of ours")
+            raise DurableError(f"{path}: invalid state file: larger than {limit} bytes")
         data = path.read_bytes()
         state[path.name.removesuffix(pair_file.SUFFIX)] = pair_file.read(data)[1] if is_pair else data
     return state
@@ -102,5 +102,5 @@ class Keeper:
         self._waiting.setdefault(name, data)
         now = self._loop.now()
         if self._trouble.goes_on(now):
-            self._loop.note("error", f"cannot write {name}: {outcome.strerror}; it is tried again until it works")
+            self._loop.note("error", f"cannot write {name}: {outcome.strerror}; retrying until it succeeds")
         self._loop.call_at(now + KEEP_RETRY_MS, self._next)

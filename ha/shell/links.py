@@ -82,7 +82,7 @@ class Link(MessageStream):
                 return module
             case Client(program, serial):
                 return f"{program}#{serial}"
-        return self.dialled or "a stranger"
+        return self.dialled or "an unidentified peer"
 
     def arrived(self, message: Message) -> None:
         self.board.arrived(self, message)
@@ -132,7 +132,7 @@ class Switchboard:
 
     def _take_in(self, stream: socket.socket) -> None:
         if len(self._strangers) + len(self._dialling) + len(self.programs) + len(self.workers) >= MAX_LINKS:
-            self.complain(f"more than {MAX_LINKS} links: a new one is refused")
+            self.complain(f"refused a new link: the limit is {MAX_LINKS}")
             stream.close()
             return
         link = Link(self, stream, limit=MAX_HELLO_BYTES, max_queued=MAX_QUEUED_BYTES)
@@ -147,7 +147,7 @@ class Switchboard:
         """Show those the door who have said no Hello for too long."""
         now = self.host.now()
         for link in [link for link, until in self._strangers.items() if until <= now]:
-            link.close("it said no Hello")
+            link.close("the peer did not send Hello")
         self._sweep_is_due = bool(self._strangers)
         if self._strangers:
             self.host.call_at(next(iter(self._strangers.values())), self._sweep)
@@ -177,8 +177,10 @@ class Switchboard:
 
     def _welcomed(self, link: Link, message: Message) -> None:
         if not isinstance(message, Welcome):
-            reason = message.reason if isinstance(message, Refused) else f"said {type(message).__name__}, not Welcome"
-            self.host.note("error", f"{link.dialled} does not let {self.worker} in: {reason}")
+            reason = (
+                message.reason if isinstance(message, Refused) else f"expected Welcome, got {type(message).__name__}"
+            )
+            self.host.note("error", f"{link.dialled} refused the link from {self.worker}: {reason}")
             link.redial_ms = REDIAL_REFUSED_MS
             link.close(reason)
             return
@@ -187,7 +189,7 @@ class Switchboard:
     def _introduced(self, link: Link, message: Message) -> None:
         reason = self._refusal(link, message)
         if reason:
-            self.complain(f"a link is refused: {reason}")
+            self.complain(f"refused a link: {reason}")
             link.send(Refused(reason=reason))
             link.close()
             return
@@ -277,7 +279,9 @@ class Switchboard:
         if waiting.size + len(data) + HEADER.size > MAX_QUEUED_BYTES:
             if name not in self._dropped:
                 self._dropped.add(name)
-                self.host.note("warning", f"{name} is away and {waiting.size} bytes wait for it: messages are dropped")
+                self.host.note(
+                    "warning", f"dropping messages to {name}: it is down, and {waiting.size} bytes are queued"
+                )
             return
         waiting.frames.append(data)
         waiting.size += len(data)

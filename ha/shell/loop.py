@@ -154,7 +154,7 @@ class Loop:
         self._progress = self._beater.progress
         self._long_work = LongWork(lambda: self._beater.beat_within_step(boot_time_ms()))
         self._recorder = Recorder.if_wanted(worker, self.node, settings)
-        self._programs_lines = Moderation("what programs' requests led to", MAX_LINES_FOR_PROGRAMS)
+        self._programs_lines = Moderation("results of programs' requests", MAX_LINES_FOR_PROGRAMS)
         self._board = Switchboard(worker, self.incarnation, root, self)
         self._wake_read, self._wake_write = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
 
@@ -232,7 +232,7 @@ class Loop:
             try:
                 body = codec.decode(message.body)
             except codec.CodecError as error:
-                self.note("warning", f"a message from {message.from_module} on {message.from_node} is dropped: {error}")
+                self.note("warning", f"dropped a message from {message.from_module} on {message.from_node}: {error}")
                 return
             self.post(Received(Remote(message.from_node, message.from_module), body))
         else:
@@ -442,7 +442,7 @@ class Loop:
             self._persist_failed(outcome)
             return
         if self._persist_trouble.is_over():
-            self.note("notice", f"{self.root.state(self.worker) / self._persisting.name} is written")
+            self.note("notice", f"{self.root.state(self.worker) / self._persisting.name} is writable again")
         self._persisting = None
         self._carry_out()
 
@@ -453,7 +453,7 @@ class Loop:
             self.note(
                 "critical",
                 f"cannot write {self.root.state(self.worker) / effect.name}: {error.strerror}; "
-                f"{self.worker} says nothing more until that works (free the disk, or mount it writable)",
+                f"{self.worker} is paused until the write succeeds. Free disk space, or mount the disk writable",
             )
         self.call_at(self.now() + PERSIST_RETRY_MS, lambda: self._persist(effect))
 

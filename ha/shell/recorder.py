@@ -33,7 +33,7 @@ class Recorder:
         try:
             return cls(Path(folder), worker, node, settings) if folder else None
         except OSError as error:
-            print(f"nothing is recorded: {folder}: {error.strerror}", file=sys.stderr)
+            print(f"cannot record into {folder}: {error.strerror}", file=sys.stderr)
             return None
 
     def step(self, now: Instant, event: Event, effects: list[Effect]) -> None:
@@ -47,4 +47,4 @@ class Recorder:
             self._file.write(frame)
         except OSError as error:
             self._left = -1  # a recording that fills the disk must not end the worker, and each successor
-            print(f"the recording ends here: {error.strerror}", file=sys.stderr)
+            print(f"stopped recording: {error.strerror}", file=sys.stderr)

@@ -359,3 +359,8 @@ class FencingStatus(Message, frozen=True, kw_only=True):
     held: list[str] = []
     orders: list[tuple[str, str, str]] = []
     watchdogs: dict[str, int] = {}
+
+
+def shown_device(device: str) -> str:
+    """Return the `device` of a result as people read it. BY_HAND itself is stored and compared by other nodes."""
+    return "an operator" if device == BY_HAND else device

@@ -8,7 +8,6 @@ Pacemaker's and print what they print, so most of the lab's Pacemaker stack serv
 from __future__ import annotations
 
 import os
-import re
 import select
 import signal
 import sys
@@ -18,6 +17,8 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+from ha.client.timeline.events import recognise
+from ha.client.timeline.log_lines import lines_of
 from ha.ipc.links import WORKERS
 from ha.runner.server import SPARE_TITLE
 
@@ -163,10 +164,11 @@ class Ours:
         for host in hosts or self.lab.on():
             with host.open(self.log, "rb") as log:
                 log.seek(max(log.seek(0, os.SEEK_END) - LOG_TAIL_BYTES, 0))
-                phases = re.findall(r"timeline (\S+) (\d+): (?!power )", log.read().decode(errors="replace"))
-            for what, at_ms in phases:
-                if (at := int(at_ms) / 1000 - self.lab.wall_offset) >= since:
-                    first[what] = min(at, first.get(what, at))
+                events = recognise(lines_of(self.log, log.read()).lines)
+            for event in events:
+                at = event.at_ms / 1000 - self.lab.wall_offset
+                if event.is_phase and event.subject[0] != "power" and at >= since:
+                    first[event.kind] = min(at, first.get(event.kind, at))
         return first
 
     def fence_agent_s(self) -> float:

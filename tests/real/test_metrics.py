@@ -54,8 +54,8 @@ def test_metrics_answer_through_a_failure_a_dead_crmd_and_a_frozen_node() -> Non
         families = wait_for(lambda: recovered(c), "the recovery of the service is told")
         assert value_of(families, "ha_cluster_pacemaker_fail_count", resource=SERVICE) == 1
         told = c.run(NODE, "ha", "timeline", "--playground", c.layout.folder, "--last").stdout
-        assert f"{SERVICE} monitor on {NODE}" in told
-        assert "start ordered" in told
+        assert f"monitor of {SERVICE} failed on {NODE}; recovered " in told
+        assert "start sent" in told
 
         os.kill(c.pid_of(NODE, "crmd"), signal.SIGKILL)
         wait_for(lambda: replaced(c), "the crmd is up again, and its restart counted")

@@ -108,7 +108,7 @@ def test_the_command_line(node: StonithNode) -> None:
     assert history.endswith("1 event found\n")
     nowhere = admin(node, "-F", "n9", "-t", "5")
     assert nowhere.returncode == 105
-    assert "none of 1 fence devices reaches n9" in nowhere.stderr
+    assert "none of 1 fence devices can fence n9" in nowhere.stderr
     assert admin(node, "--confirm", "n3").returncode == 0
     assert node.crmd.receive(Fenced).target == "n2"
     assert node.crmd.receive(Fenced).target == "n3"

@@ -94,11 +94,11 @@ def test_a_sound_device_is_proved(short_path: Path) -> None:
     ("changes", "what", "remedy"),
     [
         ({"password": "wrong"}, "monitor failed: login denied (exit code 3)", "correct login and password of power"),
-        ({"pcmk_host_map": "n1:2;n2:1;n3:3"}, "n1 is mapped to outlet 2, which calls itself n2: exchanged?",
+        ({"pcmk_host_map": "n1:2;n2:1;n3:3"}, "n1 is mapped to outlet 2, which is labelled n2: are they swapped?",
          "correct pcmk_host_map"),
-        ({"pcmk_host_map": "n1:7;n2:2;n3:3"}, "n1 is mapped to outlet 7, which it does not have",
+        ({"pcmk_host_map": "n1:7;n2:2;n3:3"}, "n1 is mapped to outlet 7, which the device does not have",
          "correct pcmk_host_map"),
-        ({"pcmk_host_map": "n1:3;n2:2"}, "n1 is mapped to outlet 3, which calls itself n3: exchanged?",
+        ({"pcmk_host_map": "n1:3;n2:2"}, "n1 is mapped to outlet 3, which is labelled n3: are they swapped?",
          "correct pcmk_host_map"),
     ],
     ids=["wrong password", "exchanged outlets", "no such outlet", "another node's outlet"],
@@ -133,7 +133,7 @@ def test_debians_dummy_agent(short_path: Path) -> None:
         assert "is off, but n1 is a member" not in fencing(node.root.prefix, "status").stdout
         state.write_text("off")
         drilled = fencing(node.root.prefix, "drill")
-        assert "outlet n1 is off, but n1 is a member: it is not its outlet" in drilled.stdout
+        assert "outlet n1 is off, but n1 is running, so the mapping is wrong" in drilled.stdout
 
 
 def admin(node: StonithNode, *arguments: str) -> subprocess.CompletedProcess[str]:

@@ -89,7 +89,7 @@ def restart_ccms(nodes):
 
 
 def refusals(nodes):
-    return sum(node.heartbeat.said().count("decides against us: granted to") for node in nodes)
+    return sum(node.heartbeat.said().count("denies quorum to this partition: granted to") for node in nodes)
 
 
 @contextlib.contextmanager

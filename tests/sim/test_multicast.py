@@ -118,7 +118,7 @@ def test_a_flood_is_cut_off_and_told_of_once(monkeypatch: pytest.MonkeyPatch) ->
     group.say("n2", *words)
     group.world.run_for(2_000)
     assert group.heard["n1"] == [*words[:WINDOW], "view of 3", *words[WINDOW : WINDOW + 10]]
-    assert sum("messages of attrd are dropped" in line.text for line in group.world.trace) == 1
+    assert sum("dropping messages of attrd" in line.text for line in group.world.trace) == 1
 
 
 def test_streams_of_ccms_that_are_long_gone_are_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:

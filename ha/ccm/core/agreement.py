@@ -16,6 +16,7 @@ from ha.ccm.core.context import Context
 from ha.ccm.core.multicast import Multicaster, lacking
 from ha.ccm.core.reporter import Reporter
 from ha.ccm.msg import Accept, Delivered, EventName, Flush, Propose, View, ViewId, lives
+from ha.log_events import Evicted, ViewAgreed, ViewInDoubt, ViewProposed
 from ha.machine import Remote, Send
 
 STEPS_LIMIT = 20
@@ -87,7 +88,7 @@ class Agreement:
             if later is None or member.node == self.context.node or not self.context.links.hears(member.node):
                 continue
             if later.instance > view.id.instance and self.context.state.promised < later.instance:
-                self.become_evicted(f"{member.node} is in view {later.instance} without us")
+                self.become_evicted(f"{member.node} is in view {later.instance} without this node")
                 return True
         return False
 
@@ -99,7 +100,7 @@ class Agreement:
         if not self.context.settled_on(view):
             return False
         self.context.in_force = True
-        self.context.note("notice", f"view {view.id.instance} is held by all of {', '.join(view.names())}: resumed")
+        self.context.note("notice", f"resumed view {view.id.instance}: {', '.join(view.names())} still hold it")
         self.context.tell(_event(view), view)
         return True
 
@@ -179,7 +180,7 @@ class Agreement:
             base=base,
             node_list=self.context.node_list.version,
         )
-        self.context.note("info", f"view {instance} proposed: {', '.join(group)}")
+        self.context.note("info", f"view {instance} proposed: {', '.join(group)}", ViewProposed(instance))
         self.progress = True
         self._become_promised(proposal, own=True)
         self.reporter.refresh()
@@ -305,14 +306,14 @@ class Agreement:
             evicted=False,
             last_man=self.context.state.last_man and agreed.quorate and len(agreed.members) == 1,
         )
-        self.context.note("notice", _change(before, view))
+        self.context.note("notice", _change(before, view), ViewAgreed(view.id.instance))
         if before is not None and self.context.told is None:
             # We held it before a restart, and cannot know whether it was told then: joined and lost build on it.
             self.context.tell(_event(before), before)
         self.context.tell(_event(view), view)
 
     def become_evicted(self, reason: str) -> None:
-        self.context.note("warning", f"member => evicted: {reason}")
+        self.context.note("warning", f"member => evicted: {reason}", Evicted())
         self.forget()
         self.starting = False
         self.context.save(view=None, promise=None, evicted=True)
@@ -331,12 +332,16 @@ class Agreement:
         present = self.context.lives_of(links.group() if view.quorate else links.heard())
         missing = [member.node for member in view.members if present.get(member.node) != member.life]
         if missing and self.context.told.event != "NOT_PRIMARY":
-            self.context.note("notice", f"view {view.id.instance} is in doubt: {', '.join(missing)} lost")
+            # `missing` also has survivors whose reports still differ from ours, so it must not be logged as lost.
+            heard = self.context.lives_of(links.heard())
+            gone = [member.node for member in view.members if heard.get(member.node) != member.life]
+            cause = f"no contact with {', '.join(gone)}" if gone else "not all members reach each other"
+            self.context.note("notice", f"view {view.id.instance} is in doubt: {cause}", ViewInDoubt(view.id.instance))
             self.context.tell("NOT_PRIMARY", view)
         elif missing or self.context.told.event != "NOT_PRIMARY":
             return
         elif self.context.state.promised == view.id.instance:
-            self.context.note("notice", f"view {view.id.instance} stands after all")
+            self.context.note("notice", f"view {view.id.instance} is confirmed")
             self.context.tell("PRIMARY_RESTORED" if view.quorate else "INVALID", view)
 
     def check(self) -> None:

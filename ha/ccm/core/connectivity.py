@@ -249,14 +249,14 @@ class Connectivity:
         reports = self.reports()
         own = self._ground(node) if node in self.peers else ""
         grounds = [
-            f"{member}: {(member == self.node and own) or reports[member].missed.get(node) or 'not heard'}"
+            f"{member}: {(member == self.node and own) or reports[member].missed.get(node) or 'no contact'}"
             for member in group
             if member in reports and node not in reports[member].hears
         ]
         deaf = [member for member in group if node in reports and member not in reports[node].hears]
         if deaf:
-            grounds.append(f"it does not hear {', '.join(deaf)}")
-        return "; ".join(grounds)[:EVIDENCE_LIMIT] or "started anew"
+            grounds.append(f"it receives nothing from {', '.join(deaf)}")
+        return "; ".join(grounds)[:EVIDENCE_LIMIT] or "restarted"
 
     def expected(self) -> dict[str, Report]:
         """The reports, brought up to the view we hold."""

@@ -14,6 +14,7 @@ from ha.ccm.core.connectivity import Connectivity, is_taken_back
 from ha.ccm.core.quorum import Facts
 from ha.ccm.model import State
 from ha.ccm.msg import Change, Ended, EventName, MembershipEvent, NodeList, View, ViewId, lives
+from ha.log_events import LogEvent, NodeFenced
 from ha.machine import Arm, Disarm, Effect, Instant, Level, Local, Note, Persist, Send
 
 if TYPE_CHECKING:
@@ -62,8 +63,8 @@ class Context:
         self.links.hold(self.state.view)
         self.effects.append(Persist(model.STATE_NAME, model.encode(self.state)))
 
-    def note(self, level: Level, text: str) -> None:
-        self.effects.append(Note(level, text))
+    def note(self, level: Level, text: str, event: LogEvent | None = None) -> None:
+        self.effects.append(Note(level, text, event))
 
     def arm(self, timer: str, delay_ms: int, *, at_latest: bool = False) -> None:
         """One that is armed stays as it is, unless it has to fire `at_latest` then."""
@@ -84,7 +85,7 @@ class Context:
         if known is None or known.life != ended.life:
             self.links.end(ended)
             how = "has left" if ended.how == "left" else "is down: fencing confirmed"
-            self.note("notice", f"node {ended.node} {how}")
+            self.note("notice", f"node {ended.node} {how}", None if ended.how == "left" else NodeFenced(ended.node))
             self.save(ended=dict(self.links.ended))
 
     def tell_evicted(self) -> None:

@@ -161,7 +161,7 @@ class Enrolment:
 
     def ask(self, asker: Asker, request: ChangeNodes) -> None:
         if len(self.asked) >= ASKED_LIMIT:
-            self._answer(asker, request, "too many requests at once; try again")
+            self._answer(asker, request, "too many pending requests; try again")
         elif (asker, request) not in self.asked:
             self.asked.append((asker, request))
 
@@ -175,8 +175,10 @@ class Enrolment:
         asked, self.asked = self.asked, []
         for asker, request in asked:
             if not has_quorum:
-                refused = "there is no quorum: the nodes can be changed by a majority of them only"
-                self._answer(asker, request, f"{refused}. If that is lost for good: ha membership go-on-without")
+                refused = "cannot change the node list: there is no quorum"
+                self._answer(
+                    asker, request, f"{refused}. If the missing nodes will not return, run: ha membership go-on-without"
+                )
             elif isinstance(asker, Remote):
                 self._answer(asker, request, "the members have changed meanwhile; try again")
             else:
@@ -210,19 +212,19 @@ class Enrolment:
             request = ChangeNodes(request_id="", node=node, change="add")
             refused = self._refusal(request, group)
             if not refused:
-                self.context.note("notice", f"node {node} is heard and is none of ours yet: autojoin adds it")
+                self.context.note("notice", f"adding unknown node {node}, because autojoin is set")
                 self._put(self._changed(request), proposer=self.context.node)
                 return True
             if self._refused.get(node) != refused:
                 self._refused[node] = refused
-                self.context.note("warning", f"node {node} cannot join by itself: {refused}")
+                self.context.note("warning", f"autojoin cannot add node {node}: {refused}")
         return False
 
     def _refusal(self, request: ChangeNodes, group: tuple[str, ...]) -> str:
         """Why the nodes cannot be changed so, in one line for people; "" if they can."""
         node, links = request.node, self.context.links
         if request.change == "add" and not is_node_name(node):
-            return f"{node!r} is no name of a node"
+            return f"invalid node name {node!r}"
         if request.change == "add" and len(self.context.nodes) >= MAX_NODES:
             return f"the cluster has {MAX_NODES} nodes, which is the limit"
         if request.change == "delete" and (node in group or links.peers[node].active):
@@ -271,10 +273,10 @@ class Enrolment:
         known = self.context.node_list
         if nodes.version <= known.version:
             if nodes.version == known.version and nodes != known:
-                self._complain(sender, f"has another node list {nodes.version} than this node: are these two clusters?")
+                self._complain(sender, f"has a different node list {nodes.version}; it may be of another cluster")
         elif self.context.node not in (*nodes.votes, *nodes.deleted):
-            text = f"has node list {nodes.version} of another cluster, which it was in before"
-            remedy = "stop it there, and remove ccm/membership and heartbeat/hostcache in /var/lib/heartbeat"
+            text = f"has node list {nodes.version} of a cluster that it belonged to before"
+            remedy = "stop the cluster on it, and remove ccm/membership and heartbeat/hostcache in /var/lib/heartbeat"
             self._complain(sender, f"{text}: {remedy}")
         else:
             self._become_counting_by(nodes)
@@ -311,7 +313,7 @@ class Enrolment:
         self.strangers -= set(nodes.votes)
         self._refused.clear()
         words = [*(f"{node} is added" for node in added), *(f"{node} is deleted" for node in gone)]
-        context.note("notice", f"node list {nodes.version}: {', '.join(words)}; {', '.join(context.nodes)} count")
+        context.note("notice", f"node list {nodes.version}: {', '.join(words)}; nodes: {', '.join(context.nodes)}")
         self.tell_heartbeat()
         if held is not None and not set(held.names()).isdisjoint(gone):
             self.agreement.become_evicted(f"{', '.join(gone)} {'is' if len(gone) == 1 else 'are'} deleted")
@@ -330,7 +332,9 @@ class Enrolment:
         """Of a node that is none of ours."""
         if status.state == "active":
             if status.node not in self.strangers and not self.autojoin:
-                text = f"node {status.node} is heard and does not count: `ha node add {status.node}` lets it in"
+                text = (
+                    f"ignoring {status.node}, which is not in the node list. To add it, run: ha node add {status.node}"
+                )
                 self.context.note("warning", text)
             self.strangers.add(status.node)
         else:

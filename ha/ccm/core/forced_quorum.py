@@ -57,7 +57,7 @@ class ForcedQuorum:
             self._go_on_alone(*named)
         elif view is not None and context.synchronized == view.id:  # else a member may have what the others lack
             left = _list(view.names())
-            context.note("warning", f"by an operator's word the cluster goes on with {left}, without {_list(named)}")
+            context.note("warning", f"an operator has forced quorum: continuing with {left}, without {_list(named)}")
             self.enrolment.force(self._without(context.node_list, named, version=self._next_era()))
         return GoingOn()
 
@@ -88,17 +88,17 @@ class ForcedQuorum:
         """Why not, in one line for people; "" if they can go on."""
         context = self.context
         if context.node not in context.nodes:
-            return f"{context.node} itself is deleted: ha node add {context.node}, said on a member, takes it in"
+            return f"this node was deleted from the cluster. To add it, run on a member: ha node add {context.node}"
         strangers = named - self._others
         if strangers:
-            return f"no other node of this cluster: {_list(strangers)}"
+            return f"not among the other nodes of this cluster: {_list(strangers)}"
         there = [node for node in named if context.links.peers[node].active]
         if there:
-            return f"still there: {_list(there)}"
+            return f"still running: {_list(there)}"
         if not context.settled():
-            return "the nodes that are left still wait for others; try again in a moment"
+            return "the remaining nodes are still waiting for others; try again in a moment"
         if context.state.view is not None and context.state.view.quorate:
-            return "there is quorum, so nothing has to be forced; ha node delete takes a node out of the cluster"
+            return "the cluster has quorum, so nothing has to be forced. To remove a node, run: ha node delete NODE"
         return self._why_still_no_quorum(named, context.links.group())
 
     def _why_still_no_quorum(self, named: Set[str], group: tuple[str, ...]) -> str:
@@ -107,8 +107,8 @@ class ForcedQuorum:
             missing = set(left.votes) - set(group)
             if not self.context.quorate_by(left, group):
                 return (
-                    f"{_list(group)} would be no majority of what is left: also missing: {_list(missing) or 'votes'}. "
-                    "Start what can be started, and name all that is off for good"
+                    f"{_list(group)} would still have no majority; also missing: {_list(missing) or 'votes'}. "
+                    "Start the nodes that can be started, and name all that are permanently off"
                 )
         return ""
 
@@ -130,7 +130,7 @@ class ForcedQuorum:
 
     def _go_on_alone(self, other: str) -> None:
         context = self.context
-        context.note("warning", f"an operator says that {other} is off: this node goes on without it")
+        context.note("warning", f"an operator has confirmed that {other} is off; continuing without it")
         era = self._next_era()
         context.end_life(Ended(other, context.life(other), "fenced"))
         context.save(complete=True, promised=era, promise=None)

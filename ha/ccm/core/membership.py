@@ -190,7 +190,7 @@ class Ccm:
         try:
             self.context.state = model.load(event.persisted)
         except model.StateError as error:
-            self.context.note("error", f"durable membership record is unusable, this node starts as a new one: {error}")
+            self.context.note("error", f"cannot use the saved membership state; starting as a new node: {error}")
         if self.context.state.nodes is not None:
             self.context.count_by(self.context.state.nodes)
         self.context.links.ended = dict(self.context.state.ended)
@@ -230,10 +230,12 @@ class Ccm:
             return  # deleted since
         if kind == "silent":
             if self.context.links.hears(node) and self._hears_us(node):
-                self.context.note("warning", f"node {node}: heard, but its membership service does not answer: cut out")
-                self.context.links.silence(node, "its membership service did not answer")
+                self.context.note(
+                    "warning", f"excluding node {node}: it sends heartbeats, but its ccm does not respond"
+                )
+                self.context.links.silence(node, "its ccm did not respond")
         elif kind == "held":
-            self.context.note("notice", f"node {node} is not held out any longer")
+            self.context.note("notice", f"node {node} is no longer excluded")
             self.context.links.hold_out(node, "")
         elif event.timer in (PUBLISH, LOSSES):
             self._is_due = True
@@ -264,7 +266,7 @@ class Ccm:
     def on_received(self, event: Received) -> None:
         handler = MESSAGES.get(type(event.message))
         if handler is None:
-            self.context.note("warning", f"{event.sender} sent {type(event.message).__name__}: not for ccm, ignored")
+            self.context.note("warning", f"ignoring unexpected {type(event.message).__name__} from {event.sender}")
             return
         handler(self, event.sender, event.message)
 
@@ -282,7 +284,7 @@ class Ccm:
             self._own_status(message)
             return
         if old_boot and before.boot != old_boot:
-            self.context.note("warning", f"node {message.node} has booted anew: its former life is lost")
+            self.context.note("warning", f"node {message.node} has rebooted; its previous incarnation is lost")
         if message.state != old_state:
             grounds = f": {message.evidence}" if message.evidence else ""
             self.context.note("info", f"node {message.node}: {old_state or 'unknown'} => {message.state}{grounds}")
@@ -308,8 +310,8 @@ class Ccm:
             hold_ms = self._returns.returned(node, self.context.now)
             if hold_ms and self._may_hold_out(node):
                 self._let_in(node)
-                self.context.note("warning", f"node {node} comes and goes: held out for {hold_ms / 1000:.0f} s")
-                self.context.links.hold_out(node, f"held out for {hold_ms / 1000:.0f} s: it comes and goes")
+                self.context.note("warning", f"node {node} is flapping; excluding it for {hold_ms / 1000:.0f} s")
+                self.context.links.hold_out(node, f"excluded for {hold_ms / 1000:.0f} s: it is flapping")
                 self.context.arm(f"held/{node}", hold_ms)
 
     def _may_hold_out(self, node: str) -> bool:
@@ -332,9 +334,9 @@ class Ccm:
             if not peer.held or self._may_hold_out(node):
                 continue
             if self._has_separate_quorum(node):
-                self.context.note("warning", f"node {node} is let in to end a split brain: its partition has quorum")
+                self.context.note("warning", f"admitting node {node} to end a split brain: its partition has quorum")
             else:
-                self.context.note("notice", f"node {node} is let in: it is a member, or there is no quorum without it")
+                self.context.note("notice", f"admitting node {node}: it is a member, or is needed for quorum")
             self._let_in(node)
 
     def on_module_status(self, sender: object, message: ModuleStatus) -> None:
@@ -357,9 +359,9 @@ class Ccm:
             if node in self.context.node_list.deleted:
                 continue  # it was given up, and then confirmed
             if node not in self.context.links.peers or node == self.context.node:
-                self.context.note("warning", f"fencing of {node} confirmed, which is no other configured node: ignored")
+                self.context.note("warning", f"ignoring the confirmed fencing of {node}: not a configured peer")
             elif self.context.links.peers[node].active:
-                self.context.note("info", f"fencing of {node} confirmed, but it counts as alive yet, or again")
+                self.context.note("info", f"fencing of {node} is confirmed, but heartbeat still reports it as alive")
                 self.context.effects.append(Send(HEARTBEAT, NodeFenced(node=node)))
             else:
                 self.context.end_life(Ended(node, self.context.life(node), "fenced"))
@@ -378,7 +380,7 @@ class Ccm:
             if self.context.tie_breaker is not None and base is not None and base.id == message.view:
                 self.context.save(synchronized=message.view)
         else:
-            self.context.note("warning", f"{sender} has no CIB to speak of: ignored")
+            self.context.note("warning", f"ignoring a report on the CIB from {sender}, which is not the cib")
 
     def on_get_membership(self, sender: object, message: GetMembership) -> None:
         answer = self.context.told or MembershipEvent(event="EVICTED", view=None)
@@ -394,7 +396,7 @@ class Ccm:
         if peer is None:
             return
         if message.reports[0].node != peer:
-            self.context.note("warning", f"node {peer} reports as {message.reports[0].node}: ignored")
+            self.context.note("warning", f"ignoring a report that {peer} sent as {message.reports[0].node}")
             return
         self._alive(peer)
         if message.reports[0].node_list < self.context.node_list.version:
@@ -419,7 +421,7 @@ class Ccm:
         names = [member.node for member in message.members]
         are_nodes = message.node_list != self.context.node_list.version or set(names) <= set(self.context.links.peers)
         if peer not in names or len(set(names)) != len(names) or not are_nodes:
-            self.context.note("warning", f"node {peer} proposes {', '.join(names)}: no view of this cluster, ignored")
+            self.context.note("warning", f"ignoring an invalid view that {peer} proposes: {', '.join(names)}")
             return
         if self.agreement.is_promised(message.id) and self._taking_part():
             self.agreement.send_acceptance(peer, message.id)
@@ -443,7 +445,7 @@ class Ccm:
         if isinstance(sender, Local):
             self.multicaster.submit(sender.module, message)
         else:
-            self.context.note("warning", f"{sender} is no module of this node, and may not multicast: ignored")
+            self.context.note("warning", f"ignoring a multicast from {sender}: not a worker of this node")
 
     def on_casts(self, sender: object, message: Casts) -> None:
         if (peer := self._peer(sender)) is not None:
@@ -470,7 +472,7 @@ class Ccm:
             assert isinstance(sender, (Local, Remote))
             self.enrolment.ask(sender, message)
         else:
-            self.context.note("warning", f"{sender} may not change the nodes: ignored")
+            self.context.note("warning", f"ignoring a change of the node list from {sender}: not permitted")
 
     def on_nodes_changed(self, sender: object, message: NodesChanged) -> None:
         """The coordinator answers what we passed on."""
@@ -502,7 +504,7 @@ class Ccm:
     def _own_status(self, message: NodeStatus) -> None:
         if message.returned_in not in (0, self.context.state.returned_in):
             self.context.save(returned_in=message.returned_in, life="", view=None, evicted=False)
-            self._become_reborn(message.boot_id, "it had left")
+            self._become_reborn(message.boot_id, "it had left the cluster")
         booted = not self._lives and message.boot_id != self.context.state.boot
         if booted or not self.context.state.life:
             self._become_reborn(message.boot_id, "the node has booted" if self.context.state.life else "first start")
@@ -535,14 +537,14 @@ class Ccm:
     def _heard_of_end(self, ended: Ended) -> None:
         if ended.node == self.context.node:
             if ended.life == self.context.state.life:
-                self._become_reborn(self.context.state.boot, f"the others know that it {ended.how}")
+                self._become_reborn(self.context.state.boot, f"other nodes report it as {ended.how}")
         elif ended.node in self.context.links.peers and ended.life and ended.life == self.context.life(ended.node):
             self.context.end_life(ended)
 
     def _become_reborn(self, boot: str, reason: str) -> None:
         """A new life: nothing of the former one may be taken up, but no instance may be used again either."""
         self._lives += 1
-        self.context.note("info", f"this node begins a new life: {reason}")
+        self.context.note("info", f"this node starts a new incarnation: {reason}")
         state = self.context.state
         held = self.context.told is not None or (state.view is not None and boot == state.boot)
         self.agreement.forget()
@@ -620,7 +622,7 @@ class Ccm:
         """The node's ccm has spoken."""
         self.context.disarm(f"silent/{node}")
         if self.context.links.peers[node].silent:
-            self.context.note("notice", f"node {node}: its membership service answers again")
+            self.context.note("notice", f"node {node}: its ccm responds again")
             self.context.links.silence(node, "")
 
     # Small questions --------------------------------------------------------------------------------------------------
@@ -632,7 +634,7 @@ class Ccm:
         if isinstance(sender, Remote) and sender.node in (*self.enrolment.strangers, *self.context.node_list.deleted):
             return None  # it waits to be taken in, or does not know yet that it is deleted
         if not isinstance(sender, Remote) or sender.node != self.context.node:
-            self.context.note("warning", f"{sender} speaks as a ccm of this cluster, and is none: ignored")
+            self.context.note("warning", f"ignoring a message from {sender}: not a ccm of this cluster")
         return None
 
     def _taking_part(self) -> bool:

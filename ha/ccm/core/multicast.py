@@ -97,14 +97,14 @@ class Multicaster:
     def submit(self, from_module: str, message: Multicast) -> None:
         if len(message.body) > MAX_MULTICAST_BYTES:
             size = f"{len(message.body)} bytes, the limit is {MAX_MULTICAST_BYTES}"
-            self.context.note("error", f"a multicast of {from_module} is dropped: it has {size}")
+            self.context.note("error", f"dropped a multicast of {from_module}: it has {size}")
             return
         is_full = len(self._waiting) >= MAX_WAITING or self._waiting_bytes + len(message.body) > MAX_WAITING_BYTES
         if not is_full:
             self._waiting.append((from_module, message))
             self._waiting_bytes += len(message.body)
         elif not self._is_dropping:
-            self.context.note("error", f"too much waits to be multicast: messages of {from_module} are dropped")
+            self.context.note("error", f"the multicast queue is full; dropping messages of {from_module}")
         self._is_dropping = is_full
 
     def advance(self) -> None:

@@ -90,10 +90,10 @@ def votes_of(nodes: Collection[str], weights: Mapping[str, int]) -> dict[str, in
     when nobody has any."""
     strangers = sorted(set(weights) - set(nodes))
     if strangers:
-        raise ValueError(f"weights are given for {', '.join(strangers)}: no node of the cluster")
+        raise ValueError(f"weights are given for unknown nodes: {', '.join(strangers)}")
     votes = {node: weights.get(node, 1) for node in nodes}
     if votes and (min(votes.values()) < 0 or not any(votes.values())):
-        raise ValueError("weights are numbers from 0 up, and not all 0: nobody could ever have quorum")
+        raise ValueError("invalid weights: expected numbers from 0 up, at least one of them above 0")
     return votes
 
 

@@ -149,9 +149,9 @@ class TieBreaker:
         if self._is_unbroken(group):
             question.status, question.is_unbroken = "won", True
         elif base is None or not self._may_ask(base, group):
-            self._lose("not all of this half come out of one view with quorum")
+            self._lose("the nodes of this partition do not all come from one view with quorum")
         elif not has_cib:
-            self._lose("this half has not the CIB of the view it comes from")
+            self._lose("this partition lacks the CIB of its last view with quorum")
         else:
             self.context.arm(DEADLINE, self.timeout_ms)
             if self.kind == "register":
@@ -175,7 +175,7 @@ class TieBreaker:
             question.is_ripe = True
         elif timer == DEADLINE:
             question.status = "silent"
-            text = f"no answer of the tie-breaker in {self.timeout_ms} ms: no quorum until it comes"
+            text = f"the tie-breaker has not replied within {self.timeout_ms} ms; no quorum until it does"
             self.context.note("error", f"{text} ({question.failure})" if question.failure else text)
         else:
             self._read()
@@ -208,7 +208,7 @@ class TieBreaker:
                 self._back_off(question, "warning", reason)
             case Contents(version, _) if question.is_rejected and version == question.version:
                 question.is_rejected = False
-                self._back_off(question, "warning", "the server rejects the claim although nobody else has written")
+                self._back_off(question, "warning", "the server rejects the claim although no other node has written")
             case Contents(version, data):
                 question.is_rejected = False
                 self._claim(question, base, version, data)
@@ -232,10 +232,10 @@ class TieBreaker:
         try:
             granted = register.decode(data) if version else None
         except register.GrantError as error:
-            self._back_off(question, "error", f"its record is none of ours: {error}")
+            self._back_off(question, "error", f"invalid record: {error}")
             return
         if granted is not None and not self._is_ours(granted):
-            self._lose(f"its record is of a cluster of other nodes: {', '.join(granted.nodes)}")
+            self._lose(f"its record belongs to a cluster with other nodes: {', '.join(granted.nodes)}")
             return
         ours = granted is not None and (granted.life, granted.base) == (self.context.state.life, base.id.instance)
         if granted is not None and granted.instance > base.id.instance and not ours:
@@ -277,13 +277,13 @@ class TieBreaker:
         question.status = "won"
         self.context.disarm(DEADLINE)
         self.context.disarm(RETRY)
-        self.context.note("notice", f"the tie-breaker decides for {', '.join(sorted(question.lives))}")
+        self.context.note("notice", f"the tie-breaker grants quorum to {', '.join(sorted(question.lives))}")
 
     def _lose(self, reason: str) -> None:
         assert self.question is not None
         self.question.status = "lost"
         self.context.disarm(DEADLINE)
-        self.context.note("warning", f"the tie-breaker decides against us: {reason}")
+        self.context.note("warning", f"the tie-breaker denies quorum to this partition: {reason}")
 
     def _ask_ping(self, question: Question, group: tuple[str, ...]) -> bool:
         """At once, and again whenever the ping node's state changes."""
@@ -292,14 +292,14 @@ class TieBreaker:
             return False
         senior = base.members[0]
         if question.lives.get(senior.node) != senior.life:
-            self._lose(f"{senior.node}, the most senior, is not with us")
+            self._lose(f"{senior.node}, the oldest member, is not in this partition")
         elif not question.is_ripe:
             return False
         elif self.ping_up and self._may_ask(base, group):
             self._win(question)
         elif question.status == "asking":
             question.status = "silent"
-            self.context.note("warning", f"tie-breaker: {self.ping} does not answer")
+            self.context.note("warning", f"tie-breaker: {self.ping} does not respond")
         else:
             return False
         return True

@@ -134,4 +134,4 @@ def _decode(response: Response, reply: type[R]) -> R:
     try:
         return msgspec.json.decode(response.body, type=reply)
     except (msgspec.MsgspecError, UnicodeDecodeError):
-        raise OSError("the answer is not that of etcd's v3 API, or is too long") from None
+        raise OSError("the response is too long, or not from etcd's v3 API") from None

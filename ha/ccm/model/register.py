@@ -51,7 +51,7 @@ def decode(data: bytes) -> Grant:
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:
         raise GrantError(str(error)) from error
     if grant.format != 1:
-        raise GrantError(f"format {grant.format}, we know 1")
+        raise GrantError(f"unsupported format {grant.format}: expected 1")
     return grant
 
 

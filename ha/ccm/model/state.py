@@ -74,7 +74,7 @@ def decode(data: bytes) -> State:
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:
         raise StateError(str(error)) from error
     if state.format != 1:
-        raise StateError(f"format {state.format}, we know 1")
+        raise StateError(f"unsupported format {state.format}: expected 1")
     return state
 
 

@@ -1,78 +1,120 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha log`: what logd writes, changed while it runs."""
+"""`ha log`: show the log, and change what logd writes while it runs."""
 
 from __future__ import annotations
 
+import contextlib
+import time
+from collections.abc import Sequence
 from typing import get_args
 
 import click
+import msgspec
 
-from ha.cli.render.people import echo
-from ha.client.exit_codes import Exit
-from ha.ipc.client import Connection, NotConnected, TimedOut
+from ha.cli.ha.conventions import Duration, examples, output_option, root_option
+from ha.cli.render import terminal
+from ha.client import log as client
+from ha.client.timeline.log_lines import LogLine
 from ha.ipc.links import WORKERS
-from ha.logd.msg import GetLevels, Levels, Reopen, SetLevel
-from ha.machine import Level, Message
+from ha.log_events import fields_of
+from ha.logd.model import stamp
+from ha.logd.msg import Levels
+from ha.machine import Level
 from ha.root import Root
 
-ASK_TIMEOUT_MS = 5_000
-
-root_option = click.option(
-    "--root", "prefix", help="The node's root directory (default: HA_ROOT, else this machine's)."
-)
-
-
-def ask(prefix: str | None, request: Message) -> Levels:
-    """logd's answer; ends the command with a sentence and exit status when there is none."""
-    try:
-        with Connection.open(Root.choose(prefix), "logd", program="ha") as logd:
-            answer = logd.ask(request, ASK_TIMEOUT_MS)
-    except NotConnected as error:
-        echo(f"ha log: {error}", err=True)
-        raise SystemExit(Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED) from error
-    if not isinstance(answer, Levels):
-        echo(f"ha log: logd answered {type(answer).__name__}", err=True)
-        raise SystemExit(Exit.PROTOCOL)
-    return answer
-
-
-def show(levels: Levels) -> None:
-    for module, level in sorted(levels.levels.items()):
-        dropped = levels.dropped.get(module, 0)
-        echo(f"{module or 'all':<12} {level:<9}" + (f" {dropped} lines dropped" if dropped else ""))
-    for module, dropped in sorted(levels.dropped.items()):
-        if module not in levels.levels and dropped:
-            echo(f"{module:<12} {'':<9} {dropped} lines dropped")
+DEFAULT_LINES = 100
+_STYLES: dict[str, terminal.Style] = {"warning": "warning", "error": "bad", "critical": "bad"}
 
 
 @click.group()
 def log() -> None:
-    """What is logged on this node."""
+    """Show the log, and set how much is logged."""
 
 
-@log.command()
+@log.command(epilog=examples("ha log show", "ha log show --all-nodes --since 10min", "ha log show --follow"))
 @root_option
-def levels(prefix: str | None) -> None:
+@click.option("--follow", "-f", is_flag=True, help="Keep printing new lines until interrupted.")
+@click.option("--all-nodes", is_flag=True, help="Also fetch the other members' logs, and merge them by time.")
+@click.option("--since", type=Duration(), help="Only lines of the last DURATION, such as 10min or 2h.")
+@click.option("--lines", "-n", "count", type=click.IntRange(min=0), metavar="N",
+              help=f"Only the last N lines (default without --since: {DEFAULT_LINES}).")  # fmt: skip
+@output_option
+def show(root: Root, follow: bool, all_nodes: bool, since: float | None, count: int | None, as_json: bool) -> None:
+    """Show the end of the cluster's log.
+
+    JSON is one document with the lines and their events; with --follow it is one object per line.
+    """
+    if not follow:
+        logs = client.read_logs([root], ask_members=all_nodes, since_s=since)
+        lines = _last(logs.merged(), since, count)
+        if as_json:
+            terminal.print_json({"lines": [_as_builtins(line) for line in lines], "unasked": logs.unasked})
+        _print(() if as_json else lines, logs, as_json=False)
+        return
+    with contextlib.suppress(KeyboardInterrupt):
+        for number, logs in enumerate(client.follow(root, all_nodes=all_nodes)):
+            _print(logs.merged() if number else _last(logs.merged(), since, count), logs, as_json=as_json)
+
+
+def _last(lines: list[LogLine], since_s: float | None, count: int | None) -> list[LogLine]:
+    if since_s is not None:
+        since_ms = (time.time() - since_s) * 1000
+        lines = [line for line in lines if line.at_ms >= since_ms]
+    elif count is None:
+        count = DEFAULT_LINES
+    return lines if count is None else lines[max(0, len(lines) - count) :]
+
+
+def _print(lines: Sequence[LogLine], logs: client.Logs, *, as_json: bool) -> None:
+    for line in lines:
+        if as_json:
+            click.echo(msgspec.json.encode(_as_builtins(line)).decode())
+            continue
+        level = terminal.Styled(line.level, _STYLES.get(line.level, "plain"))
+        source = f" {line.node} {line.module}[{line.pid}]: "
+        terminal.line(terminal.Styled(stamp(line.at_ms), "dim"), source, level, f": {line.text}")
+    for problem in (*logs.unreadable, *logs.unasked):
+        terminal.warn(problem)
+
+
+def _as_builtins(line: LogLine) -> dict[str, object]:
+    return {
+        "time": stamp(line.at_ms), "node": line.node, "module": line.module, "pid": line.pid, "level": line.level,
+        "text": line.text, "event": None if line.event is None else fields_of(line.event),
+    }  # fmt: skip
+
+
+@log.command(epilog=examples("ha log levels"))
+@root_option
+@output_option
+def levels(root: Root, as_json: bool) -> None:
     """Show the level of each module, and how many lines were dropped."""
-    show(ask(prefix, GetLevels()))
+    _show_levels(client.levels(root), as_json=as_json)
 
 
-@log.command()
+@log.command(epilog=examples("ha log level debug --module crmd", "ha log level info"))
 @root_option
-@click.option("--module", default="", type=click.Choice(["", *WORKERS]), help="Only of this one.")
+@click.option("--module", default="", type=click.Choice(["", *WORKERS]), help="Set the level of this module only.")
 @click.argument("level", type=click.Choice(get_args(Level)))
-def level(prefix: str | None, module: str, level: Level) -> None:
-    """Write lines from LEVEL on, until logd restarts."""
-    show(ask(prefix, SetLevel(module=module, level=level)))
+@output_option
+def level(root: Root, module: str, level: Level, as_json: bool) -> None:
+    """Log lines of LEVEL and above on this node, until logd restarts."""
+    _show_levels(client.set_level(root, level, module), as_json=as_json)
 
 
-@log.command()
+def _show_levels(found: Levels, *, as_json: bool) -> None:
+    if as_json:
+        modules = {module: level for module, level in found.levels.items() if module}
+        terminal.print_json({"default": found.levels.get(""), "modules": modules, "dropped": found.dropped})
+        return
+    for module in sorted(found.levels.keys() | {module for module, count in found.dropped.items() if count}):
+        dropped = found.dropped.get(module, 0)
+        text = f"{module or 'all':<12} {found.levels.get(module, ''):<9}"
+        terminal.line(text + (f" {dropped} lines dropped" if dropped else ""))
+
+
+@log.command(epilog=examples("ha log reopen"))
 @root_option
-def reopen(prefix: str | None) -> None:
-    """Close the log files and open them again (after they were moved away)."""
-    try:
-        with Connection.open(Root.choose(prefix), "logd", program="ha") as logd:
-            logd.send(Reopen())
-    except NotConnected as error:
-        echo(f"ha log: {error}", err=True)
-        raise SystemExit(Exit.NOT_CONNECTED) from error
+def reopen(root: Root) -> None:
+    """Close the log files and open them again, after they were rotated."""
+    client.reopen(root)

@@ -10,6 +10,7 @@ from typing import NoReturn
 import click
 
 from ha import __version__, whole_file
+from ha.cli.ha.conventions import examples
 from ha.cli.render.metrics import cluster_families, failover_families, node_families
 from ha.cli.render.metrics.openmetrics import FORMATS, Family, render
 from ha.client.exit_codes import Exit
@@ -21,7 +22,7 @@ FILE_MODE = 0o644
 """The collector that reads the file is another user."""
 
 
-@click.command()
+@click.command(epilog=examples("ha metrics", "ha metrics --output-to /var/lib/prometheus/node-exporter/ha.prom"))
 @click.option("--root", "prefix", help="The node's root directory (default: HA_ROOT, else this machine's own).")
 @click.option("--output-to", "target", type=click.Path(path_type=Path, dir_okay=False), metavar="FILE",
               help="Replace FILE as a whole instead of writing to standard output: for node_exporter's textfile "
@@ -31,11 +32,10 @@ FILE_MODE = 0o644
 def metrics(prefix: str | None, target: Path | None, text_format: str | None) -> None:
     """Write OpenMetrics text about this node and the cluster.
 
-    It answers whatever is dead: the CIB is read from shared memory, each worker is asked on its own, and what could not
-    be had is left out and 0 in ha_up. Names of ha_cluster_exporter mean what they mean there. Be root or in group
-    haclient to have all of it.
+    It works while workers are down: a source that cannot be read is left out, and is 0 in ha_up. Metrics named as in
+    ha_cluster_exporter have the same meaning. Run it as root or as a member of group haclient.
 
-    Exit status 0 when text was written, 73 when FILE cannot be.
+    Exit status 0 when text was written, 73 when FILE cannot be written.
     """
     try:
         root = Root.choose(prefix)
@@ -50,7 +50,7 @@ def metrics(prefix: str | None, target: Path | None, text_format: str | None) ->
     try:
         whole_file.replace(target, text.encode(), mode=FILE_MODE, durable=False)
     except OSError as error:
-        _fail(f"{target}: {error.strerror}", Exit.CANNOT_CREATE)
+        _fail(f"cannot write {target}: {error.strerror}", Exit.CANNOT_CREATE)
 
 
 def collect(root: Root, now_s: int) -> list[Family]:
@@ -78,7 +78,7 @@ def _of_cib(root: Root, now_s: int) -> list[Family] | None:
         copy = reader.read()
         return list(cluster_families.families_of(view_of(copy.xml, now_s))) if isinstance(copy, CibCopy) else None
     except (SharedMemoryError, CibError) as error:
-        click.echo(f"ha metrics: the CIB is left out: {error}", err=True)
+        click.echo(f"ha metrics: skipping the metrics of the CIB: {error}", err=True)
         return None
     finally:
         reader.close()
@@ -90,13 +90,13 @@ def _of_log(root: Root) -> list[Family] | None:
 
     try:
         paths = list(own_logs(root))
-        phases = failover_families.last_recovery(paths)
+        incident = failover_families.last_recovery(paths)
     except (OSError, ConfigError) as error:
-        click.echo(f"ha metrics: the log is left out: {error}", err=True)
+        click.echo(f"ha metrics: skipping the metrics of the log: {error}", err=True)
         return None
     if not paths:
         return None
-    return [] if phases is None else list(failover_families.families_of(phases))
+    return [] if incident is None else list(failover_families.families_of(incident))
 
 
 def _fail(text: str, status: int) -> NoReturn:

@@ -1,73 +1,134 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""An incident told for people, and as JSON."""
+"""The time line as text for people, and as JSON."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections import Counter
 
+from ha import log_events as logged
+from ha.cli.render import terminal
+from ha.cli.render.terminal import Style, Styled
 from ha.client.timeline.events import Kind
-from ha.client.timeline.incidents import Incident, Phases, phases_of
+from ha.client.timeline.incidents import Incident
+from ha.client.timeline.outcome import Outcome, Phases, State
+from ha.client.timeline.reading import Timeline
 from ha.logd.model import stamp
 
 DETAIL_CHARACTERS = 160
-"""Of a longer detail people see the beginning; JSON has all of it."""
+"""A longer detail is cut in the text; JSON has all of it."""
 
 WORDS: dict[Kind, str] = {
-    "worker": "worker", "silent": "not heard", "in-doubt": "view in doubt", "loss-seen": "loss seen",
-    "proposed": "view proposed", "view-agreed": "view agreed", "dc": "leader found", "decided": "decided",
+    "worker": "worker", "silent": "node silent", "in-doubt": "view in doubt", "loss-seen": "loss seen",
+    "proposed": "view proposed", "view-agreed": "view agreed", "dc": "DC elected", "decided": "decided",
     "fencing": "fencing", "fenced": "fenced", "not-fenced": "FENCING FAILED", "stopped": "stopped",
-    "start-ordered": "start ordered", "started": "started", "failed": "FAILED", "done": "done",
+    "start-ordered": "start sent", "started": "started", "failed": "FAILED", "done": "done",
 }  # fmt: skip
+_STYLES: dict[State, Style] = {"recovered": "good", "not-recovered": "bad", "unknown": "warning"}
 
 
-def told(incident: Incident) -> Iterator[str]:
-    """Lines: a headline, the entries in the order of causes, the phases, and what makes them doubtful."""
-    yield headline(incident)
-    begins_ms = incident.begins_ms
-    width = max(len(", ".join(entry.nodes)) for entry in incident.entries)
-    for entry in incident.entries:
-        nodes = ", ".join(entry.nodes)
-        yield f"{entry.at_ms - begins_ms:>9} ms  {nodes:<{width}}  {WORDS[entry.kind]:<14}  {shortened(entry.detail)}"
-    phases = phases_of(incident.events())
-    if phases is not None:
-        yield f"  Phases of the recovery, by the clock of {phases.node}:"
-        yield from _phase_lines(phases)
+def print_timeline(timeline: Timeline, total: int) -> None:
+    """Print each incident, then which logs were read. `total` counts the incidents that are not shown, too."""
+    for incident in timeline.incidents:
+        _print_incident(incident)
+        terminal.line()
+    logs = timeline.logs.files
+    begins = [log.begins_ms for log in logs if log.begins_ms is not None]
+    nodes = sorted({line.node for log in logs for line in log.lines})
+    what = "No incident" if not total else "1 incident" if total == 1 else f"{total} incidents"
+    whence = f"in the logs of {', '.join(nodes)}, which begin at {stamp(min(begins))}" if begins else "in empty logs"
+    terminal.line(f"{what} {whence}" + ("; the last one is shown" if total > len(timeline.incidents) else ""))
+    for log in logs:
+        if log.unreadable:
+            terminal.line(f"{log.name}: skipped lines that are not in logd's format: {log.unreadable}", indent=2)
+        if log.is_cut:
+            terminal.line(f"{log.name}: only the end of this large file was read", indent=2)
+    for each in timeline.logs.unasked:
+        terminal.line(each, indent=2)
+
+
+def _print_incident(incident: Incident) -> None:
+    begins_ms, outcome = incident.begins_ms, incident.outcome
+    headline = Styled(f"{stamp(begins_ms)}  {_shortened(_cause(incident))}", "bold")
+    ending = _ending(outcome, has_recovery=incident.phases is not None)
+    terminal.line(headline, *(("; ", Styled(ending, _STYLES[outcome.state])) if ending else ()))
+    rows = [
+        (f"{entry.at_ms - begins_ms:>9} ms", ", ".join(entry.nodes), WORDS[entry.kind], _shortened(entry.detail))
+        for entry in incident.entries
+    ]
+    terminal.table((), rows)
+    if (phases := incident.phases) is not None:
+        _print_phases(phases)
     for skew in incident.skews:
-        yield (
-            f"  The clock of {skew.slow} is at least {skew.ms} ms behind that of {skew.fast}: what caused what is in "
-            "order, times of different nodes do not compare (mend NTP)"
+        terminal.line(
+            f"The clock of {skew.slow} is at least {skew.ms} ms behind that of {skew.fast}: the order above is right, "
+            "but times of different nodes cannot be compared. Check NTP.",
+            indent=2,
         )
 
 
-def headline(incident: Incident) -> str:
-    what = "; ".join(dict.fromkeys(incident.lost)) or incident.entries[0].detail
-    phases = phases_of(incident.events())
-    outcome = ""
-    if phases is not None:
-        since_ms = phases.since_loss_ms()
-        outcome = f"; recovered {since_ms['done']} ms after it was seen" if "done" in since_ms else (
-            "; these logs do not tell the end of the recovery")  # fmt: skip
-    return f"{stamp(incident.begins_ms)}  {shortened(what)}{outcome}"
+def _cause(incident: Incident) -> str:
+    causes = [f"{', '.join(lost)} lost"] if (lost := incident.lost) else []
+    causes += [f"{each.operation} of {each.resource} failed on {each.node}" for each in incident.failures]
+    if not causes:
+        workers = {(event.node, event.logged) for event in incident.events()}
+        failed = [(node, each) for node, each in workers if isinstance(each, logged.WorkerFailed)]
+        causes = sorted(f"{each.worker} failed on {node}" for node, each in failed if each.pid)
+    counted = (cause if count == 1 else f"{cause} {count} times" for cause, count in Counter(causes).items())
+    return "; ".join(counted) or next(entry.detail for entry in incident.entries if entry.is_trouble)
 
 
-def _phase_lines(phases: Phases) -> Iterator[str]:
+def _ending(outcome: Outcome, *, has_recovery: bool) -> str:
+    if outcome.state == "recovered":
+        return "recovered" + ("" if outcome.after_ms is None else f" {outcome.after_ms} ms after it was seen")
+    if outcome.state == "unknown":
+        if outcome.after_ms is not None:
+            return f"idle after {outcome.after_ms} ms; logs of release 0.1.0 do not show whether the resources run"
+        return "these logs do not show the end of the recovery" if has_recovery else ""
+    reasons = [f"fencing of {', '.join(outcome.not_fenced)} failed"] if outcome.not_fenced else []
+    if count := outcome.not_running_count:
+        more = f" and {count - len(outcome.not_running)} more" if count > len(outcome.not_running) else ""
+        reasons.append(f"{', '.join(outcome.not_running)}{more} {'is' if count == 1 else 'are'} down")
+    return f"NOT RECOVERED: {'; '.join(reasons)}"
+
+
+def _print_phases(phases: Phases) -> None:
+    terminal.line(f"Phases of the recovery, by the clock of {phases.node}:", indent=2)
     before = 0
     for kind, since_ms in sorted(phases.since_loss_ms().items(), key=lambda item: item[1]):
-        yield f"{since_ms:>9} ms  {WORDS[kind]:<14}  {f'+{since_ms - before} ms':>10}"
+        terminal.line(f"{since_ms:>9} ms  {WORDS[kind]:<14}  {f'+{since_ms - before} ms':>10}")
         before = since_ms
 
 
-def shortened(text: str) -> str:
+def _shortened(text: str) -> str:
     return text if len(text) <= DETAIL_CHARACTERS else f"{text[:DETAIL_CHARACTERS]} ..."
 
 
-def as_builtins(incident: Incident) -> dict[str, object]:
-    """Times are Unix milliseconds, each by its node's clock; `phases` milliseconds since the loss was seen."""
-    phases = phases_of(incident.events())
+def as_document(timeline: Timeline) -> dict[str, object]:
+    """Return the JSON form. Times are Unix milliseconds by each node's clock; phases count from the loss."""
+    return {
+        "incidents": [_incident_fields(incident) for incident in timeline.incidents],
+        "logs": [
+            {
+                "path": log.name,
+                "nodes": sorted({line.node for line in log.lines}),
+                "begins_ms": log.begins_ms,
+                "unreadable_lines": log.unreadable,
+                "is_cut": log.is_cut,
+            }
+            for log in timeline.logs.files
+        ],
+        "unasked": timeline.logs.unasked,
+    }
+
+
+def _incident_fields(incident: Incident) -> dict[str, object]:
+    phases = incident.phases
     return {
         "begins_ms": incident.begins_ms,
         "ends_ms": incident.ends_ms,
         "lost": incident.lost,
+        "failures": [{"resource": f.resource, "operation": f.operation, "node": f.node} for f in incident.failures],
+        "outcome": incident.outcome,
         "phases": {} if phases is None else dict(phases.since_loss_ms()),
         "phases_by": None if phases is None else phases.node,
         "clock_skews": [{"slow": skew.slow, "fast": skew.fast, "at_least_ms": skew.ms} for skew in incident.skews],

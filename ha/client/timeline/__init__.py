@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha timeline`: one account of an incident from the logs of all nodes.
+"""`ha timeline`: one account of each incident, from the logs of all nodes. The entry point is `reading.read_timeline`.
 
-`log_lines` reads logs, `events` recognises what matters in them, `causality` puts the events of several nodes in order,
-`incidents` merges what several processes said of one event and finds the incidents, `report` tells them.
+`log_lines` reads logs, `events` picks the events that matter (`release_0_1` supplies them for logs of that release),
+`causality` orders the events of several nodes, `incidents` groups them, and `outcome` judges each incident.
 """

@@ -109,7 +109,7 @@ def _orders(events: list[Event]) -> Iterator[tuple[int, int]]:
     for number, event in enumerate(events):
         if event.kind == "start-ordered":
             ordered[event.subject].append(number)
-        elif event.kind == "started" and event.form == "timeline":
+        elif event.kind == "started" and event.is_phase:
             told[event.subject, event.process].append(number)
         elif event.kind == "started":
             results[event.subject].append(number)
@@ -144,12 +144,12 @@ def _result(events: list[Event], order: int, word: int, results: list[int], take
 def _fencings(events: list[Event]) -> Iterator[tuple[int, int]]:
     """The DC's order to fence comes before each word that it is done."""
     orders: dict[tuple[str, ...], list[int]] = defaultdict(list)
-    words: dict[tuple[tuple[str, ...], tuple[str, str, int], str], list[int]] = defaultdict(list)
+    words: dict[tuple[tuple[str, ...], tuple[str, str, int], bool], list[int]] = defaultdict(list)
     for number, event in enumerate(events):
-        if event.kind == "fencing" and event.form == "timeline":
+        if event.kind == "fencing" and event.is_phase:
             orders[event.subject].append(number)
         elif event.kind == "fenced":
-            words[event.subject, event.process, event.form].append(number)
+            words[event.subject, event.process, event.is_phase].append(number)
     for (subject, _, _), numbers in words.items():
         if len(orders[subject]) == len(numbers):
             yield from zip(_by_serial(events, orders[subject]), _by_serial(events, numbers), strict=True)

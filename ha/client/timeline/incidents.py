@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Incidents: what several processes said of one event is one Entry, and entries that belong together one Incident."""
+"""Incidents: the reports of one occurrence are one Entry, and entries that belong together are one Incident.
+
+An incident begins with trouble: a silent node, a failed resource or worker, or a fencing. A clean shutdown, a node
+that joins and a planned move are not incidents.
+"""
 
 from __future__ import annotations
 
@@ -7,30 +11,28 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
-from ha.client.timeline.causality import CLOCKS_APART_MS, Skew, in_order
+from ha import log_events as logged
+from ha.client.timeline.causality import CALM_MARGIN_MS, CLOCKS_APART_MS, Skew, in_order
 from ha.client.timeline.events import Event, Kind, recognise
 from ha.client.timeline.log_lines import LogLine
+from ha.client.timeline.outcome import Outcome, Phases, lost_nodes, outcome_of, phases_of
 
 MAX_EVENTS = 50_000
-"""Of more the newest are told."""
+"""Of more events, the newest are read."""
 QUIET_MS = 10_000
-"""After so long without an event an incident that is not being recovered is over."""
+"""After so long without an event, an incident that is not being recovered is over."""
 OPEN_MS = 600_000
-"""After so long without an event one that is being recovered is over too: its end is in no log that we have."""
+"""After so long without an event, an incident that is being recovered is over too: the logs lack its end."""
 
-PHASES: tuple[Kind, ...] = (
-    "loss-seen", "view-agreed", "decided", "fencing", "fenced", "start-ordered", "started", "done",
-)  # fmt: skip
-"""Of a recovery, as the crmd tells them."""
-_LAST_COUNTS: tuple[Kind, ...] = ("fenced", "start-ordered", "started", "done")
-"""A phase that is over when the last of its events has come; of the others the first counts."""
-_BEGINS_ANEW: dict[Kind, Kind] = {"start-ordered": "started", "fencing": "fenced"}
-"""After an order its result is another event than the one before."""
-_TROUBLE: tuple[Kind, ...] = ("worker", "silent", "in-doubt", "loss-seen", "fencing", "fenced", "not-fenced", "failed")
+_BEGINS_AGAIN: dict[Kind, tuple[Kind, ...]] = {"start-ordered": ("started",), "fencing": ("fenced", "not-fenced")}
+"""After a new request, a result is another occurrence than the one before."""
+_TROUBLE: tuple[Kind, ...] = ("worker", "silent", "loss-seen", "fencing", "fenced", "not-fenced", "failed")
+_ONE_WITNESS: tuple[Kind, ...] = ("decided", "done")
+"""Two DCs that log the same are in different partitions."""
 
 
 class Entry(Struct):
-    """One event, and who told of it; the first one is its first witness in the order of causes."""
+    """One occurrence, with the report of each process that logged it, in causal order."""
 
     events: list[Event]
 
@@ -48,12 +50,20 @@ class Entry(Struct):
 
     @property
     def detail(self) -> str:
-        """In the words that say most: a phase of the crmd names a loss with all evidence."""
-        return max((event.detail for event in self.events), key=len)
+        """The longest of the sentences. Of a start, the DC's, which names the node."""
+        phases = [event for event in self.events if event.is_phase and event.kind == "started"]
+        return max((event.detail for event in phases or self.events), key=len)
 
     @property
     def nodes(self) -> list[str]:
         return sorted({event.node for event in self.events})
+
+    @property
+    def is_trouble(self) -> bool:
+        event = self.first.logged
+        if type(event) is logged.WorkerReady:
+            return False
+        return self.kind in _TROUBLE or isinstance(event, logged.Evicted)
 
 
 class Incident(Struct):
@@ -69,37 +79,36 @@ class Incident(Struct):
         return max(entry.at_ms for entry in self.entries)
 
     @property
-    def is_trouble(self) -> bool:
-        return any(entry.kind in _TROUBLE for entry in self.entries)
+    def lost(self) -> list[str]:
+        """The nodes that were lost, each once."""
+        return lost_nodes(self.events())
 
     @property
-    def lost(self) -> list[str]:
-        """What was lost, in the words of the first sight of each loss."""
-        return [entry.first.subject[0] for entry in self.entries if entry.kind == "loss-seen"]
+    def failures(self) -> list[logged.RecoveryResourceFailed]:
+        """Each failed operation of a resource."""
+        firsts = (entry.first.logged for entry in self.entries)
+        return [event for event in firsts if isinstance(event, logged.RecoveryResourceFailed)]
+
+    @property
+    def phases(self) -> Phases | None:
+        return phases_of(self.events())
+
+    @property
+    def outcome(self) -> Outcome:
+        return outcome_of(self.events())
 
     def events(self) -> list[Event]:
         return [event for entry in self.entries for event in entry.events]
 
 
-class Phases(Struct, frozen=True):
-    """`at_ms` is Unix time by the clock of `node`; a phase that did not come is absent."""
-
-    node: str
-    at_ms: dict[Kind, int]
-
-    def since_loss_ms(self) -> dict[Kind, int]:
-        began = self.at_ms["loss-seen"]
-        return {kind: at_ms - began for kind, at_ms in self.at_ms.items()}
-
-
 def incidents_in(lines: Iterable[LogLine]) -> list[Incident]:
-    """Every incident in the lines of one or several logs, the oldest first."""
-    unique = dict.fromkeys(lines)  # a log that was given twice
+    """Return every incident in the lines of one or several logs, the oldest first."""
+    unique = dict.fromkeys(lines)  # a log may have been given twice
     events = recognise(unique)
     if len(events) > MAX_EVENTS:
         events = sorted(events, key=lambda event: event.at_ms)[-MAX_EVENTS:]
     ordered, skews = in_order(events)
-    found = [incident for incident in _split(_merge(ordered)) if incident.is_trouble]
+    found = _split(_merge(ordered))
     for incident in found:
         nodes = {event.node for event in incident.events()}
         incident.skews = [skew for skew in skews if {skew.slow, skew.fast} <= nodes]
@@ -115,61 +124,68 @@ def _merge(events: list[Event]) -> list[Entry]:
         if entry is not None and _is_of(event, entry):
             entry.events.append(event)
             continue
-        if event.kind in _BEGINS_ANEW:
-            latest.pop((_BEGINS_ANEW[event.kind], event.subject), None)
+        for result in _BEGINS_AGAIN.get(event.kind, ()):
+            latest.pop((result, event.subject), None)
         latest[key] = Entry([event])
         entries.append(latest[key])
     return entries
 
 
 def _is_of(event: Event, entry: Entry) -> bool:
-    """A process that says the same once more in the same words tells of another event."""
-    if abs(event.at_ms - entry.at_ms) > CLOCKS_APART_MS:
+    """A process that logs the same event again reports another occurrence."""
+    if abs(event.at_ms - entry.at_ms) > CLOCKS_APART_MS or event.kind in _ONE_WITNESS:
         return False
-    return all((known.process, known.form) != (event.process, event.form) for known in entry.events)
+    return all((known.process, type(known.logged)) != (event.process, type(event.logged)) for known in entry.events)
+
+
+class _Growing:
+    """An incident while entries are added to it."""
+
+    def __init__(self, prelude: list[Entry]) -> None:
+        self.incident = Incident(prelude)
+        self._latest_ms = 0
+        self._lost_by: dict[str, set[str]] = {}
+        """For each crmd that has seen a loss or a failure, the nodes that it has lost."""
+        self._recovering: set[str] = set()
+        """Those of them whose recovery is not done."""
+        self._stalled: set[str] = set()
+        """DCs that became idle while resources did not run."""
+
+    def add(self, entry: Entry) -> None:
+        self.incident.entries.append(entry)
+        self._latest_ms = max(self._latest_ms, entry.at_ms)
+        for event in entry.events:
+            if event.kind == "loss-seen":
+                self._recovering.add(event.node)
+                self._lost_by.setdefault(event.node, set()).update(lost_nodes([event]))
+            elif isinstance(event.logged, logged.RecoveryDone):
+                # A DC without quorum does not end the recovery on the other side of a partition.
+                others = {node for node in self._recovering if event.node in self._lost_by[node]}
+                self._recovering = set() if event.logged.quorate else others
+                self._stalled = {event.node} if event.logged.not_running_count else set()
+
+    def takes(self, entry: Entry) -> bool:
+        gap_ms = entry.at_ms - self._latest_ms
+        if self._recovering:
+            return gap_ms <= OPEN_MS
+        is_next_loss = entry.kind in ("silent", "in-doubt", "loss-seen", "failed") and bool(self._lost_by)
+        if is_next_loss:
+            lost = set[str]().union(*self._lost_by.values())
+            return gap_ms <= QUIET_MS and set(entry.nodes) <= lost - self._lost_by.keys()  # the other side's report
+        return gap_ms <= QUIET_MS or any(event.is_phase and event.node in self._stalled for event in entry.events)
 
 
 def _split(entries: list[Entry]) -> list[Incident]:
-    found: list[Incident] = []
-    is_open = had_loss = False
-    latest_ms = 0
+    found: list[_Growing] = []
+    doubts: list[Entry] = []
     for entry in entries:
-        gap_ms = entry.at_ms - latest_ms
-        is_new = gap_ms > (OPEN_MS if is_open else QUIET_MS)
-        if had_loss and not is_open and entry.kind in ("silent", "in-doubt", "loss-seen"):
-            is_new = True
-        if entry.kind in _TROUBLE and found and not found[-1].is_trouble:
-            is_new = True  # what went well before it is no part of it
-        if not found or is_new:
-            found.append(Incident())
-            is_open = had_loss = False
-            latest_ms = entry.at_ms
-        found[-1].entries.append(entry)
-        latest_ms = max(latest_ms, entry.at_ms)
-        if entry.kind == "loss-seen":
-            is_open = had_loss = True
-        elif entry.kind == "done":
-            is_open = False
-    return found
-
-
-def phases_of(events: Iterable[Event]) -> Phases | None:
-    """The phases as one crmd tells them, so that one clock measures them: the one that has told of most.
-
-    None when no crmd has seen a loss.
-    """
-    told: dict[str, list[Event]] = {}
-    for event in events:
-        if event.form == "timeline":
-            told.setdefault(event.node, []).append(event)
-    seen = {node: own for node, own in told.items() if any(event.kind == "loss-seen" for event in own)}
-    if not seen:
-        return None
-    node = max(sorted(seen), key=lambda name: (len({e.kind for e in seen[name]}), len(seen[name])))
-    at_ms: dict[Kind, int] = {}
-    began = min(event.at_ms for event in seen[node] if event.kind == "loss-seen")
-    for kind in PHASES:
-        times = [event.at_ms for event in seen[node] if event.kind == kind and event.at_ms >= began]
-        if times:
-            at_ms[kind] = max(times) if kind in _LAST_COUNTS else min(times)
-    return Phases(node, at_ms)
+        if found and not doubts and found[-1].takes(entry):
+            found[-1].add(entry)
+        elif entry.is_trouble:
+            found.append(_Growing([each for each in doubts if entry.at_ms - each.at_ms <= CALM_MARGIN_MS]))
+            found[-1].add(entry)
+            doubts = []
+        else:
+            # Alone, a doubt is harmless: a node shuts down cleanly, or the view is confirmed.
+            doubts = [*doubts, entry] if entry.kind == "in-doubt" else []
+    return [each.incident for each in found]

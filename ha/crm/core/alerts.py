@@ -125,7 +125,7 @@ class Alerts:
                 if agent.wants(event):
                     self._run(agent, event)
         if self.left_out:
-            self.context.note("warning", f"{self.left_out} events led to no alert: {MAX_WAITING} were waiting already")
+            self.context.note("warning", f"dropped the alerts of {self.left_out} events: {MAX_WAITING} were queued")
         self.left_out = 0
 
     def _agents(self) -> tuple[AlertAgent, ...]:
@@ -136,8 +136,8 @@ class Alerts:
         if too_many and too_many != self.too_many:
             self.context.note(
                 "error",
-                f"{len(agents)} recipients of alerts are configured, the last {too_many} are "
-                f"left out: no more than {MAX_AGENTS} are called for one event",
+                f"skipping the last {too_many} of {len(agents)} alert recipients: "
+                f"at most {MAX_AGENTS} are called for one event",
             )
         self.too_many = too_many
         return agents[:MAX_AGENTS]
@@ -177,7 +177,7 @@ class Alerts:
         if len(text) > MAX_SECTION_LENGTH:
             self.context.note(
                 "error",
-                f"nobody is alerted: the alerts section has {len(text)} characters, more than {MAX_SECTION_LENGTH}",
+                f"no alerts are sent: the alerts section has {len(text)} characters, the limit is {MAX_SECTION_LENGTH}",
             )
             text = ""
         if text != self.text:
@@ -222,12 +222,12 @@ class Alerts:
         if not self.crmd.election.in_office(sender, message.view, message.term):
             return
         if len(message.xml) > MAX_SECTION_LENGTH:
-            self.context.note("warning", f"{len(message.xml)} characters of alerts from {sender} are dropped")
+            self.context.note("warning", f"dropped alerts from {sender}: too long ({len(message.xml)} characters)")
             return
         try:
             self._hold(message.xml)
         except etree.XMLSyntaxError as error:
-            self.context.note("warning", f"alerts from {sender} are no XML and are dropped: {error}")
+            self.context.note("warning", f"dropped alerts from {sender}: invalid XML: {error}")
             return
         self.context.tell(sender, AlertsHeld(digest=self.digest))
 

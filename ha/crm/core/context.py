@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from ha.ccm.msg import View, ViewId
 from ha.crm.model import FEATURE_SET
+from ha.log_events import LogEvent
 from ha.machine import Arm, Disarm, Effect, Instant, Level, Local, Message, Note, Remote, Send
 
 ABSENT_MS = 2_000
@@ -83,8 +84,8 @@ class Context:
     def disarm(self, timer: str) -> None:
         self.out.append(Disarm(timer))
 
-    def note(self, level: Level, text: str) -> None:
-        self.out.append(Note(level, text))
+    def note(self, level: Level, text: str, event: LogEvent | None = None) -> None:
+        self.out.append(Note(level, text, event))
 
     # Knowing ---------------------------------------------------------------------------------------------------------
 

@@ -46,6 +46,7 @@ from ha.crm.core.transition import Transition
 from ha.crm.core.watchdog_lease import WatchdogLease
 from ha.crm.model.history import is_failure
 from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeStatus
+from ha.log_events import DcElected
 from ha.lrm.msg import AgentChanged, Cancelled, Forgotten, History, Metadata, OperationResult
 from ha.machine import (
     Client,
@@ -87,7 +88,7 @@ class Crmd:
     def __init__(self, settings: Settings) -> None:
         self.context = Context(settings)
         self.fsm = Fsm(self.context)
-        self.timeline = Timeline(self)
+        self.timeline = Timeline(self.context)
         self.shutdown = Shutdown(self)
         self.membership = Membership(self)
         self.election = Election(self)
@@ -177,7 +178,7 @@ class Crmd:
 
     def _from_peer(self, node: str, message: Message) -> None:
         if node not in (*self.context.nodes, self.context.node):
-            self.context.note("warning", f"{type(message).__name__} from {node}, no configured node, is dropped")
+            self.context.note("warning", f"dropped {type(message).__name__} from unknown node {node}")
             return
         if self.fsm.ended:
             return
@@ -186,7 +187,7 @@ class Crmd:
             self.context.peer_down_since.pop(node, None)
         handler = _PEER.get(type(message))
         if handler is None:
-            self.context.note("warning", f"{type(message).__name__} from {node} is no message between crmds; dropped")
+            self.context.note("warning", f"dropped unexpected message {type(message).__name__} from {node}")
             return
         handler(self, node, message)
 
@@ -195,7 +196,7 @@ class Crmd:
         if isinstance(message, REQUESTS):
             self.requests.asked(client, message)
         else:
-            self.context.note("warning", f"{type(message).__name__} is nothing for {client.program} to say; dropped")
+            self.context.note("warning", f"dropped unexpected message {type(message).__name__} from {client.program}")
 
     def _fired(self, timer: str) -> None:
         handler = _TIMERS.get(timer.partition("/")[0])
@@ -204,7 +205,7 @@ class Crmd:
 
     def _end(self) -> None:
         """The last words: whoever promised us may promise another at once. Resources run on."""
-        self.relinquish("the worker ends")
+        self.relinquish("crmd is exiting")
         self.election.resign()
         self.stopping = True
 
@@ -262,7 +263,8 @@ class Crmd:
 
     def became_dc(self) -> None:
         """We have the promises of this view: take the lead of the CIB, take in members."""
-        self.fsm.become("S_INTEGRATION", f"DC of view {self.context.view_id and self.context.view_id.instance}")
+        view = self.context.view_id.instance if self.context.view_id else 0
+        self.fsm.become("S_INTEGRATION", f"DC of view {view}", DcElected(view))
         if not self.in_charge:
             self.in_charge = True
             self.transition.forget()
@@ -279,7 +281,7 @@ class Crmd:
         if not self.in_charge:
             return
         self.in_charge = False
-        self.context.note("notice", f"not DC any more: {why}")
+        self.context.note("notice", f"no longer the DC: {why}")
         if self.transition.running is not None:
             self.transition.abort(why)
         for part in (
@@ -300,7 +302,7 @@ class Crmd:
 
     def followed(self, leader: str) -> None:
         if self.fsm.state == "S_STARTING":
-            self.fsm.become("S_PENDING", "a member of the view")
+            self.fsm.become("S_PENDING", "joined the view")
         self.fsm.become("S_NOT_DC", f"{leader} is DC")
         self.engines.stop_needless(*ENGINES)
         self.timeline.close()
@@ -340,7 +342,7 @@ class Crmd:
         self.alerts.tell()
         # After a restart of our cib in the same term, what was committed meanwhile came with no news of its own.
         if not self.ground.reads_for_change:
-            self.scheduling.news("the CIB was read anew")
+            self.scheduling.news("the CIB was reloaded")
 
     def configuration_read(self) -> None:
         if self.election.is_dc and self.ground.loaded:
@@ -349,7 +351,7 @@ class Crmd:
             self.takeover_grace.review()
 
     def member_joined(self, node: str, message: msg.JoinConfirm) -> None:
-        self.context.note("info", f"{node} has joined: {len(message.results)} results, {len(message.running)} running")
+        self.context.note("info", f"{node} has joined: {len(message.results)} results, {len(message.running)} pending")
         new_failures = self.status.rebuild(node, message.results, message.running)
         self.status.set_member(node)
         self.pledges.review()
@@ -399,12 +401,12 @@ class Crmd:
         if new:
             self.restarts.on_result(node, result, self.context.now, self.ground.configuration.recheck_interval_ms)
         if new and failed:
-            self.timeline.failed(node, result)
+            self.timeline.on_failure(node, result)
             self.failures.count(node, result)
         if failed and (new or expected):
-            self.scheduling.news(f"{result.resource.id} {result.operation} on {node} gave {result.rc}")
+            self.scheduling.news(f"{result.resource.id} {result.operation} on {node} returned {result.rc}")
         elif new and (result.deleted or not expected):
-            self.scheduling.news(f"unforeseen result of {result.resource.id} {result.operation} on {node}")
+            self.scheduling.news(f"unexpected result of {result.resource.id} {result.operation} on {node}")
 
     def clear_failures(self, resource_id: str, node: str) -> None:
         self.failures.clear(resource_id, node)

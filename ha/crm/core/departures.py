@@ -26,13 +26,13 @@ class Departures:
         else:
             changed = self.crmd.status.set_left(node)
         if changed:
-            self.context.note("notice", f"{node} has left in good order")
+            self.context.note("notice", f"{node} has shut down cleanly")
             self.crmd.status.copy.drop_transient(node)
             self.context.send("attrd", ClearNode(node=node))
             self._gone(node, f"{node} has left")
 
     def node_lost(self, node: str, why: str) -> None:
-        self.context.note("warning", f"{node} counts as lost: {why}")
+        self.context.note("warning", f"treating {node} as lost: {why}")
         changed = self.crmd.status.set_lost(node)
         self.lost_while_leaving(node)
         if changed:
@@ -49,7 +49,7 @@ class Departures:
     def lost_while_leaving(self, node: str) -> None:
         """Such a node has not left (P1): with `shutdown` set it would not be fenced. When it is back, it asks again."""
         if self.call_off_shutdown(node):
-            self.context.note("warning", f"{node} was lost while it was leaving: it may still run what it ran")
+            self.context.note("warning", f"{node} was lost during its shutdown: its resources may still be running")
 
     def call_off_shutdown(self, node: str) -> bool:
         """Whether there was one."""

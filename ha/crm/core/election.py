@@ -115,7 +115,7 @@ class Election:
         if message.view != self.context.view_id:
             return
         if self.promised == sender:
-            self.leader_gone(f"the crmd of {sender} has started anew")
+            self.leader_gone(f"the crmd of {sender} has restarted")
         self.promises.pop(sender, None)
         self.context.tell(
             sender,
@@ -163,7 +163,7 @@ class Election:
         if champion == self.context.node:
             self._claim()
             return
-        self.crmd.fsm.become("S_PENDING", f"waiting for {champion or 'a live crmd'} to lead")
+        self.crmd.fsm.become("S_PENDING", f"waiting for {champion or 'a live crmd'} to become DC")
         self.context.arm("election/wait", CHAMPION_WAIT_MS)
 
     def _champion(self, prefer: str) -> str:
@@ -235,7 +235,7 @@ class Election:
 
     def _claim(self) -> None:
         assert self.context.view is not None, "only a member of a view can lead it"
-        self.crmd.fsm.become("S_ELECTION", "offering to lead")
+        self.crmd.fsm.become("S_ELECTION", "standing for election")
         self.term += 1
         self.role, self.promised, self.established = "candidate", self.context.node, False
         self.promises = {self.context.node: self._request()}
@@ -289,7 +289,7 @@ class Election:
     def _acceptable(self, sender: str, offer: JoinOffer) -> bool:
         if self.is_dc:
             if offer.established:  # heartbeat said wrongly that one of us was gone: the later one is followed
-                self.context.note("error", f"{sender} is DC of this view too, term {offer.term} to our {self.term}")
+                self.context.note("error", f"{sender} is also DC of this view (term {offer.term}, ours {self.term})")
             return offer.established and offer.term > self.term
         if offer.established:
             return True
@@ -307,7 +307,7 @@ class Election:
         self.role, self.promises = "none", {}
         self.term, self.promised, self.established = offer.term, sender, offer.established
         self.dc_incarnation = offer.incarnation
-        self.crmd.relinquish(f"{sender} leads term {offer.term}")
+        self.crmd.relinquish(f"{sender} is DC in term {offer.term}")
         self.context.disarm("election/offer")
         self.context.disarm("election/ask")
         self.context.tell(sender, self._request())
@@ -340,7 +340,7 @@ class Election:
         self.promises[sender] = request
         older = self._is_older(sender, self.context.node) and not request.leaving and sender not in self.skipped
         if self.is_dc and older:
-            self._hand_over(f"{sender} has the older feature set {self.feature_sets[sender]}, we {self._ours}")
+            self._hand_over(f"{sender} has an older feature set ({self.feature_sets[sender]}, ours {self._ours})")
         elif self.is_dc:
             self.crmd.join.requested(sender, request)
         else:
@@ -360,7 +360,7 @@ class Election:
         if release.view != self.context.view_id or sender != self.promised or sender == self.context.node:
             return
         self.skipped.add(sender)
-        self.leader_gone(f"{sender} does not lead", spent=self.established)
+        self.leader_gone(f"{sender} is not the DC", spent=self.established)
 
     def resign(self) -> None:
         """We leave: nobody's follower, nobody's leader."""
@@ -388,7 +388,9 @@ class Election:
             self.skipped.add(champion)
             if all(n in self.skipped for n in self.context.members() if n != self.context.node):
                 self.skipped = {champion}
-            self.context.note("notice", f"no offer to lead came from {champion or 'anybody'}; the next by age offers")
+            self.context.note(
+                "notice", f"{champion or 'the candidate'} did not stand for election; the next oldest will"
+            )
             self.contend()
 
     def _release_absent(self) -> None:

@@ -62,15 +62,15 @@ class Enrolment:
     def _refusal(self, request: RemoveNode) -> Done | None:
         node, record = request.node, self.crmd.status.copy.nodes.get(request.node)
         if node in self.context.members():
-            return Done(request_id=request.request_id, rc=RC_REFUSED, reason=f"{node} is in the cluster; stop it first")
+            return Done(request_id=request.request_id, rc=RC_REFUSED, reason=f"{node} is a member; stop it first")
         is_known = record is not None or node in self.crmd.ground.configuration.node_ids or node in self.context.nodes
         if not is_known:
-            return Done(request_id=request.request_id, rc=RC_NO_OBJECT, reason=f"there is no node {node}")
+            return Done(request_id=request.request_id, rc=RC_NO_OBJECT, reason=f"unknown node {node}")
         if record is not None and not record.is_down:
             return Done(
                 request_id=request.request_id,
                 rc=RC_REFUSED,
-                reason=f"{node} may still run what it ran: stonith_admin --confirm={node} when it is down",
+                reason=f"{node} may still run resources. Make sure that it is off, then run: ha fencing confirm {node}",
             )
         return None
 
@@ -115,9 +115,9 @@ class Enrolment:
     def fired(self, timer: str) -> None:
         asked = self.asked.pop(timer.partition("/")[2], None)
         if asked is not None:
-            reason = "the members have not all agreed yet (who cannot write its CIB does not); say it again"
+            reason = "not all members have agreed yet: check that each can write its CIB, then try again"
             if asked.agreed is not None:
-                reason = f"{asked.request.node} does not count any more, but the CIB still names it: say it again"
+                reason = f"{asked.request.node} was removed from the node list, but not yet from the CIB; try again"
             asked.answer(Done(request_id=asked.request.request_id, rc=RC_REFUSED, reason=reason))
 
 

@@ -84,7 +84,7 @@ class Failures:
 
     def _ask(self, request: Request) -> None:
         if len(self.pending) >= MAX_PENDING:
-            self.context.note("error", f"attrd does not answer: {MAX_PENDING} updates wait; one is dropped")
+            self.context.note("error", f"dropped an update: attrd does not respond, and {MAX_PENDING} are queued")
             return
         if not self.pending:
             self.context.arm("failures/repeat", REPEAT_MS)
@@ -124,7 +124,7 @@ class Failures:
             self.context.arm("failures/repeat", REPEAT_MS)
         else:
             self.given_up = True
-            self.context.note("error", "attrd does not answer; scheduling goes on without the newest failure counts")
+            self.context.note("error", "attrd does not respond; scheduling without the latest fail counts")
 
 
 def _name(node: str, result: OperationResult) -> str:

@@ -15,8 +15,9 @@ from msgspec.structs import replace
 from ha.ccm.msg import ConfirmedDown, View, lives
 from ha.crm.core.context import Context
 from ha.crm.model.priorities import weight_of
+from ha.log_events import FencingFailed, NodeFenced
 from ha.machine import Instant
-from ha.stonith.msg import BY_HAND, FenceAction, Fenced, FenceNode
+from ha.stonith.msg import BY_HAND, FenceAction, Fenced, FenceNode, shown_device
 from ha.te.msg import RequestAction
 
 if TYPE_CHECKING:
@@ -85,7 +86,7 @@ class Fencing:
             cause=cause,
         )
         self.shots[number] = Shot(message, request)
-        self.crmd.timeline.mark("fencing", f"{action} {target}")
+        self.crmd.timeline.on_fencing(target, action)
         self.context.note("warning", f"fencing {target} ({action})" + (f": {cause}" if cause else ""))
         self.context.send("stonithd", message)
 
@@ -103,7 +104,7 @@ class Fencing:
         if message.ok and message.action != "on" and message.life not in ("", known) and message.device != BY_HAND:
             message = replace(message, is_back=True)  # told late: the teller had not heard of that
         if message.is_back:
-            self.context.note("notice", f"{message.target} was fenced, and has joined anew before that was told")
+            self.context.note("notice", f"{message.target} was fenced, and rejoined before the result arrived")
         elif message.ok and message.action != "on":
             if message.life and (message.target, message.life) == (self.context.node, self.lives.get(message.target)):
                 self._outlived(message)
@@ -118,10 +119,11 @@ class Fencing:
             if message.action == "on":
                 self._unfenced(message, shot.request)
         else:
-            self.context.note("error", f"fencing {message.target} failed: {message.reason}")
+            event = None if message.action == "on" else FencingFailed(message.target)
+            self.context.note("error", f"fencing {message.target} failed: {message.reason}", event)
         is_down = message.ok and not message.is_back
         if shot.request is not None:
-            reason = "it has joined anew meanwhile" if message.is_back else message.reason
+            reason = "the node has rejoined meanwhile" if message.is_back else message.reason
             self.crmd.transition.fenced(shot.request, is_down, reason)
         elif not is_down:
             self._retry_later(message.target)
@@ -129,9 +131,9 @@ class Fencing:
     def _outlived(self, message: Fenced) -> None:
         """The device cuts only the storage, or another node's power, or a person was wrong: the others start elsewhere
         what runs here, and take this node in no more. Pacemaker's fence-reaction=stop."""
-        by = message.device or "somebody"
-        self.context.note("critical", f"this node counts as fenced by {by}, and it still runs: it leaves the cluster")
-        self.crmd.shutdown.leave("the others take it for fenced", nothing_runs=False)
+        by = shown_device(message.device) or "another node"
+        self.context.note("critical", f"this node was fenced by {by} but is still running; leaving the cluster")
+        self.crmd.shutdown.leave("the other nodes treat this node as fenced", nothing_runs=False)
 
     def _unfenced(self, message: Fenced, request: RequestAction | None) -> None:
         """The policy engine learns when, and by which definitions of the devices: changed ones unfence anew."""
@@ -143,9 +145,10 @@ class Fencing:
     def _confirmed(self, message: Fenced) -> None:
         """Whoever asked for it. A crmd that is not DC keeps it in mind for the day it is."""
         target = message.target
-        detail = f"{message.action} {target}" + (f" by {message.device}" if message.device else "")
-        self.crmd.timeline.mark("fenced", f"{detail} in {message.exec_ms} ms")
-        self.context.note("notice", f"{target} is fenced: {detail}")
+        how = message.action + (f" by {shown_device(message.device)}" if message.device else "")
+        self.crmd.timeline.on_status(self.crmd.status.copy.nodes, fenced=target)
+        self.crmd.timeline.on_fenced(target, f"fenced {target} ({how}) in {message.exec_ms} ms")
+        self.context.note("notice", f"{target} is fenced ({how})", NodeFenced(target))
         self.confirmed[target] = self.context.now
         if target in self.context.members():
             self.early.add(target)
@@ -165,7 +168,7 @@ class Fencing:
         members = view.names()
         if not are_all_known:
             for node in sorted(self.confirmed.keys() - set(members)):
-                self.context.note("info", f"{node} was fenced; whether it was let in since is not known: forgotten")
+                self.context.note("info", f"forgetting that {node} was fenced: it may have joined another partition")
             self.confirmed.clear()
         # Nobody waits any more for the fence of one that is back: an agent may hang for minutes.
         latest = lives(view.members)
@@ -175,7 +178,7 @@ class Fencing:
             if shot.message.target in (members if shot.request is None else begun_anew):
                 del self.shots[key]
                 if shot.request is not None:
-                    self.crmd.transition.fenced(shot.request, False, "it has joined anew meanwhile")
+                    self.crmd.transition.fenced(shot.request, False, "the node has rejoined meanwhile")
         for node in members:
             self.confirmed.pop(node, None)
             self.tries.pop(node, None)
@@ -214,10 +217,10 @@ class Fencing:
         ):
             return
         if self.crmd.ground.configuration.manages_nothing:
-            text = f"{node} is lost, and not fenced: maintenance-mode. If it is to be: stonith_admin --reboot {node}"
+            text = f"not fencing lost node {node}: maintenance-mode is set. To fence it, run: ha fencing fence {node}"
             self.context.note("warning", text)
             return
-        cause = "it is lost, and of two nodes one goes on"
+        cause = "the peer of a two-node cluster is lost"
         configuration = self.crmd.ground.configuration
         action: FenceAction = "off" if configuration.fences_off else "reboot"
         timeout_ms = max(configuration.fencing_timeout_ms, DEFAULT_TIMEOUT_MS)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Literal, TypeAlias
 
 from ha.crm.core.context import Context
+from ha.log_events import LogEvent
 
 State: TypeAlias = Literal[
     "S_STARTING", "S_PENDING", "S_ELECTION", "S_NOT_DC", "S_INTEGRATION", "S_FINALIZE_JOIN",
@@ -40,12 +41,12 @@ class Fsm:
         self.context = context
         self.state: State = "S_STARTING"
 
-    def become(self, state: State, why: str) -> None:
+    def become(self, state: State, why: str, event: LogEvent | None = None) -> None:
         """Does nothing when that is the state already; an arrival that the table lacks is a broken invariant."""
         if state == self.state or self.ended:
             return
         assert state in MAY_BECOME[self.state], f"protocol error: {self.state} => {state} ({why})"
-        self.context.note("info", f"state {self.state} => {state}: {why}")
+        self.context.note("info", f"state {self.state} => {state}: {why}", event)
         self.state = state
 
     @property

@@ -145,7 +145,7 @@ class Ground:
         if scope is None or not self.crmd.election.is_dc:
             return
         if answer.rc != 0:
-            self.context.note("error", f"the cib does not answer for {scope or 'the whole'}: {answer.reason}")
+            self.context.note("error", f"cannot read {scope or 'everything'} from the CIB: {answer.reason}")
             self.questions[answer.request_id] = scope
             self.context.arm("ground/ask", WRITE_REPEAT_MS)
             return
@@ -210,9 +210,9 @@ class Ground:
     def _was_refused(self, write: Write, message: Written) -> None:
         what = f"the cib refused to {write.operation} {write.xpath or write.scope}: {message.reason} (rc {message.rc})"
         if message.rc == RC_SCHEMA or (write.scope not in ("", "status") and message.rc == RC_QUORUM):
-            self.context.note("error", f"{what}; going on without it")
+            self.context.note("error", f"{what}; skipping this write")
             return
-        self.context.note("warning", f"{what}; taking the lead again")
+        self.context.note("warning", f"{what}; claiming the role of CIB primary again")
         self.context.arm("ground/lead", LEAD_REPEAT_MS)
         self.leading = False
         self._read_anew()

@@ -79,7 +79,7 @@ class Join:
     def requested(self, node: str, request: JoinRequest) -> None:
         ours = self.context.settings.feature_set
         if compare_versions(request.feature_set, ours) != 0:
-            self.context.note("notice", f"{node} speaks feature set {request.feature_set}, we {ours}")
+            self.context.note("notice", f"{node} has feature set {request.feature_set}; this node has {ours}")
         self.crmd.alerts.member_holds(node, request.alerts)
         known = self.candidates.get(node)
         if known is not None and known.phase == "confirmed" and known.reported < request.taken:

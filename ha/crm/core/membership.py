@@ -23,10 +23,10 @@ class Membership:
         self.crmd.lease.ccm_spoke()
         if event.event == "NOT_PRIMARY":
             self.context.misses_member = True
-            self.crmd.timeline.doubt()
+            self.crmd.timeline.on_doubt()
             return
         self._agreed(event)
-        self.crmd.timeline.sure()
+        self.crmd.timeline.on_agreement()
 
     def _agreed(self, event: MembershipEvent) -> None:
         """A view, the same as before or a new one, or none for this node."""
@@ -50,10 +50,10 @@ class Membership:
         self.was_dc_before = self.crmd.in_charge
         lost = [node for node in view.lost if node not in view.left]
         if lost:
-            said = "; ".join(f"{n}: {view.evidence[n]}" for n in lost if n in view.evidence)
-            self.crmd.timeline.nodes_lost(f"{', '.join(lost)}" + (f" ({said})" if said else ""))
+            self.crmd.timeline.on_nodes_lost(lost, view)
         before = self.context.view.members if self.context.view is not None else ()
         self.context.view = view
+        self.crmd.timeline.on_status(self.crmd.status.copy.nodes)
         self.crmd.transition.abort("a new view")
         stayed = {member.node for member in view.members if member in before}
         self.crmd.transition.only_these_stayed(stayed)
@@ -68,17 +68,15 @@ class Membership:
                 self.context.peer_down_since.pop(node, None)  # that was in its former life: it is waited for
             if node != self.context.node and not self.context.peer_up.get(node, False):
                 self.context.peer_down_since.setdefault(node, self.context.now)
-        self.crmd.timeline.mark(
-            "view-agreed", f"{view.id.instance}: {', '.join(view.names())}" + ("" if view.quorate else " (no quorum)")
-        )
+        self.crmd.timeline.on_view(view)
         if self.context.node not in view.names():
             self._evicted("not a member")
             return
         if self.is_cut_off:
-            self.crmd.relinquish("without quorum and fencing nothing that is under way is waited for")
+            self.crmd.relinquish("no quorum and no fencing: stopping resources without waiting for pending actions")
         elif self._is_frozen_unfenced and self.crmd.transition.busy:
             # A start waits for its record, which would now be committed without anybody else knowing of it (P1).
-            self.crmd.relinquish("without quorum and fencing nothing is begun that was decided before")
+            self.crmd.relinquish("no quorum and no fencing: discarding the actions that were scheduled earlier")
         elif lost and self.crmd.transition.running is not None:
             self._recover_at_once()
         self.crmd.election.new_view()
@@ -89,7 +87,7 @@ class Membership:
         if self.crmd.transition.may_run_on:
             self.crmd.transition.let_run_on()
         elif self.crmd.transition.awaits_agents:
-            self.crmd.relinquish("what is under way elsewhere must not hold up the recovery")
+            self.crmd.relinquish("restarting the election so that pending actions do not delay the recovery")
 
     @property
     def is_cut_off(self) -> bool:

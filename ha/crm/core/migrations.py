@@ -42,7 +42,7 @@ class Migrations:
             there = self.crmd.status.copy.find(request.node, request.resource["id"])
             if there is not None and migrated_to(there.operations.values()):
                 # The policy engine finishes what it finds half done, wherever the resource is wanted by now.
-                self.crmd.scheduling.follow_up = "a migration is finished that an earlier transition began"
+                self.crmd.scheduling.follow_up = "a migration of an earlier transition has finished"
         elif _is_once(request, "monitor") and self._was_sent_to(request.node, request.resource["id"]):
             # That it is not there is the result that is expected, and yet news: it was lost on its way.
             self.crmd.scheduling.follow_up = "the target of a migration was probed"
@@ -84,7 +84,7 @@ class Migrations:
         """Nothing comes from there any more. What is decided already has not looked at the targets since."""
         for each in self.on_their_way(source=node):
             self.crmd.status.copy.drop_operation(node, each.resource_id, each.entry_id)
-            self.crmd.scheduling.news(f"the migration of {each.resource_id} to {each.target} was cut short")
+            self.crmd.scheduling.news(f"the migration of {each.resource_id} to {each.target} was interrupted")
 
 
 def _is_once(request: RequestAction, *tasks: str) -> bool:

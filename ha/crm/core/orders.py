@@ -60,7 +60,7 @@ class Orders:
         if not self.crmd.election.in_office(sender, order.view, order.term):
             self.context.note(
                 "warning",
-                f"order {order.transition_key} of {sender} is refused: it is not the DC of this view and term",
+                f"rejected action {order.transition_key}: {sender} is not the DC of this view and term",
             )
             return
         if isinstance(order.what, Leave):

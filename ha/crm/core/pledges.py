@@ -67,8 +67,8 @@ class Pledges:
             self._warned_in = self.context.view_id
             self.context.note(
                 "warning",
-                f"what is to be left running on {changed} was changed, and the nodes with quorum may not know of it: "
-                "what they would take over, with that change or without, is stopped",
+                f"the nodes with quorum may have missed a change of which resources stay running on {changed}; "
+                "stopping every resource that they might take over",
             )
         self.crmd.ground.configuration = self.crmd.ground.configuration.within(pledges.values())
         self._are_in_force = True

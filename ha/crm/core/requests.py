@@ -65,10 +65,10 @@ class Requests:
         if target == self.context.node:
             self._answer_to(request, lambda answer: self.context.out.append(Reply(client, answer)))
         elif not target or target not in self.context.members():
-            reason = "there is no DC" if not target else f"{target} is not in the cluster now"
+            reason = "there is no DC" if not target else f"{target} is not a cluster member"
             self._refuse(client, request, reason)
         elif len(self.waiting) >= MAX_RELAYED:
-            self._refuse(client, request, "too many requests at once; try again")
+            self._refuse(client, request, "too many pending requests; try again")
         else:
             serial = self.context.serial()
             self.waiting[serial] = Waiting(client, request, self.context.now + RELAY_WAIT_MS)
@@ -112,7 +112,7 @@ class Requests:
     def fired(self, timer: str) -> None:
         waiting = self.waiting.pop(int(timer.partition("/")[2]), None)
         if waiting is not None:
-            self._refuse(waiting.client, waiting.request, f"no answer within {RELAY_WAIT_MS} ms")
+            self._refuse(waiting.client, waiting.request, f"no reply within {RELAY_WAIT_MS} ms")
 
     def client_gone(self, client: Client) -> None:
         for serial in [s for s, w in self.waiting.items() if w.client == client]:
@@ -157,7 +157,7 @@ class Requests:
         """History and failures of a resource on a node, or of all; then the policy engine probes again."""
         copy = self.crmd.status.copy
         if request.node and request.node not in copy.nodes:
-            return Done(request_id=request.request_id, rc=RC_NO_OBJECT, reason=f"there is no node {request.node}")
+            return Done(request_id=request.request_id, rc=RC_NO_OBJECT, reason=f"unknown node {request.node}")
         touched, moving = 0, set()
         for node in [request.node] if request.node else sorted(copy.nodes):
             if not self.crmd.join.is_confirmed(node) and not copy.nodes[node].is_down:
@@ -172,11 +172,11 @@ class Requests:
                 touched += 1
                 self._forget(node, name)
         self.crmd.failures.clear(request.resource_id, request.node, request.operation, request.interval_ms)
-        self.crmd.scheduling.news(f"clean-up of {request.resource_id or 'all resources'}")
+        self.crmd.scheduling.news(f"cleanup of {request.resource_id or 'all resources'}")
         if moving:
-            reason = f"done, but not where {', '.join(sorted(moving))} is migrating: say it again when that has ended"
+            reason = f"skipped {', '.join(sorted(moving))}: a migration is in progress; try again when it has ended"
             return Done(request_id=request.request_id, rc=RC_REFUSED, reason=reason)
-        return Done(request_id=request.request_id, reason=f"{touched} histories forgotten")
+        return Done(request_id=request.request_id, reason=f"cleared {touched} operation histories")
 
     def _has_failed(self, node: str, resource_id: str, request: Cleanup) -> bool:
         operations = self.crmd.status.copy.nodes[node].resources[resource_id].operations

@@ -143,7 +143,7 @@ class Scheduling:
         self.asked, self.asked_at, self.follow_up = True, self.context.now, ""
         self.request_id += 1
         if self.crmd.fsm.state == "S_INTEGRATION":
-            self.crmd.fsm.become("S_FINALIZE_JOIN", "all members are in")
+            self.crmd.fsm.become("S_FINALIZE_JOIN", "all members have joined")
         self.crmd.fsm.become("S_POLICY_ENGINE", self.reason)
         self.context.disarm("schedule/recheck")
         self.context.send(
@@ -165,8 +165,8 @@ class Scheduling:
             return
         self.unheard_since = None
         if message.error:
-            self.context.note("error", f"the policy engine cannot decide: {message.error}")
-            self.reason = "the last decision failed"
+            self.context.note("error", f"the scheduler failed: {message.error}")
+            self.reason = "the last scheduler run failed"
             self.failed_in_row += 1
             self._rest()
             if message.is_too_new:
@@ -175,13 +175,14 @@ class Scheduling:
         self._arm_recheck(message.recheck_at_s)
         has_work = "<synapse" in message.graph
         saved = f", input saved in {message.saved_as}" if message.saved_as else ""
-        self.crmd.timeline.decided(f"generation {message.generation} in {message.took_ms} ms{saved}", has_work=has_work)
+        detail = f"scheduled CIB generation {message.generation} in {message.took_ms} ms{saved}"
+        self.crmd.timeline.on_decision(message.generation, detail, has_work=has_work)
         if not has_work:
             self.failed_in_row = 0
             if not self.needed:
                 self._become_idle("nothing to do")
             return
-        self.crmd.fsm.become("S_TRANSITION_ENGINE", f"carrying out the decision on generation {message.generation}")
+        self.crmd.fsm.become("S_TRANSITION_ENGINE", f"executing the transition for CIB generation {message.generation}")
         self.crmd.fencing.causes = message.fencings
         self.crmd.transition.start(message.graph)
         if self.needed:
@@ -216,8 +217,8 @@ class Scheduling:
 
     def _become_idle(self, why: str) -> None:
         self.crmd.fsm.become("S_IDLE", why)
-        if not self.crmd.fencing.quorum_is_open and not self.crmd.takeover_grace.waiting:
-            self.crmd.timeline.mark("done", why)  # else the starts are still to come
+        if not self.crmd.fencing.quorum_is_open and not self.crmd.takeover_grace.waiting:  # else starts are to come
+            self.crmd.timeline.on_idle(why, self.crmd.status.copy.nodes, self.crmd.ground.configuration)
 
     def _arm_recheck(self, recheck_at_s: int) -> None:
         """When the policy engine said that time alone changes its decision, at the latest after the interval."""
@@ -232,7 +233,7 @@ class Scheduling:
         if not self.crmd.election.is_dc:
             return
         if timer == "schedule/recheck":
-            self.news("time for a recheck")
+            self.news("the recheck timer has expired")
         elif timer == "schedule/retry":
             self.resting = False
         elif timer == "schedule/answer" and self.asked:
@@ -243,4 +244,4 @@ class Scheduling:
         if self.asked:
             self.asked = False
             self.needed = True
-            self.reason = "the policy engine started anew"
+            self.reason = "the scheduler has restarted"

@@ -59,7 +59,7 @@ class Shutdown:
         if self.wanted:
             return
         self.wanted, self.wanted_since = True, self.context.now
-        self.context.note("notice", "leaving the cluster: resources move off this node first")
+        self.context.note("notice", "shutting down: moving resources off this node first")
         self.context.arm("shutdown/repeat", REPEAT_MS)
         self._arm_escalation(self.crmd.ground.configuration)
         self._request()
@@ -93,8 +93,8 @@ class Shutdown:
         if not self.wanted or self.has_left:
             return
         if timer == "shutdown/escalate":
-            self.context.note("critical", "shutdown-escalation is over and resources are still here; leaving anyway")
-            self.leave("shutdown-escalation is over", nothing_runs=False)
+            self.context.note("critical", "shutdown-escalation has expired; leaving with resources still active")
+            self.leave("shutdown-escalation has expired", nothing_runs=False)
             return
         self.told = False  # a DC that heard late of our join may have called the request off
         self.tell()
@@ -135,7 +135,7 @@ class Shutdown:
         unknown = [result for result in history.results if result.resource.id in news]
         if unknown:
             names = ", ".join(sorted({result.resource.id for result in unknown}))
-            self.context.note("error", f"{leader} says that all resources are gone from here, but {names} is active")
+            self.context.note("error", f"refusing the shutdown that DC {leader} allows: {names} is still active")
             for result in unknown:
                 self.crmd.orders.result(result)
             self.context.tell(leader, OrderDone(transition_key=key, ok=False, reason=f"{names} is active there"))
@@ -163,9 +163,9 @@ class Shutdown:
     def _leave_as_told(self) -> None:
         if self.keep is not None:
             self.context.send("attrd", self.keep)
-            self.leave(f"the DC lets this node go, and leaves {', '.join(self.keep.resources)} running")
+            self.leave(f"the DC allows the shutdown, with {', '.join(self.keep.resources)} left running")
         else:
-            self.leave("the DC says that all resources are gone from here")
+            self.leave("the DC reports that no resource is active on this node")
 
     def leave(self, why: str, *, nothing_runs: bool = True) -> None:
         if self.has_left:

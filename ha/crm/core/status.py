@@ -78,6 +78,7 @@ class StatusKeeper:
         """The CIB as it is now; for members that stayed ours is newer."""
         ours, self.copy = self.copy, Status.read(root.find("status"))
         self.cluster = {name: root.get(name, "") for name in ("have-quorum", "dc-uuid")}
+        self.crmd.timeline.on_status(self.copy.nodes)
         for node in self.context.members():
             record = ours.nodes.get(node)
             if record is None or not self.crmd.join.is_confirmed(node):

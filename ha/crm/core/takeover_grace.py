@@ -80,7 +80,7 @@ class TakeoverGrace:
             self.losses.pop(node, None)
             if self.waiting.pop(node, None) is not None:
                 self.context.disarm(f"grace/{node}")
-                self.context.note("notice", f"{node} is back before its takeover grace ran out")
+                self.context.note("notice", f"{node} has rejoined before takeover-grace expired")
 
     @property
     def _skew_ms(self) -> int:
@@ -153,7 +153,7 @@ class TakeoverGrace:
             self._lost(node, "fencing is enabled")
         elif self.grace_ms() and (why := self._why_never(node, loss)):
             if self._await(node, why):
-                self._say_what_waits(node, f"stops nothing by itself ({why})", "its resources move")
+                self._log_confirmation_needed(node, f"the resources of {node}", f"it does not stop them ({why})")
         else:
             self._wait(node, loss)
 
@@ -183,11 +183,11 @@ class TakeoverGrace:
         pledged = "no-quorum-policy=freeze" if pledge.policy == "freeze" else "maintenance" * pledge.maintenance
         return next(filter(None, (each.why_it_stops_nothing(node) for each in self._in_force(loss))), pledged)
 
-    def _say_what_waits(self, node: str, why: str, moves: str) -> None:
+    def _log_confirmation_needed(self, node: str, resources: str, why: str) -> None:
         self.context.note(
             "error",
-            f"{node} is lost, and {why}: without fencing {moves} only when it is confirmed down: "
-            f"stonith_admin --confirm {node}",
+            f"cannot recover {resources}: node {node} is unreachable, fencing is disabled, and {why}, so they may "
+            f"still be running. Make sure that {node} is powered off, then run: ha fencing confirm {node}",
         )
 
     def _wait(self, node: str, loss: Loss) -> None:
@@ -197,7 +197,7 @@ class TakeoverGrace:
         left_running = self._left_running(node, loss)
         if left_ms <= 0:
             self.crmd.migrations.source_is_down(node)
-            why = f"takeover grace of {grace_ms} ms is over"
+            why = f"takeover-grace of {grace_ms} ms has expired"
             if not grace_ms and self.crmd.ground.configuration.takeover_grace_ms is None:
                 why = "with no-quorum-policy=ignore there is no stop to wait for; it may still run its resources"
             self._over(node, why, left_running)
@@ -205,10 +205,10 @@ class TakeoverGrace:
         self.waiting[node] = until
         self.context.arm(f"grace/{node}", left_ms)
         self._await(node, GRACE, left_running, grace_ms)
-        by_then = "" if self._ignores_quorum(node) else ", when it must have stopped them itself"
+        by_then = "" if self._ignores_quorum(node) else ", so that it can stop them first"
         self.context.note(
             "notice",
-            f"{node} is lost; without fencing its resources move only in {left_ms} ms (takeover-grace){by_then}",
+            f"{node} is lost; without fencing its resources move in {left_ms} ms (takeover-grace){by_then}",
         )
 
     def _await(self, node: str, why: str, left_running: tuple[str, ...] = (), grace_ms: int = 0) -> bool:
@@ -241,13 +241,13 @@ class TakeoverGrace:
         self.crmd.status.keep_only(node, left_running)
         names = ", ".join(left_running)
         self._await(node, f"not managed: {names}")
-        self._say_what_waits(node, f"does not stop by itself what is not managed ({names})", "that moves")
+        self._log_confirmation_needed(node, names, "they are unmanaged or blocked there")
         self.crmd.scheduling.news(why)
 
     def _lost(self, node: str, why: str) -> None:
         if self.grace_ms() == 0 and not self.crmd.ground.configuration.stonith_enabled:
             self.context.note(
-                "warning", f"takeover-grace=0 without fencing: resources of {node} move although it may still run them"
+                "warning", f"takeover-grace=0 without fencing: recovering resources that {node} may still be running"
             )
         self.crmd.departures.node_lost(node, why)
 

@@ -165,11 +165,11 @@ class Transition:
         """End the transition, but nothing that is under way."""
         assert self.running is not None and self.may_run_on, "there is something to wait for"
         names = ", ".join(sorted({order.request.operation_key for order in self.outstanding.values()}))
-        self.context.note("info", f"transition {self.running} ends; still under way: {names or 'no operation'}")
+        self.context.note("info", f"transition {self.running} ends; still pending: {names or 'no operation'}")
         self._hand_over_to_status()
         self.context.send(
             "tengine",
-            AbortTransition(transition_id=self.running, reason="what runs is not awaited", awaits_running=False),
+            AbortTransition(transition_id=self.running, reason="not waiting for pending actions", awaits_running=False),
         )
 
     def _hand_over_to_status(self) -> None:
@@ -206,7 +206,7 @@ class Transition:
         if self.outstanding:
             self.context.arm("transition/patience", PATIENCE_MS)
             self.context.arm("transition/drain", DRAIN_MS)
-        self.crmd.scheduling.news("the transition engine started anew")
+        self.crmd.scheduling.news("the transition engine has restarted")
 
     # Requests of TE --------------------------------------------------------------------------------------------------
 
@@ -214,7 +214,7 @@ class Transition:
         if request.transition_id != self.running:
             return
         request = self._as_known(request)
-        self.crmd.timeline.action(request)
+        self.crmd.timeline.on_request(request)
         self.crmd.migrations.requested(request)
         if request.kind == "crm_event":
             self._event(request)
@@ -241,7 +241,7 @@ class Transition:
             request = replace(request, transition_key=begun[0].transition_key)
             self._give(request, self._run(request))
         else:
-            self._answer(request, False, "it is on its way to another node")  # the end of that is news
+            self._answer(request, False, "the resource is migrating to another node")  # the end of that is news
 
     def _announced(self, request: RequestAction, in_view: ViewId | None) -> None:
         """The target of this migrate_to has answered."""
@@ -250,11 +250,11 @@ class Transition:
         if is_as_decided and is_known and self.crmd.migrations.may_begin(request):
             self._give(request, self._run(request))
         else:
-            self._answer(request, False, "the cluster has changed while its target was probed")
+            self._answer(request, False, "the cluster changed while the migration target was probed")
 
     def _delete(self, request: RequestAction) -> None:
         if self.crmd.migrations.concern(request.node, request.resource["id"]):
-            self._answer(request, False, "it is migrating")
+            self._answer(request, False, "the resource is migrating")
         else:
             self._give(request, ForgetResource(resource_id=request.resource["id"], user_data=request.transition_key))
 
@@ -265,11 +265,11 @@ class Transition:
         ]
         if coming:
             name = coming[0].resource_id
-            self.context.note("notice", f"{node} may leave when {name} has arrived, and has stopped there")
-            self._answer(request, False, f"{name} is on its way there")  # the end of the migration is news
+            self.context.note("notice", f"the shutdown of {node} waits until {name} has migrated there and stopped")
+            self._answer(request, False, f"{name} is migrating to that node")  # the end of the migration is news
         elif request.node_is_probed or status.awaits_probe(node):
             # The policy engine lets a shutdown wait for stops only; after a refresh the LRM knows no better (P1).
-            self._answer(request, False, "it is not known yet what runs there")
+            self._answer(request, False, "the node's resources have not been probed yet")
         else:
             status.let_go(node)
             self._give(request, Leave(status.active_on(node), status.is_in_maintenance(node)))
@@ -287,7 +287,7 @@ class Transition:
 
     def _event(self, request: RequestAction) -> None:
         if not self.crmd.election.is_dc:
-            self._answer(request, False, "an election is open")
+            self._answer(request, False, "an election is in progress")
         elif request.task == "stonith":
             self.crmd.fencing.requested(request)
         elif request.task in ("do_shutdown", "shutdown"):
@@ -324,14 +324,14 @@ class Transition:
     def _give(self, request: RequestAction, what: What, then: RequestAction | None = None) -> None:
         known = self.crmd.status.copy.nodes
         if request.node not in known and request.node not in self.context.nodes:
-            self._answer(request, False, f"{request.node} is no node of this cluster")
+            self._answer(request, False, f"unknown node {request.node}")
             return
         if request.node not in self.context.members():
             if request.task == "cancel" or self.crmd.membership.is_cut_off:
                 self._answer(request, True)  # that side's affair; ours must not wait for it
                 return
             if request.node in known and known[request.node].is_awaited:
-                self._answer(request, False, f"{request.node} is out of reach")
+                self._answer(request, False, f"{request.node} is unreachable")
                 return
         if not self.outstanding:
             self.context.arm("transition/repeat", ORDER_REPEAT_MS)
@@ -424,12 +424,12 @@ class Transition:
         if order is None or order.node != node or not isinstance(order.what, RunOperation):
             return False
         ok = not is_failure(result) and result.status != "cancelled"
-        reason = "" if ok else f"rc {result.rc}, {result.status}, {order.request.target_rc} was expected"
+        reason = "" if ok else f"rc {result.rc}, {result.status}, expected rc {order.request.target_rc}"
         self.has_found_active |= _is_probe(order.what) and result.rc in (OK, RUNNING_PROMOTED)
         orphan = order.orphan
         self._end(order, ok, f"{reason} ({result.exit_reason})" if result.exit_reason else reason)
         if ok:
-            self.crmd.timeline.succeeded(order.request)
+            self.crmd.timeline.on_success(order.request)
         return not orphan
 
     def still_starting(self, node: str, resource_id: str) -> list[RunOperation]:
@@ -450,7 +450,7 @@ class Transition:
             if order.node != node or key in running:
                 continue
             if order.request.task == "migrate_to":
-                self._end(order, False, f"{node} has joined anew before it began")
+                self._end(order, False, f"{node} rejoined before the action began")
             else:
                 self._hold(order)  # the node's history has taken the place of its record
         self.repeat_orders(node)
@@ -505,7 +505,7 @@ class Transition:
         if request.transition_id == self.running:
             self._answer(request, ok, reason)
         else:
-            self.crmd.scheduling.news(f"the fence of {request.node} has ended, which an earlier transition ordered")
+            self.crmd.scheduling.news(f"the fencing of {request.node} by an earlier transition has ended")
 
     def fired(self, timer: str) -> None:
         if timer == "transition/patience":

@@ -57,9 +57,9 @@ class Vetoes:
         if request.task not in ("start", "promote") or request.resource.get("class") == "stonith":
             return ""
         if name in self._not_held:
-            return "without quorum: it may be active on a node that is lost"
+            return "there is no quorum, and it may be active on a lost node"
         if self._silent and (request.task, name) not in self._ours:
-            return f"{self._silent[0]} has not told yet what it runs"
+            return f"{self._silent[0]} has not reported its resources yet"
         configuration, member = self.crmd.ground.configuration, self.crmd.join.candidates.get(request.node)
         if request.task == "start" and configuration.stonith_enabled and member is not None and member.reports_sbd:
             return self.crmd.sbd.objection(request.node, configuration.sbd_devices)

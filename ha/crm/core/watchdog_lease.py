@@ -110,7 +110,7 @@ class WatchdogLease:
         elif not was_wanted:
             self.context.note(
                 "notice",
-                "self-fencing by the watchdog: it is petted while this node has quorum, or nothing is active here",
+                "watchdog self-fencing is active: this node resets if it loses quorum with active resources",
             )
             self.renew()
 
@@ -130,7 +130,7 @@ class WatchdogLease:
             )
         elif wait_ms < least_ms:
             complaint = (
-                f"stonith-watchdog-timeout is {wait_ms} ms, and this node may live for {least_ms} ms after its peers "
+                f"stonith-watchdog-timeout is {wait_ms} ms, but this node may run for {least_ms} ms after its peers "
                 f"have lost it (watchdog timeout {timeout_ms} ms): no self-fencing; set it to {least_ms} ms or more"
             )
         if complaint and complaint != self.complaint:
@@ -201,7 +201,7 @@ class WatchdogLease:
 
     def reset_yourself(self, reason: str) -> None:
         """Peers have this member fenced, and its watchdog is the means."""
-        self.context.note("critical", f"this node is to be fenced ({reason}): rmd resets it")
+        self.context.note("critical", f"this node is being fenced ({reason}); asking rmd to reset it")
         self.context.send("rmd", ResetNode(reason=f"fenced by its peers: {reason}"))
 
     def give_back(self) -> None:

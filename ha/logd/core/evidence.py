@@ -84,11 +84,11 @@ class Evidence:
         if archive is not None:
             return [self._answer(archive, request, now)]
         if request.offset:
-            return [Send(asker, _refusal(request, "what was collected is forgotten: ask anew"))]
+            return [Send(asker, _refusal(request, "the collected report has expired; try again"))]
         if len(self.archives) >= MAX_ARCHIVES:
             self.archives = {name: kept for name, kept in self.archives.items() if not kept.is_handed_over}
         if len(self.archives) >= MAX_ARCHIVES:
-            return [Send(asker, _refusal(request, f"{MAX_ARCHIVES} others are being answered: try again in a minute"))]
+            return [Send(asker, _refusal(request, f"{MAX_ARCHIVES} other requests are pending; try again in a minute"))]
         self.archives[operation] = Archive(asker, request, now)
         return [
             Execute(operation, Collect(max(0, request.seconds), request.logs_only, MAX_ARCHIVE_BYTES)),

@@ -137,7 +137,7 @@ class Logd:
                 for warning in self._settings.warnings:
                     self._say("warning", warning, now, effects)
             case Received(sender=sender, message=message):
-                self._say("warning", f"{sender} said {type(message).__name__}, which logd does not serve", now, effects)
+                self._say("warning", f"ignoring unexpected {type(message).__name__} from {sender}", now, effects)
             case Stopping():
                 self._push_all(now, effects)
             case Lost(Client() as program):
@@ -209,7 +209,7 @@ class Logd:
             text = f"{outlet.lost} lines were lost: {outlet.trouble or 'the target could not be written'}"
             lines.append(self._line(self._own("error", text, now), outlet.target))
         if outlet.dropped:
-            text = f"{outlet.dropped} lines were dropped: they came faster than they could be written"
+            text = f"{outlet.dropped} lines were dropped: they arrived faster than they could be written"
             lines.append(self._line(self._own("warning", text, now), outlet.target))
             self._count("logd", outlet.dropped)
             outlet.dropped = 0

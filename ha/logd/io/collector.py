@@ -58,7 +58,7 @@ class Collector:
         except OSError as error:
             os.close(archive)
             os.close(complaints)
-            self._loop.finish(operation, Collected(trouble=f"its evidence cannot be collected: {error}"))
+            self._loop.finish(operation, Collected(trouble=f"cannot collect its report: {error}"))
             return
         self._runs[operation] = Run(process, pidfd, archive, complaints, request)
         self._loop.watch(pidfd, lambda: self._ended(operation))
@@ -85,8 +85,8 @@ class Collector:
 def _outcome(run: Run, code: int) -> Collected:
     if code:
         said = os.pread(run.complaints, MAX_TROUBLE_BYTES, 0).decode(errors="replace").strip()
-        return Collected(trouble=f"its `ha report` ended with {code}: {said}")
+        return Collected(trouble=f"`ha report` exited there with status {code}: {said}")
     size = os.fstat(run.archive).st_size
     if size > run.request.max_bytes:
-        return Collected(trouble=f"its evidence is {size} bytes, more than {run.request.max_bytes}: ask for less time")
+        return Collected(trouble=f"its report has {size} bytes, the limit is {run.request.max_bytes}: shorten --since")
     return Collected(archive=os.pread(run.archive, size, 0))

@@ -26,7 +26,7 @@ class Brake:
         options = self._registry.configuration.options
         if not options.disarmed_at(unix_s):
             return ""
-        return f"fencing is disarmed for another {int(options.disarmed_until_s - unix_s)} s (ha fencing arm ends it)"
+        return f"fencing is disarmed for another {int(options.disarmed_until_s - unix_s)} s; run: ha fencing arm"
 
     def hold_ms(self, target: str, now: Instant) -> int:
         """How long a fence of a lost node waits. Called once for each such fence."""

@@ -45,7 +45,7 @@ class DeviceResources:
                 if message.device not in self._registered:
                     return [_done(message, OCF_NOT_RUNNING)]
                 return self._monitor(message, now, register=False)
-        reason = f"a fence device knows no {message.operation!r}"
+        reason = f"fence devices do not support the operation {message.operation!r}"
         return [_done(message, OCF_ERR_UNIMPLEMENTED, reason=reason)]
 
     def _monitor(self, message: DeviceOperation, now: Instant, *, register: bool) -> list[Effect]:
@@ -69,7 +69,7 @@ class DeviceResources:
     def _look_at_option(self, message: DeviceOperation, *, register: bool) -> list[Effect]:
         """The agent only stands for the watchdogs. Whose is in force `ha fencing status` knows."""
         if not self._registry.configuration.options.watchdog_wait_ms:
-            return [_done(message, OCF_ERR_GENERIC, reason="no node fences itself: set stonith-watchdog-timeout")]
+            return [_done(message, OCF_ERR_GENERIC, reason="self-fencing is off: set stonith-watchdog-timeout")]
         return [*(self._register(message.device, True) if register else []), _done(message, OCF_SUCCESS)]
 
     def _register(self, device_id: str, registered: bool) -> list[Effect]:

@@ -74,7 +74,7 @@ class DrillMaster:
             for drill in decode(data, Drills).drills[-MAX_DRILLS:]:
                 self.known[drill.device, drill.node] = drill
         except RecordError as error:
-            return [Note("warning", f"the results of former drills are lost: {error}")]
+            return [Note("warning", f"cannot read the results of earlier fence device tests: {error}")]
         return []
 
     # The schedule ----------------------------------------------------------------------------------------------------
@@ -220,13 +220,13 @@ class DrillMaster:
         )  # fmt: skip
         orders = course.orders or [""]
         effects: list[Effect] = [
-            Note("error", f"drill of fence device {device.id}: {_subject(check)}{check.reason}; {check.remedy}")
+            Note("error", f"test of fence device {device.id}: {_subject(check)}{check.reason}; {check.remedy}")
             for check in course.checks
             if not check.ok
         ]
         if ok and (former is None or not former.ok):
             level: Literal["notice", "info"] = "notice" if former is not None else "info"
-            effects.append(Note(level, f"drill of fence device {device.id}: all is well ({drill.exec_ms} ms)"))
+            effects.append(Note(level, f"test of fence device {device.id} passed ({drill.exec_ms} ms)"))
         effects += self.reported(drill, "", now)
         for order in orders:
             self._count(order, drill)

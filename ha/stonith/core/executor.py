@@ -89,7 +89,7 @@ class Executor:
     def submit(self, task: Task, now: Instant) -> list[Effect]:
         queue = self._queues.setdefault(task.device.id, DeviceQueue())
         if len(queue.waiting) >= MAX_WAITING_TASKS:
-            full = FenceAgentResult(ok=False, fate="error", reason=f"{MAX_WAITING_TASKS} actions of the device wait")
+            full = FenceAgentResult(ok=False, fate="error", reason=f"the device has {MAX_WAITING_TASKS} queued actions")
             return task.on_end(full, now)
         if task.kind != "fence":
             queue.waiting.append(task)
@@ -189,7 +189,7 @@ class Executor:
         task = self._running.get(job)
         if task is None:
             return []  # the timer had run out when it was disarmed
-        text = f"{task.action} by {task.device.id}: its runner is silent and is killed"
+        text = f"{task.action} by {task.device.id}: killing its runner, which does not respond"
         return [Note("error", text), Execute(f"kill {job}", KillFenceAgent(job=job))]
 
     def ended(self, job: str, result: FenceAgentResult, now: Instant) -> list[Effect]:
@@ -197,7 +197,7 @@ class Executor:
         queue = self._queues[task.device.id]
         effects: list[Effect] = [Disarm(f"guard {job}")]
         if self._should_retry(task, result, now):
-            text = f"{task.action} of {task.target} by {task.device.id} failed ({result.reason}) and is tried again"
+            text = f"{task.action} of {task.target} by {task.device.id} failed ({result.reason}); retrying"
             effects += [Note("warning", text), Execute(f"drop {job}", DropFenceJob(job=job))]
             return effects + self._call(task, now)
         queue.running.remove(task)

@@ -21,7 +21,7 @@ class FenceLog:
         try:
             self._events = decode(data, History).events[-MAX_EVENTS:]
         except RecordError as error:
-            return [Note("error", f"the fence history is lost: {error}")]
+            return [Note("error", f"cannot read the fencing history; starting a new one: {error}")]
         return []
 
     def add(self, event: FenceEvent) -> list[Effect]:

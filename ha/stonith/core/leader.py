@@ -18,6 +18,7 @@ from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
 from ha.cib.language.node_names import node_key
+from ha.log_events import FencingFailed, FencingRequested, NodeFenced
 from ha.machine import Arm, Client, Disarm, Effect, Everyone, Instant, Local, Note, Remote, Send
 from ha.stonith.core.brake import Brake
 from ha.stonith.core.confirmations import Confirmations
@@ -25,7 +26,17 @@ from ha.stonith.core.history import FenceLog
 from ha.stonith.core.plan import executors, make_plan
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.request import Asker, Request, answer, is_clusters, is_name, name_of, request_key
-from ha.stonith.msg import BY_HAND, DeviceRan, FenceAction, Fenced, FenceEvent, FenceNode, FenceReport, RunDevice
+from ha.stonith.msg import (
+    BY_HAND,
+    DeviceRan,
+    FenceAction,
+    Fenced,
+    FenceEvent,
+    FenceNode,
+    FenceReport,
+    RunDevice,
+    shown_device,
+)
 
 CRMD = Local("crmd")
 EVERY_STONITHD = Everyone("stonithd")
@@ -78,7 +89,7 @@ class Leader:
             return self._refuse(message, asker, "target and request id must be printable, 1 to 256 characters")
         down = self._confirmed_down(message, asker, now)
         if down is not None:
-            text = f"{message.action} of {message.target} was confirmed a moment ago, and it was not seen since"
+            text = f"{message.action} of {message.target} was just confirmed, and the node has not been seen since"
             return [Note("notice", text), *self._told.tell(asker, message.request_id, down)]
         equal = self._under_way(message.target, message.action)
         if equal is not None:
@@ -87,9 +98,9 @@ class Leader:
         if disarmed:
             return self._refuse(message, asker, disarmed)
         if request_key(asker, message.request_id) in self._requests:
-            return self._refuse(message, asker, f"request {message.request_id} is another one, under way")
+            return self._refuse(message, asker, f"id {message.request_id} belongs to another pending request")
         if len(self._requests) >= MAX_REQUESTS:
-            return self._refuse(message, asker, f"{MAX_REQUESTS} fences are under way")
+            return self._refuse(message, asker, f"{MAX_REQUESTS} fencing requests are pending")
         return self._accept(message, asker, now)
 
     def _merge(self, equal: Request, message: FenceNode, asker: Asker, now: Instant) -> list[Effect]:
@@ -98,7 +109,7 @@ class Leader:
             return []
         equal.askers.append((asker, message.request_id))
         effects: list[Effect] = [
-            Note("info", f"{name_of(asker)} too asks for {message.action} of {message.target}, under way")
+            Note("info", f"{name_of(asker)} joins the pending {message.action} of {message.target}")
         ]
         if equal.braked and isinstance(asker, Client):
             equal.due_ms = now
@@ -129,15 +140,16 @@ class Leader:
         )
         self._requests[request.key] = request
         because = f": {request.cause}" if request.cause else ""
+        event = None if request.action == "on" else FencingRequested(request.target)
         effects: list[Effect] = [
-            Note("notice", f"{request.action} of {request.target} is asked for by {name_of(asker)}{because}"),
+            Note("notice", f"{request.action} of {request.target} requested by {name_of(asker)}{because}", event),
             Arm(f"expire {request.key}", request.deadline_ms),
         ]
         if brake_ms > 0:
             text = (
-                f"more nodes were lost at once than fencing-mass-limit: {request.target} is fenced in "
-                f"{brake_ms // 1000} s, or at once by stonith_admin --reboot {request.target}; its "
-                "resources do not move until then"
+                f"more nodes were lost at once than fencing-mass-limit allows: fencing {request.target} and "
+                f"recovering its resources wait for {brake_ms // 1000} s. "
+                f"To fence it now, run: ha fencing fence {request.target}"
             )
             effects.append(Note("error", text))
         if delay_ms > 0:
@@ -196,7 +208,7 @@ class Leader:
         request.failures += [f"device {name} of the topology is not configured" for name in request.plan.missing]
         if not request.plan.levels and not request.failures:
             count = len(self._registry.configuration.devices)
-            request.failures.append(f"none of {count} fence devices reaches {request.target}")
+            request.failures.append(f"none of {count} fence devices can fence {request.target}")
         return [*self._reserve(request), *self._enter_step(request, now)]
 
     def _reserve(self, request: Request) -> list[Effect]:
@@ -243,7 +255,7 @@ class Leader:
             skipped = Note("error", f"{request.action} of {request.target}: skipping {device}: {objection}")
             return [skipped, *self._try_next(request, now)]
         if not request.candidates:
-            request.failures.append(f"{device}: no node but the target may use it")
+            request.failures.append(f"{device}: only the target itself may use this device")
         warning = self._registry.sbd.warn_if_unknown(self._registry.device(device), request.target, action)
         return [*warning, *self._try_next(request, now)]
 
@@ -330,7 +342,7 @@ class Leader:
         if request is None or request.attempt is None or request.executor == self._node:
             return []  # the timer had run out when it was disarmed
         if now >= request.attempt_deadline_ms:
-            return self._attempt_failed(request, f"{request.executor} did not answer", now)
+            return self._attempt_failed(request, f"{request.executor} did not respond", now)
         order = Send(Remote(request.executor, "stonithd"), request.attempt)
         return [order, Arm(f"repeat {key}", min(now + REPEAT_MS, request.attempt_deadline_ms))]
 
@@ -386,8 +398,9 @@ class Leader:
             exec_ms=request.exec_ms,
         )  # fmt: skip
         effects: list[Effect] = [Disarm(f"{kind} {request.key}") for kind in ("begin", "expire", "repeat")]
-        result = f"confirmed by {devices} on {executor}" if ok else f"failed: {reason}"
-        effects.append(Note("notice" if ok else "error", f"{request.action} of {request.target} {result}"))
+        result = f"confirmed by {shown_device(devices)} on {executor}" if ok else f"failed: {reason}"
+        logged = None if request.action == "on" else (NodeFenced if ok else FencingFailed)(request.target)
+        effects.append(Note("notice" if ok else "error", f"{request.action} of {request.target} {result}", logged))
         if ok and request.used and request.action != "on" and request.target not in self.members and not is_back:
             self._told.keep_down(told, now)
         if request.action == "on":
@@ -403,7 +416,7 @@ class Leader:
     def confirm(self, request_id: str, target: str, asker: Asker, now: Instant) -> list[Effect]:
         """A person vouches that the target is down: whatever was asked for it is answered."""
         if not is_name(target) or not is_name(request_id):
-            nameless = Fenced(request_id=request_id, target=target, action="off", ok=False, reason="no name of a node")
+            nameless = Fenced(request_id=request_id, target=target, action="off", ok=False, reason="invalid node name")
             return [answer(asker, nameless)]
         manual = Request(
             key=f"confirm {request_key(asker, request_id)}", target=node_key(target), action="off", view=None,

@@ -165,13 +165,13 @@ class FenceManager:
             try:
                 self._leader.newest_view = decode(event.persisted[VIEW], ViewId)
             except RecordError as error:
-                effects.append(Note("error", f"the newest view cannot be read, any view will be obeyed: {error}"))
+                effects.append(Note("error", f"cannot read the saved view; accepting requests of any view: {error}"))
         return [*effects, Execute("adopt", AdoptFenceAgents())]
 
     def _hold(self, event: Received | Connected) -> list[Effect]:
         assert self._held is not None
         if len(self._held) >= MAX_HELD_MESSAGES:
-            return [Note("error", f"an event is dropped: {MAX_HELD_MESSAGES} wait already")]
+            return [Note("error", f"dropped a message: {MAX_HELD_MESSAGES} are queued")]
         self._held.append(event)
         return []
 
@@ -193,7 +193,7 @@ class FenceManager:
             if REGISTERED in records:
                 self._devices.restore(records[REGISTERED])
         except RecordError as error:
-            return [Note("error", f"what was done before the restart is forgotten: {error}")]
+            return [Note("error", f"cannot read the fencing results from before the restart: {error}")]
         return []
 
     def _adopt_job(self, job: AdoptedJob, now: Instant) -> list[Effect]:
@@ -201,7 +201,7 @@ class FenceManager:
         try:
             ticket = decode(job.ticket, Ticket)
         except RecordError as error:
-            return [Note("error", f"job {job.job} is none of ours: {error}"), *self._abandon(job.job)]
+            return [Note("error", f"discarding invalid job {job.job}: {error}"), *self._abandon(job.job)]
         if ticket.kind != "fence":
             return self._abandon(job.job)
         return self._orders.adopt(job.job, ticket, now)
@@ -264,7 +264,7 @@ class FenceManager:
                 return self._drills.reported(message.drill, message.order, now) if node == message.drill.node else []
             case Remote(node, "stonithd"), ForgetFenceHistory():
                 return self._log.forget(message.target) if node != self._node else []
-        return [Note("warning", f"{type(message).__name__} from {sender} ignored: not for stonithd to do")]
+        return [Note("warning", f"ignoring unexpected {type(message).__name__} from {sender}")]
 
     def _reported(self, message: FenceReport, node: str) -> list[Effect]:
         """Another leader's. Our own comes back too: the crmd here has heard it, and it is in the history."""
@@ -273,7 +273,9 @@ class FenceManager:
         fenced = message.fenced
         for device in fenced.device.split(",") if fenced.ok else ():
             if objection := self._registry.sbd_objection(device, fenced.target, fenced.action):  # led by release 0.1.0
-                note = Note("error", f"ignoring the {fenced.action} of {fenced.target} that {node} led: {objection}")
+                note = Note(
+                    "error", f"ignoring the {fenced.action} of {fenced.target} that {node} coordinated: {objection}"
+                )
                 return [note, *self._log.add(replace(message.event, state="failed", reason=objection))]
         told = [Send(CRMD, message.fenced)] if message.fenced.ok else []
         return [*told, *self._log.add(message.event)]
@@ -340,7 +342,7 @@ class FenceManager:
         left_ms = options.disarmed_until_s * 1_000 - (now + self._leader.wall_offset_ms)
         was, self._disarmed = self._disarmed, left_ms > 0
         if self._disarmed:
-            text = f"fencing is DISARMED for {left_ms // 1000} s: a lost node's resources are started nowhere else"
+            text = f"fencing is DISARMED for {left_ms // 1000} s: the resources of a lost node are not recovered"
             return [*([] if was else [Note("error", text)]), Arm("armed", now + left_ms)]
         return [Disarm("armed"), Note("notice", "fencing is armed again")] if was else []
 
@@ -349,7 +351,7 @@ class FenceManager:
             if result.ok:
                 self._registry.listed(device.id, result.output)
                 return []
-            return [Note("warning", f"fence device {device.id} does not say which nodes it reaches: {result.reason}")]
+            return [Note("warning", f"fence device {device.id} cannot list its targets: {result.reason}")]
 
         return Task(
             kind="list", key=f"list {device.id}", device=device, action="list", target="",
@@ -402,5 +404,5 @@ class FenceManager:
             case (("keep" | "drop" | "kill"), FenceDone()):
                 return []
             case (("keep" | "drop" | "kill"), OSError()):
-                return [Note("error", f"stonithd's own records cannot be written ({operation}): {outcome}")]
+                return [Note("error", f"cannot write stonithd's records ({operation}): {outcome}")]
         raise AssertionError(f"{operation} ended in {outcome!r}")

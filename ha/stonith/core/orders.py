@@ -13,6 +13,7 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
+from ha.log_events import NodeFenced
 from ha.machine import Effect, Execute, Instant, Local, Note, Remote, Send
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.history import FenceLog
@@ -65,7 +66,7 @@ class Orders:
         )  # fmt: skip
         task.on_end = lambda result, at: self._adopted_ended(task, result, at)
         self._adopted[ticket.key] = None
-        text = f"{ticket.action} of {ticket.target} by {ticket.device} of an earlier stonithd is taken up"
+        text = f"resuming {ticket.action} of {ticket.target} by {ticket.device}, begun before the restart"
         return [Note("notice", text), *self._hands().adopt(job, task, now)]
 
     def _adopted_ended(self, task: Task, result: FenceAgentResult, now: Instant) -> list[Effect]:
@@ -132,15 +133,15 @@ class Orders:
 
         def on_end(result: FenceAgentResult, at: Instant) -> list[Effect]:
             if fence.device != self._registry.device(fence.device.id):
-                reason = "it was changed meanwhile"
+                reason = "the device's configuration has changed meanwhile"
             elif not result.ok:
-                reason = f"it does not say which nodes it reaches: {result.reason}"
+                reason = f"the device cannot list its targets: {result.reason}"
             else:
                 self._registry.listed(fence.device.id, result.output)
                 if not self._registry.may_hit_another(fence.device, fence.target):
                     fence.timeout_ms = max(1, fence.timeout_ms - (at - now))
                     return self._hands().submit(fence, at)
-                reason = f"it does not list {fence.target}"
+                reason = f"the device does not list {fence.target}"
             return fence.on_end(FenceAgentResult(ok=False, fate="error", reason=reason), at)
 
         return self._hands().submit(replace(fence, kind="list", action="list", target="", on_end=on_end), now)
@@ -157,12 +158,12 @@ class Orders:
         if order.view is not None and newest is not None and order.view < newest:
             return f"refused: view {order.view.instance} is older than {newest.instance}"
         if order.target == self._node and order.action != "on":
-            return "refused: no node carries out its own fence"
+            return "refused: a node cannot execute its own fencing"
         device = self._registry.device(order.device)
         if device is None:
-            return f"device {order.device} is not known here"
+            return f"device {order.device} is unknown on this node"
         if not device.may_run_on(self._node):
-            return f"device {order.device} may not be used here"
+            return f"device {order.device} may not be used on this node"
         return self._registry.sbd_objection(order.device, order.target, order.action)
 
     # Its end ---------------------------------------------------------------------------------------------------------
@@ -190,8 +191,9 @@ class Orders:
             executor=self._node, state="success", at_s=at_s, cause=order.cause,
         )  # fmt: skip
         text = f"{order.action} of {order.target} for {leader} confirmed by {order.device} on {self._node}"
+        note = Note("notice", text, None if order.action == "on" else NodeFenced(order.target))
         report = Send(EVERY_STONITHD, FenceReport(fenced=told, event=event))
-        return [Note("notice", text), Send(CRMD, told), report, *self._log.add(event), *self._switch_on(order, now)]
+        return [note, Send(CRMD, told), report, *self._log.add(event), *self._switch_on(order, now)]
 
     def _switch_on(self, off: RunDevice, now: Instant) -> list[Effect]:
         """The second half of a reboot whose leader is gone."""

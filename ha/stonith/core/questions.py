@@ -54,7 +54,7 @@ class Questions:
                 return [Reply(client, begun), said, *self._drills.ordered(order, device, now)]
             case GetFencingStatus():
                 return [Reply(client, self._status(message.request_id, now))]
-        return [Note("warning", f"{type(message).__name__} from {client.program} ignored: not for stonithd to do")]
+        return [Note("warning", f"ignoring unexpected {type(message).__name__} from {client.program}")]
 
     def _devices(self, target: str) -> list[str]:
         if not target:

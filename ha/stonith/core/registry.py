@@ -69,7 +69,7 @@ class Registry:
         if message.request_id != self._asked:
             return []
         if message.rc != 0:
-            return [Note("warning", f"the configuration cannot be read: {message.reason}")]  # the timer asks again
+            return [Note("warning", f"cannot read the configuration: {message.reason}")]  # the timer asks again
         self._asked = ""
         effects = self.read(message.xml)
         return effects + (self.query(now) if self._stale else [])
@@ -86,7 +86,7 @@ class Registry:
             fresh = parse_configuration(xml)
         except ConfigurationError as error:
             self._is_current = False
-            return [Note("error", f"fence devices stay as they were: {error}")]
+            return [Note("error", f"keeping the previous fence devices: {error}")]
         former, self.configuration, self.known = self.configuration.devices, fresh, True
         self._is_current = True
         effects: list[Effect] = [Note("warning", complaint) for complaint in fresh.complaints]
@@ -197,5 +197,5 @@ class Registry:
 
 def _change(device_id: str, former: dict[str, Device], fresh: dict[str, Device]) -> str:
     if device_id not in fresh:
-        return "known => gone"
-    return "changed" if device_id in former else "unknown => known"
+        return "removed"
+    return "changed" if device_id in former else "added"

@@ -75,16 +75,16 @@ class SelfFencing:
             return self._end(wait, f"{target} is a member again", now)
         wait_ms = self._watchdogs.wait_ms(target)
         if not wait_ms:
-            return self._end(wait, f"the watchdog of {target} is not known to be in force", now)
+            return self._end(wait, f"the watchdog of {target} is not known to be active", now)
         if not self._quorate:
-            return self._end(wait, f"without quorum nobody can count on the watchdog of {target}", now)
+            return self._end(wait, f"cannot rely on the watchdog of {target} without quorum", now)
         if target in self._members:
-            told = Send(Remote(target, "stonithd"), ResetYourself(reason=f"{wait.order.action} asked for"))
+            told = Send(Remote(target, "stonithd"), ResetYourself(reason=f"{wait.order.action} requested"))
             return [told, Arm(f"{TIMER} {wait.order.key}", now + REPEAT_MS)]
         due = max(self._lost_at.get(target, 0), self._met_at) + wait_ms
         if now >= due and not self._in_doubt:
             return self._end(wait, "", now)
-        text = f"{target} is reset by its own watchdog within {due - now} ms"
+        text = f"waiting {due - now} ms for the watchdog of {target} to reset it"
         said: list[Effect] = [] if wait.was_lost else [Note("notice", text)]
         wait.was_lost = True
         # In doubt others may have let it in just now: ccm's next word decides.

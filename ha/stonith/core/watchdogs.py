@@ -32,7 +32,7 @@ class Watchdogs:
         try:
             self._known = {known.node: known for known in decode(data, KnownWatchdogs).known}
         except RecordError as error:
-            return [Note("error", f"which nodes fence themselves is forgotten: {error}")]
+            return [Note("error", f"cannot read which nodes fence themselves: {error}")]
         return []
 
     # What is known ---------------------------------------------------------------------------------------------------

@@ -72,7 +72,7 @@ def stdin_lines(action: str, options: dict[str, str]) -> bytes:
     lines = [f"action={action}"]
     for name, value in options.items():
         if not OPTION_NAME.fullmatch(name) or any(end in value for end in "\n\r\0"):
-            raise OptionError(f"option {name!r} of the fence device holds a blank, '=', or more than one line")
+            raise OptionError(f"invalid fence device option {name!r}: a blank or '=' in its name, or a line break")
         lines.append(f"{name}={value}")
     return "\n".join([*lines, ""]).encode("utf-8", "surrogateescape")
 
@@ -126,7 +126,7 @@ class FenceAdapter:
         path = find(self._places.fence, request.agent)
         plugin = find_plugin(self._root, request.agent) if path is None else None
         if path is None and plugin is None:
-            reason = f"there is no fence agent {request.agent} in {', '.join(map(str, self._places.fence))}"
+            reason = f"fence agent {request.agent} was not found in {', '.join(map(str, self._places.fence))}"
             missing = FenceAgentResult(ok=False, rc=FAILURE, fate="not installed", reason=reason)
             return self._loop.finish(operation, missing)
         try:
@@ -167,7 +167,7 @@ class FenceAdapter:
         path = find(self._places.fence, agent)
         plugin = find_plugin(self._root, agent) if path is None else None
         if path is None and plugin is None:
-            reason = f"there is no such agent in {', '.join(map(str, self._places.fence))}"
+            reason = f"the agent was not found in {', '.join(map(str, self._places.fence))}"
             return self._loop.finish(operation, FenceMetadata(reason=reason))
         job = Job(
             id=next(self._metadata_jobs),
@@ -193,7 +193,7 @@ class FenceAdapter:
 def _metadata(end: End) -> FenceMetadata:
     result = fence_result(end)
     if not result.ok:
-        return FenceMetadata(reason=f"it gives no meta-data: {result.reason}")
+        return FenceMetadata(reason=f"cannot get its metadata: {result.reason}")
     try:
         found = parse_metadata(end.stdout)
     except MetadataError as error:
@@ -207,7 +207,7 @@ def _plugin_traits(end: End) -> FenceMetadata:
     """Return the parameter names that a plug-in printed, and PLUGIN_TARGET to mark it as a plug-in."""
     result = fence_result(end, {})
     if not result.ok:
-        return FenceMetadata(reason=f"it does not name its parameters: {result.reason}")
+        return FenceMetadata(reason=f"cannot list its parameters: {result.reason}")
     return FenceMetadata(parameters=(*result.output.split()[:MAX_NAMES], PLUGIN_TARGET), actions=ACTIONS)
 
 
@@ -221,15 +221,15 @@ def fence_result(end: End, codes: Mapping[int, str] = EXIT_CODES) -> FenceAgentR
             code = f"{codes.get(end.code, 'failed')} (exit code {end.code})"
             return _failure(end, "done", f"{code}{_last_words(end)}", rc=end.code)
         case "signalled":
-            return _failure(end, "error", f"the agent was ended by signal {end.code}")
+            return _failure(end, "error", f"the agent was killed by signal {end.code}")
         case "timeout":
-            return _failure(end, "timeout", f"the agent did not end within {end.exec_ms} ms{_last_words(end)}")
+            return _failure(end, "timeout", f"the agent timed out after {end.exec_ms} ms{_last_words(end)}")
         case "not started":
             return _failure(end, "error", f"the agent cannot be executed: {os.strerror(end.code)}")
         case "lost":
             return _failure(end, "error", "the agent's runner died; the agent was killed")
         case "revoked":
-            return _failure(end, "revoked", "never begun")
+            return _failure(end, "revoked", "cancelled before it started")
 
 
 def _failure(end: End, fate: str, reason: str, rc: int = FAILURE) -> FenceAgentResult:

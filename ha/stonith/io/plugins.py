@@ -56,11 +56,11 @@ class Plugin(Struct, frozen=True):
         call: tuple[str, ...] = () if self.external else ("-t", self.name, "-E")
         if action in ORDERS:
             if not node or node.startswith("-"):
-                raise PluginError(f"{node!r} is no name of a node for {self.name}")
+                raise PluginError(f"invalid node name {node!r} for {self.name}")
             order = (ORDERS[action], node) if self.external else ("-T", ORDERS[action], node)
             return (str(self.path), *call, *order)
         if action not in queries:
-            raise PluginError(f"a Linux-HA plug-in knows no {action!r}")
+            raise PluginError(f"Linux-HA plug-ins do not support the action {action!r}")
         if action == "metadata" and not self.external:
             call = ("-t", self.name)
         return (str(self.path), *call, queries[action])
@@ -100,6 +100,6 @@ def plugin_environment(environment: Mapping[str, str], options: Mapping[str, str
         if not VARIABLE.fullmatch(name) or name in environment or name.startswith(("LD_", "HA_", "PYTHON")):
             raise PluginError(f"parameter {name!r} of a Linux-HA plug-in cannot be an environment variable")
         if "\0" in value:
-            raise PluginError(f"parameter {name!r} holds a zero byte")
+            raise PluginError(f"parameter {name!r} contains a NUL byte")
         found[name] = value
     return found

@@ -35,7 +35,7 @@ def parse_metadata(document: bytes) -> AgentDescription:
     except Refusal as error:
         raise MetadataError(f"invalid meta-data: {error}") from error
     if root.tag != "resource-agent":
-        raise MetadataError(f"<{root.tag}> is no meta-data of an agent")
+        raise MetadataError(f"invalid meta-data: unexpected root element <{root.tag}>")
     obsoleted = {parameter.get("obsoletes", "") for parameter in root.iter("parameter")}
     parameters = [parameter.get("name", "") for parameter in root.iter("parameter")]
     actions = [action.get("name", "") for action in root.iter("action")]

@@ -84,7 +84,7 @@ def parse_configuration(text: str | bytes) -> Configuration:
     try:
         root = parse_own(data)
     except etree.XMLSyntaxError as error:
-        raise ConfigurationError(f"the configuration is no XML: {error}") from error
+        raise ConfigurationError(f"the configuration is not valid XML: {error}") from error
     configuration = root if root.tag == "configuration" else root.find("configuration")
     if configuration is None:
         raise ConfigurationError(f"<{root.tag}> holds no configuration")
@@ -94,7 +94,7 @@ def parse_configuration(text: str | bytes) -> Configuration:
     options, mistakes = read_options(configuration)
     watchdogs = [devices.pop(name) for name in list(devices) if devices[name].agent == FENCE_WATCHDOG]
     if len(watchdogs) > 1:
-        complaints.append(f"of {len(watchdogs)} devices of {FENCE_WATCHDOG} {watchdogs[0].id} counts")
+        complaints.append(f"{len(watchdogs)} devices use {FENCE_WATCHDOG}; only {watchdogs[0].id} is used")
     return Configuration(
         devices, levels, nodes, (*complaints, *mistakes), options, (*watchdogs, WATCHDOG)[0],
         fence_resources=frozenset(
@@ -180,12 +180,12 @@ def _levels(configuration: etree._Element) -> tuple[tuple[Level, ...], list[str]
         index = element.get("index", "")
         devices = tuple(name for name in re.split(r"[,\s]+", element.get("devices", "")) if name)
         if not index.isascii() or not index.isdigit() or not MIN_LEVEL <= int(index) <= MAX_LEVEL or not devices:
-            complaints.append(f"fencing-level {label} is ignored: index {index!r}, devices {len(devices)}")
+            complaints.append(f"ignoring invalid fencing-level {label}: index {index!r}, {len(devices)} devices")
             continue
         attribute = element.get("target-attribute")
         pattern = element.get("target-pattern", "")
         if not _is_pattern(pattern):
-            complaints.append(f"fencing-level {label} is ignored: {pattern!r} is no pattern")
+            complaints.append(f"ignoring fencing-level {label}: invalid target-pattern {pattern!r}")
             continue
         levels.append(
             Level(

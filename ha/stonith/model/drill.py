@@ -48,7 +48,7 @@ def judge_call(device: Device, action: str, result: FenceAgentResult) -> tuple[s
     if result.fate == "not installed":
         return result.reason, f"install {device.agent} on that node"
     if result.fate == "no secrets":
-        return result.reason, "cibsecret sync, on a node that has it"
+        return result.reason, "on a node that has the secret, run: cibsecret sync"
     template = REMEDIES[5] if result.fate == "timeout" else REMEDIES.get(result.rc, OTHER_REMEDY)
     return result.reason, template.format(device=device.id, agent=device.agent, action=action)
 
@@ -85,11 +85,13 @@ def judge_list(
         elsewhere = target if target in listed else by_label.get(target, "")
         reason = ""
         if outlet not in listed and outlet not in by_label:
-            reason = f"{target} is mapped to outlet {outlet}, which it does not have"
+            reason = f"{target} is mapped to outlet {outlet}, which the device does not have"
         elif label and label != target and label in nodes:
-            reason = f"{target} is mapped to outlet {outlet}, which calls itself {label}: exchanged?"
+            reason = f"{target} is mapped to outlet {outlet}, which is labelled {label}: are they swapped?"
         elif elsewhere and outlet not in (elsewhere, target, listed.get(elsewhere, "")):
-            reason = f"{target} is mapped to outlet {outlet}, but outlet {elsewhere} calls itself {target}: exchanged?"
+            reason = (
+                f"{target} is mapped to outlet {outlet}, but outlet {elsewhere} is labelled {target}: are they swapped?"
+            )
         checks.append(DrillCheck("list", not reason, target, reason, remedy if reason else ""))
     return checks
 
@@ -102,6 +104,6 @@ def judge_status(
     # Bad arguments have the same exit code as "off": what the agent printed tells them apart.
     if result.fate == "done" and result.rc == STATUS_OFF and SAYS_OFF.search(f"{result.output} {result.reason}"):
         outlet = device.outlet(target, traits)
-        reason = f"outlet {outlet} is off, but {target} is a member: it is not its outlet" if is_member else ""
+        reason = f"outlet {outlet} is off, but {target} is running, so the mapping is wrong" if is_member else ""
         remedy = MAP_REMEDY.format(device=device.id) if reason else ""
     return DrillCheck("status", not reason, target, reason, remedy, result.exec_ms)

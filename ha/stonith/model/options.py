@@ -54,7 +54,7 @@ def read_options(configuration: etree._Element) -> tuple[FencingOptions, list[st
     def number(name: str, highest: int) -> int:
         text = given.get(name, "0").strip()
         if not text.isascii() or not text.isdigit() or len(text) > 15 or int(text) > highest:
-            complaints.append(f"{name}={text!r} is no number up to {highest}: 0 is used")
+            complaints.append(f"invalid {name} {text!r}: expected a number up to {highest}; using 0")
             return 0
         return int(text)
 

@@ -76,4 +76,4 @@ def decode(data: bytes, kind: type[T]) -> T:
     try:
         return msgspec.msgpack.decode(data, type=kind)
     except (msgspec.MsgspecError, RecursionError, UnicodeDecodeError) as error:
-        raise RecordError(f"no {kind.__name__}: {error}") from error
+        raise RecordError(f"invalid {kind.__name__}: {error}") from error

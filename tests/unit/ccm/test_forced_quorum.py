@@ -60,12 +60,12 @@ def test_what_is_refused_names_the_way_out() -> None:
     world, _ = survivors("abcde", "cde")
     assert "no other node of this cluster: x" in world.go_on("a", without="cdex")
     assert "no other node of this cluster: a" in world.go_on("a", without="acde")
-    assert world.go_on("a", without="bcde") == "still there: b"
+    assert world.go_on("a", without="bcde") == "still running: b"
     assert "also missing: d, e" in world.go_on("a", without="c")
     assert counted(world, "a") == "abcde"
     world.power_on("c")
     assert world.run(INITDEAD_MS, lambda: world.agreement("abc"))
-    assert "there is quorum" in world.go_on("a", without="de")
+    assert "the cluster has quorum" in world.go_on("a", without="de")
 
 
 def test_not_all_that_are_away_have_to_be_given_up() -> None:

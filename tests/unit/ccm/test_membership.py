@@ -216,7 +216,7 @@ def test_a_hung_ccm_on_a_node_that_is_heard_is_cut_out_in_the_end() -> None:
     world.run(300)
     assert world.members("a") == "abc"
     assert world.run(1_000, lambda: world.members("a") == "ab")
-    assert "membership service" in view(world, "a").evidence["c"]
+    assert "its ccm did not respond" in view(world, "a").evidence["c"]
     assert world.run(5_000, lambda: world.agreement("abc"))
 
 
@@ -289,7 +289,7 @@ def test_two_nodes_an_operator_has_the_first_one_go_on_without_the_other() -> No
     assert world.run(INITDEAD_MS + 50, lambda: world.members("b") == "b"), "it is the last man now"
     world.power_on("a")
     assert world.run(500, lambda: world.agreement("ab")), "who was the last man before joins it"
-    assert world.go_on("b", without="a") == "still there: a"
+    assert world.go_on("b", without="a") == "still running: a"
 
 
 def test_two_nodes_a_last_man_that_agreed_to_join_the_other_claims_nothing_any_more() -> None:
@@ -432,7 +432,7 @@ def test_an_unusable_durable_record_is_said_and_replaced(garbage: bytes) -> None
     effects = core.step(Started("again", 1, {model.STATE_NAME: garbage}), 0)
     notes = [effect.text for effect in effects if isinstance(effect, Note) and effect.level == "error"]
     assert len(notes) == 1
-    assert "durable membership record is unusable" in notes[0]
+    assert "cannot use the saved membership state" in notes[0]
     kept = [model.decode(effect.data) for effect in effects if isinstance(effect, Persist)]
     assert kept == [model.State(starts=1)]
 

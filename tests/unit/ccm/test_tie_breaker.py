@@ -159,7 +159,7 @@ def test_the_register_of_another_cluster_grants_nothing() -> None:
     cut(cluster, "n1", "n2")
     world.run_for(10_000)
     assert not any(quorate(world, name) for name in world.nodes)
-    assert any("cluster of other nodes: a, b" in line.text for line in world.trace)
+    assert any("cluster with other nodes: a, b" in line.text for line in world.trace)
 
 
 GARBAGE = [

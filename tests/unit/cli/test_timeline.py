@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha timeline` on logs of real nodes: n1 lost its power, was fenced, and its service started on n3."""
+"""`ha timeline` on real logs of release 0.1.0: n1 lost its power, was fenced, and its service started on n3."""
 
 from __future__ import annotations
 
@@ -14,8 +14,9 @@ from click.testing import CliRunner, Result
 from ha.cli.ha.root_group import main
 from ha.client.timeline.causality import in_order
 from ha.client.timeline.events import MAX_DOUBT_MS, recognise
-from ha.client.timeline.incidents import Incident, incidents_in, phases_of
+from ha.client.timeline.incidents import Incident, incidents_in
 from ha.client.timeline.log_lines import MAX_LINE_BYTES, LogLine, parse, read_log
+from ha.client.timeline.outcome import phases_of
 from ha.logd.model import json_line, stamp, text_line
 from ha.logd.msg import Record
 
@@ -242,7 +243,7 @@ def three_logs() -> list[str]:
 def test_people_are_told(short_path: Path) -> None:
     result = run(short_path, *three_logs())
     assert result.exit_code == 0
-    assert result.output.startswith("2026-11-27T20:06:37.814Z  n1; recovered 794 ms after it was seen\n")
+    assert result.output.startswith("2026-11-27T20:06:37.814Z  n1 lost; recovered 794 ms after it was seen\n")
     assert "Phases of the recovery, by the clock of n2:" in result.output
     *_, whence, unasked = result.output.splitlines()
     assert whence == "1 incident in the logs of n1, n2, n3, which begin at 2026-11-27T20:06:28.695Z"
@@ -266,7 +267,7 @@ def test_this_nodes_own_log_is_read_where_ha_cf_puts_it_and_the_rotated_one_too(
     (short_path / "var/log/mine").write_bytes(b"".join(raws[50:]))
     result = run(short_path)
     assert result.exit_code == 0
-    assert "n1; recovered 794 ms" in result.output
+    assert "n1 lost; recovered 794 ms" in result.output
 
 
 def test_what_is_long_past_is_left_out(short_path: Path) -> None:

@@ -276,7 +276,7 @@ def test_events_wait_for_an_lrm_and_a_flood_of_them_is_counted() -> None:
     effects = machine.step(Connected(Local("lrmd")), 7)
     assert len(called(effects)) == MAX_WAITING
     notes = [effect.text for effect in effects if isinstance(effect, Note)]
-    assert f"3 events led to no alert: {MAX_WAITING} were waiting already" in notes
+    assert f"dropped the alerts of 3 events: {MAX_WAITING} were queued" in notes
     assert not machine.alerts.waiting and not machine.alerts.left_out
 
 
@@ -286,7 +286,7 @@ def test_no_event_calls_more_than_a_bounded_number_of_agents() -> None:
     effects = ended(machine, result("start"))
     assert len(called(effects)) == MAX_AGENTS
     notes = [effect.text for effect in effects if isinstance(effect, Note)]
-    assert any("the last 2 are left out" in text for text in notes)
+    assert any("skipping the last 2 of" in text for text in notes)
     assert not any("left out" in e.text for e in ended(machine, result("stop")) if isinstance(e, Note)), "said once"
 
 
@@ -394,7 +394,7 @@ def test_the_dc_alerts_of_nodes_fencing_and_attributes(monkeypatch: pytest.Monke
 def test_an_alerts_section_beyond_the_limit_is_none_and_the_log_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
     machine = leader(monkeypatch)
     effects = configure(machine, PAGER.replace("/bin/page", "/" + "x" * MAX_SECTION_LENGTH))
-    assert any(isinstance(effect, Note) and "nobody is alerted" in effect.text for effect in effects)
+    assert any(isinstance(effect, Note) and "no alerts are sent" in effect.text for effect in effects)
     assert machine.alerts.section is None
 
 

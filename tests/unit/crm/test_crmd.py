@@ -162,10 +162,10 @@ def test_messages_of_strangers_and_of_no_known_kind_are_dropped_with_a_note() ->
     machine = crmd()
     view(machine, "n1")
     offer = msg.JoinOffer(view=VIEW, term=9, incarnation="x", established=True)
-    assert "no configured node" in notes(machine.step(Received(Remote("evil", "crmd"), offer), 3))
+    assert "unknown node evil" in notes(machine.step(Received(Remote("evil", "crmd"), offer), 3))
     stray = Deliver(from_node="n2", from_module="crmd", body=b"")
-    assert "no message between crmds" in notes(machine.step(Received(Remote("n2", "crmd"), stray), 3))
-    assert "nothing for crm_x to say" in notes(machine.step(Received(Client("crm_x", 1, 0), offer), 3))
+    assert "dropped unexpected message" in notes(machine.step(Received(Remote("n2", "crmd"), stray), 3))
+    assert "from crm_x" in notes(machine.step(Received(Client("crm_x", 1, 0), offer), 3))
     assert machine.election.is_dc
 
 
@@ -325,7 +325,7 @@ def test_a_failure_is_dated_by_itself_not_by_a_doubt_of_long_ago() -> None:
     view(machine, "n1")
     web = Resource(id="web", agent_class="ocf", agent_type="Dummy", provider="heartbeat")
     machine.context.now = 60_000
-    machine.timeline.failed(
+    machine.timeline.on_failure(
         "n1", OperationResult(resource=web, operation="monitor", interval_ms=10, call_id=1, rc=7, status="done")
     )
     assert machine.timeline.phases[-1].at_ms == machine.context.unix_ms()

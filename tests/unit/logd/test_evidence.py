@@ -64,7 +64,7 @@ def test_what_nobody_asks_for_any_more_is_forgotten() -> None:
     logd = machine()
     collect(logd, 1, Collected(b"x" * (PART_BYTES + 1)))
     logd.step(Fired("evidence/forget"), KEPT_MS)
-    assert "ask anew" in parts(hear(logd, request(offset=PART_BYTES)))[0].trouble
+    assert "has expired" in parts(hear(logd, request(offset=PART_BYTES)))[0].trouble
 
 
 def test_trouble_is_told() -> None:

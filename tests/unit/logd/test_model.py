@@ -40,11 +40,11 @@ def test_what_has_no_effect_is_named() -> None:
     ("text", "mistake"),
     [
         ("logfile relative", "invalid logfile"),
-        ("logfacility local9", "logfacility is none or one of"),
-        ("logformat xml", "text or json, not 'xml'"),
+        ("logfacility local9", "invalid logfacility 'local9'"),
+        ("logformat xml", "invalid log format 'xml'"),
         ("logmode 0999", "octal mode"),
         ("logfile", "invalid logfile ''"),
-        ("nonsense 1", "'nonsense' is no directive of logd.cf"),
+        ("nonsense 1", "unknown directive 'nonsense'"),
     ],
 )
 def test_mistakes_name_file_line_and_mistake(text: str, mistake: str) -> None:

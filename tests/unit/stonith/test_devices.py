@@ -209,7 +209,7 @@ def test_options_are_lines_and_nothing_breaks_out_of_them() -> None:
         (End(fate="exited", code=3, stderr=b"first\nlast\n\n"), False, "done", "login denied (exit code 3): last"),
         (End(fate="exited", code=99, stdout=b"said\n"), False, "done", "failed (exit code 99): said"),
         (End(fate="exited", code=2), False, "done", "bad arguments (exit code 2)"),
-        (End(fate="timeout", exec_ms=5), False, "timeout", "did not end within 5 ms"),
+        (End(fate="timeout", exec_ms=5), False, "timeout", "timed out after 5 ms"),
         (End(fate="signalled", code=9), False, "error", "signal 9"),
         (End(fate="not started", code=13), False, "error", "Permission denied"),
         (End(fate="lost"), False, "error", "runner died"),
@@ -303,4 +303,4 @@ def test_a_pattern_that_cannot_be_compiled_is_ignored(pattern: str) -> None:
     level = f'<fencing-level id="l" index="1" devices="d" target-pattern="{pattern}"/>'
     found = parse_configuration(f"<configuration><fencing-topology>{level}</fencing-topology></configuration>")
     assert not found.levels
-    assert "is no pattern" in found.complaints[0]
+    assert "invalid target-pattern" in found.complaints[0]

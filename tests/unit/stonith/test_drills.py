@@ -98,7 +98,7 @@ def test_a_wrong_password_is_flagged_with_its_remedy_and_the_rest_is_spared() ->
     )
     for name in ("n1", "n2", "n3"):
         assert status(world, name).findings == [finding]
-    assert any("drill of fence device power: monitor: login denied" in note.text for note in world.nodes["n2"].notes)
+    assert any("test of fence device power: monitor: login denied" in note.text for note in world.nodes["n2"].notes)
 
 
 def test_a_dead_device_is_flagged_after_its_timeout() -> None:
@@ -114,15 +114,15 @@ def test_exchanged_outlets_are_found_by_their_labels() -> None:
     world.advance(90_000)
     found = [what for what in whats(world) if what.startswith("pdu from n1")]
     assert found == [
-        "pdu from n1: list failed: n1 is mapped to outlet 1, which calls itself n2: exchanged?",
-        "pdu from n1: list failed: n2 is mapped to outlet 2, which calls itself n1: exchanged?",
+        "pdu from n1: list failed: n1 is mapped to outlet 1, which is labelled n2: are they swapped?",
+        "pdu from n1: list failed: n2 is mapped to outlet 2, which is labelled n1: are they swapped?",
     ]
 
 
 def test_a_members_outlet_that_is_off_is_not_its_outlet() -> None:
     world = World(MAPPED, behave=pdu(off=("2",)))  # type: ignore[arg-type]
     world.advance(90_000)
-    assert any("outlet 2 is off, but n2 is a member" in what for what in whats(world))
+    assert any("outlet 2 is off, but n2 is running" in what for what in whats(world))
     world.lose("n2")
     world.nodes["n1"].program(DrillDevices(request_id="d"))
     world.advance(5_000)
@@ -132,7 +132,7 @@ def test_a_members_outlet_that_is_off_is_not_its_outlet() -> None:
 def test_a_missing_outlet_is_found() -> None:
     world = World(MAPPED, behave=pdu(lists="1,\n2,\n"))  # type: ignore[arg-type]
     world.advance(90_000)
-    assert "pdu from n1: list failed: n3 is mapped to outlet 3, which it does not have" in whats(world)
+    assert "pdu from n1: list failed: n3 is mapped to outlet 3, which the device does not have" in whats(world)
 
 
 @pytest.mark.parametrize(

@@ -280,7 +280,7 @@ def test_no_device_for_the_target() -> None:
     world.lose("n3")
     world.nodes["n1"].fences("n3")
     (told,) = world.nodes["n1"].fenced()
-    assert told.reason == "none of 1 fence devices reaches n3"
+    assert told.reason == "none of 1 fence devices can fence n3"
 
 
 def test_an_executor_that_leaves_is_given_up_at_once() -> None:

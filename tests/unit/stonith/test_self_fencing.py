@@ -57,7 +57,7 @@ def test_one_whose_watchdog_is_not_known_to_be_in_force_is_not() -> None:
     cluster.nodes["n1"].fences("n3")
     cluster.advance(10 * WAIT_MS)
     assert verdicts(cluster) == [("n3", False, 0)]
-    assert "none of 0 fence devices reaches n3" in last_reason(cluster)
+    assert "none of 0 fence devices can fence n3" in last_reason(cluster)
 
 
 def test_it_comes_after_devices_and_gets_its_time_on_top() -> None:

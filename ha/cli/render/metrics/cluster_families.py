@@ -17,10 +17,9 @@ from ha.cib.language.scores import INFINITY
 from ha.cli.render.metrics.openmetrics import Family
 from ha.cli.render.monitor.history import histories
 from ha.cli.render.monitor.xml_report import role_text
-from ha.cli.render.status_text import is_in_maintenance
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.resource import Resource
-from ha.pe.view import agent_name, is_shown, is_there, primitives
+from ha.pe.view import agent_name, is_in_maintenance, is_shown, is_there, primitives
 
 PREFIX = "ha_cluster_pacemaker"
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The phases of the last recovery that this node's log tells of."""
+"""The phases of the last recovery in this node's log."""
 
 from __future__ import annotations
 
@@ -7,27 +7,28 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from ha.cli.render.metrics.openmetrics import Family, duration_families
-from ha.client.timeline.incidents import Phases, incidents_in, phases_of
+from ha.client.timeline.incidents import Incident, incidents_in
 from ha.client.timeline.log_lines import read_log
+from ha.client.timeline.release_0_1 import PHASE_MARK
 
 MAX_LOG_BYTES = 8 * 1024 * 1024
 """Of each log file only so much of its end is read: a scrape is to be quick."""
+_PHASE_MARKS = (b'"name":"recovery-', PHASE_MARK)
+"""Lines without one of these are not even parsed."""
 
 
-def last_recovery(paths: list[Path]) -> Phases | None:
-    """None when the logs tell of none. Raises OSError when one cannot be read."""
-    lines = [line for path in paths for line in read_log(path, containing=b"timeline ", max_bytes=MAX_LOG_BYTES).lines]
-    for incident in reversed(incidents_in(lines)):
-        phases = phases_of(incident.events())
-        if phases is not None:
-            return phases
-    return None
+def last_recovery(paths: list[Path]) -> Incident | None:
+    """Return the last incident with phases, or None if there is none. Raises OSError."""
+    lines = [line for path in paths for line in read_log(path, containing=_PHASE_MARKS, max_bytes=MAX_LOG_BYTES).lines]
+    return next((incident for incident in reversed(incidents_in(lines)) if incident.phases is not None), None)
 
 
-def families_of(phases: Phases) -> Iterator[Family]:
+def families_of(incident: Incident) -> Iterator[Family]:
+    phases = incident.phases
+    assert phases is not None, "last_recovery returns only incidents with phases"
     seen = Family(
         "ha_failover_loss_seen_timestamp_seconds",
-        "When the last loss or failure that was recovered from was seen, in Unix seconds.",
+        "When the last loss or failure was seen, in Unix seconds.",
         unit="seconds",
     )
     seen.add(phases.at_ms["loss-seen"] / 1000)
@@ -38,3 +39,12 @@ def families_of(phases: Phases) -> Iterator[Family]:
         "first ones only.",
         [(since_ms, {"phase": kind.replace("-", "_")}) for kind, since_ms in phases.since_loss_ms().items()],
     )
+    state = incident.outcome.state
+    if state != "unknown":
+        recovered = Family(
+            "ha_failover_recovered",
+            "1 if the resources that the last loss or failure affected run again, else 0. Only the DC of that "
+            "recovery knows it.",
+        )
+        recovered.add(int(state == "recovered"))
+        yield recovered
