@@ -22,8 +22,8 @@ from ha.cib.model import acl_xpath
 from ha.cib.model.document import Document
 from ha.cib.model.query import select
 from ha.cib.schema import load as load_schema
-from ha.cli.report.archive import ArchiveError, read_archive
 from ha.client.setup import invitation
+from ha.client.source.report_archive import ArchiveError, read_archive
 from ha.client.timeline import log_lines
 from ha.config.convert import corosync
 from ha.config.convert.model import ConversionError

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from ha.cli.report.archive import read_archive
+from ha.client.source.report_archive import read_archive
 from tests.real.machines import Machines, bare_machines
 from tests.real.ssh_server import needs_sshd, ssh_to
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from ha.cli.report.archive import read_archive
+from ha.client.source.report_archive import read_archive
 from tests.real import cluster
 from tests.real.cluster import TestCluster
 from tests.real.waiting import wait_for

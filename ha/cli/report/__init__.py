@@ -3,7 +3,7 @@
 
 masking   which values are secret, and texts without them     pure
 evidence  what a node has to show
-archive   the tar file and its manifest; other nodes' reports in it
-members   the other nodes' evidence, asked through the cluster
-command   the command lines
+making    the report of a whole cluster
+
+The tar file is `ha.client.source.report_archive`; `ha.client.source.member_evidence` fetches the other nodes' parts.
 """

@@ -13,8 +13,6 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from msgspec import Struct
-
 from ha import __version__
 from ha.cli.render.monitor.sections import ALL, Sections
 from ha.cli.render.monitor.text_report import report
@@ -25,6 +23,7 @@ from ha.cli.report.masking import MASK, mask_cib, mask_text, masked_ha_cf, maske
 from ha.client.check import examine
 from ha.client.errors import ClientError
 from ha.client.source.cib import SourceError, connect
+from ha.client.source.report_archive import Evidence as Evidence
 from ha.client.status.reading import live_status
 from ha.client.timeline.log_lines import own_logs
 from ha.directives import ConfigError, decoded_with_raw_bytes
@@ -41,17 +40,6 @@ MAX_INPUTS = 20
 """The newest inputs of the policy engine, which `crm_simulate` replays."""
 MAX_FILE_BYTES = 64 * 1024 * 1024
 CONFIGURATION = ("nodeinfo", "apphbd.cf", "rmd.cf", "logd.cf", "recoverymgrd.conf")
-
-
-class Evidence(Struct):
-    """Files by name, and the reasons for what is absent or cut."""
-
-    node: str
-    files: dict[str, bytes] = {}
-    remarks: list[str] = []
-
-    def add(self, name: str, data: bytes) -> None:
-        self.files[name] = data
 
 
 def collect(root: Root, since_s: float, *, logs_only: bool = False, more_logs: Sequence[Path] = ()) -> Evidence:
