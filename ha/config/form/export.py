@@ -37,8 +37,8 @@ def export_data(cib: Element) -> Data:
         data["fencing"]["devices"] = {name: export_fence_device(device, usage) for name, device in devices.items()}
     data["resources"] = export_resources(resources[len(devices) :], usage)
     for part in PARTS:
-        if (section := configuration.find(part.kind.tag)) is not None:
-            (data[part.section] if part.is_nested else data).update(part.kind.export(section, usage))
+        if (found := configuration.find(part.kind.tag)) is not None:
+            (data[part.section] if part.is_nested else data).update(part.kind.export(found, usage))
     return data
 
 

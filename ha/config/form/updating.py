@@ -100,8 +100,8 @@ class Updater:
         self, element: Element, draft: Draft, old: Element | None, stem: str, kept: Collection[Element]
     ) -> None:
         if old is None:
-            for each in draft.children:
-                self._build(element, each, None, stem, ())
+            for child in draft.children:
+                self._build(element, child, None, stem, ())
             return
         pairs = match(draft.children, [each for each in old.iterchildren("*") if each not in kept], self._given_ids)
         drafts = {each: matched for matched, each in pairs.items()}
