@@ -20,6 +20,7 @@ from ha import __version__
 from ha.cib.language.node_names import node_key
 from ha.cib.language.xml_text import as_xml
 from ha.cli.compat.tool_options import ToolParser
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
 from ha.client.fencing.history import moment
 from ha.client.source.durations import DurationError, parse_duration
@@ -37,26 +38,16 @@ T = TypeVar("T")
 PROGRAM = "stonith_admin"
 DEFAULT_TIMEOUT_S = 120
 MAX_TIMEOUT_S = 86_400
-ANSWER_MARGIN_MS = 5_000
-"""Beyond the fence's own time, for stonithd's answer."""
 VALIDATE_TIMEOUT_S = 60
 ACTIONS: dict[str, FenceAction] = {"fence": "off", "reboot": "reboot", "unfence": "on"}
 DEFINITIONS = {
-    "register": "devices are resources of class stonith: pcs stonith create, or crm configure primitive",
-    "deregister": "devices are resources of class stonith: pcs stonith delete, or crm configure delete",
-    "register_level": "levels are in the configuration: pcs stonith level add, or crm configure fencing_topology",
-    "deregister_level": "levels are in the configuration: pcs stonith level remove, or crm configure fencing_topology",
+    "register": "devices are resources of class stonith: use ha fencing add, or pcs stonith create",
+    "deregister": "devices are resources of class stonith: use ha fencing delete, or pcs stonith delete",
+    "register_level": "levels are part of the configuration: use ha fencing level, or pcs stonith level add",
+    "deregister_level": "levels are part of the configuration: use ha fencing level, or pcs stonith level remove",
 }
 POLL_S = 0.2
 DEEDS = {"off": "turn off", "on": "turn on", "reboot": "reboot"}
-
-
-class Refused(Exception):
-    """The order cannot be carried out: exit code and a sentence."""
-
-    def __init__(self, code: int, text: str) -> None:
-        super().__init__(text)
-        self.code = code
 
 
 def parser() -> argparse.ArgumentParser:
@@ -146,7 +137,6 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _run(options: argparse.Namespace, argv: Sequence[str] | None) -> int:
     from ha.cli.render.xml_result import XmlResult
-    from ha.ipc.client import NotConnected, TimedOut
     from ha.root import Root, RootError
 
     request = [PROGRAM, *(argv if argv is not None else sys.argv[1:])]
@@ -154,14 +144,10 @@ def _run(options: argparse.Namespace, argv: Sequence[str] | None) -> int:
     code, error = 0, ""
     try:
         code = _Command(options, Root.choose(options.root), result).run()
-    except Refused as refusal:
+    except ClientError as refusal:
         code, error = refusal.code, str(refusal)
     except RootError as problem:
         code, error = Exit.USAGE, str(problem)
-    except TimedOut as problem:
-        code, error = Exit.TIMEOUT, str(problem)
-    except NotConnected as problem:
-        code, error = Exit.NOT_CONNECTED, str(problem)
     if result is not None:
         print(result.finish(code, words(code), [error] if error else []), end="")
     elif error:
@@ -177,6 +163,7 @@ class _Command:
 
         self.options = options
         self.root = root
+        self.program: str = options.tag or PROGRAM
         self.xml = xml if isinstance(xml, XmlResult) else None
 
     def run(self) -> int:
@@ -203,51 +190,33 @@ class _Command:
             return self._last(options.last)
         if options.metadata or options.validate:
             if not options.agent:
-                raise Refused(Exit.USAGE, "name the fence agent with --agent")
+                raise ClientError(Exit.USAGE, "name the fence agent with --agent")
             return self._metadata() if options.metadata else self._validate()
         for name, remedy in DEFINITIONS.items():
             if getattr(options, name) is not None:
-                raise Refused(Exit.UNIMPLEMENTED, f"--{name.replace('_', '-')}: {remedy}")
-        raise Refused(Exit.USAGE, "give a command, such as --list-registered or --history '*'; see --help")
+                raise ClientError(Exit.UNIMPLEMENTED, f"--{name.replace('_', '-')}: {remedy}")
+        raise ClientError(Exit.USAGE, "give a command, such as --list-registered or --history '*'; see --help")
 
     def say(self, text: str) -> None:
         if self.options.output_as == "text":
             print(text)
 
-    def _ask(
-        self, kind: type[T], message_of: Callable[[str], Message], worker: str = "stonithd", timeout_ms: int = 0
-    ) -> T:
+    def _ask(self, kind: type[T], message_of: Callable[[str], Message], worker: str = "stonithd") -> T:
         """The answer, of type `kind`; `message_of` makes the question from a request id."""
-        from ha.ipc.client import Connection, NotConnected
+        from ha.client.workers import ask
 
-        with Connection.open(self.root, worker, program=self.options.tag or PROGRAM) as link:
-            answer = link.ask(message_of(link.new_request_id()), timeout_ms or self.options.timeout * 1000)
-        if not isinstance(answer, kind):
-            raise NotConnected(
-                f"unexpected reply {type(answer).__name__} from {worker}: it may belong to another release"
-            )
-        return answer
+        return ask(self.root, worker, kind, message_of, timeout_ms=self.options.timeout * 1000, program=self.program)
 
     # Fencing ---------------------------------------------------------------------------------------------------------
 
     def _fence(self, target: str, action: FenceAction) -> int:
-        from ha.stonith.msg import Fenced, FenceNode
+        from ha.client.fencing.requests import fence
 
         options = self.options
         if options.tolerance and self._was_done(target, action, options.tolerance):
             return Exit.OK
-        timeout_ms = options.timeout * 1000
-        answer = self._ask(
-            Fenced,
-            lambda number: FenceNode(
-                request_id=number, target=target, action=action, timeout_ms=timeout_ms, delay_ms=options.delay * 1000
-            ),
-            timeout_ms=timeout_ms + options.delay * 1000 + ANSWER_MARGIN_MS,
-        )
-        if answer.ok:
-            return Exit.OK
-        code = Exit.NO_SUCH_OBJECT if answer.reason.startswith("none of ") else Exit.ERROR
-        raise Refused(code, f"{target} was not fenced ({action}): {answer.reason}")
+        fence(self.root, target, action, timeout_s=options.timeout, delay_s=options.delay, program=self.program)
+        return Exit.OK
 
     def _was_done(self, target: str, action: str, tolerance_s: int) -> bool:
         since = time.time() - tolerance_s
@@ -257,10 +226,10 @@ class _Command:
         )
 
     def _confirm(self, target: str) -> int:
-        from ha.stonith.msg import ConfirmFenced, Fenced
+        from ha.client.fencing.requests import confirm
 
-        answer = self._ask(Fenced, lambda number: ConfirmFenced(request_id=number, target=target))
-        return Exit.OK if answer.ok else Exit.ERROR
+        confirm(self.root, target, timeout_ms=self.options.timeout * 1000, program=self.program)
+        return Exit.OK
 
     # Devices ---------------------------------------------------------------------------------------------------------
 
@@ -279,7 +248,7 @@ class _Command:
             return self._ask(Devices, lambda number: ListDevices(request_id=number, target=target)).devices
 
         if device not in known(""):
-            raise Refused(Exit.NO_SUCH_OBJECT, f"fence device {device} not found")
+            raise ClientError(Exit.NO_SUCH_OBJECT, f"fence device {device} not found")
         nodes = [node.node for node in self._status().nodes]
         self._print_list([node for node in nodes if device in known(node)], "fence target", "Fence Targets")
         return Exit.OK
@@ -296,20 +265,20 @@ class _Command:
         begun = self._ask(DrillsBegun, lambda number: DrillDevices(request_id=number, device=device))
         here = (begun.order, device, self.root.node_name())
         if here[1:] not in begun.expected:
-            raise Refused(
+            raise ClientError(
                 Exit.NO_SUCH_OBJECT, f"fence device {device} does not exist or may not be used from this node"
             )
         deadline = time.monotonic() + self.options.timeout
         status = self._status()
         while here not in status.orders:
             if time.monotonic() > deadline:
-                raise Refused(Exit.TIMEOUT, f"{device} did not answer within {self.options.timeout} s")
+                raise ClientError(Exit.TIMEOUT, f"{device} did not answer within {self.options.timeout} s")
             time.sleep(POLL_S)
             status = self._status()
         drill = next(drill for drill in status.drills if (drill.device, drill.node) == here[1:])
         wrong = next((check for check in drill.checks if not check.ok), None)
         if wrong is not None:
-            raise Refused(Exit.ERROR, f"{device}: {wrong.action} failed: {wrong.reason}; {wrong.remedy}")
+            raise ClientError(Exit.ERROR, f"{device}: {wrong.action} failed: {wrong.reason}; {wrong.remedy}")
         return Exit.OK
 
     def _installed(self) -> int:
@@ -334,14 +303,14 @@ class _Command:
                 etree.SubElement(listed, "item", {"name": item} if item else {}).text = name
 
     def _metadata(self) -> int:
-        from ha.ipc.client import NotConnected
-
         try:
             xml = self._metadata_from_executor()
-        except NotConnected:
+        except ClientError as error:
+            if error.code not in (Exit.NOT_CONNECTED, Exit.TIMEOUT, Exit.PROTOCOL):
+                raise
             done = self._run_agent(["action=metadata"])
             if done.returncode != 0:
-                raise Refused(Exit.ERROR, f"{self.options.agent}: metadata failed: {done.stderr.strip()}") from None
+                raise ClientError(Exit.ERROR, f"{self.options.agent}: metadata failed: {done.stderr.strip()}") from None
             xml = done.stdout
         self.say(xml.rstrip("\n"))
         if self.xml is not None:
@@ -360,7 +329,7 @@ class _Command:
             worker="lrmd",
         )
         if answer.rc != 0:
-            raise Refused(Exit.NOT_INSTALLED if answer.rc == 5 else Exit.ERROR, f"{agent}: {answer.reason}")
+            raise ClientError(Exit.NOT_INSTALLED if answer.rc == 5 else Exit.ERROR, f"{agent}: {answer.reason}")
         return answer.xml
 
     def _run_agent(self, lines: Sequence[str]) -> CompletedProcess[str]:
@@ -372,14 +341,14 @@ class _Command:
         agent = self.options.agent
         path = find(AgentPlaces.choose(self.root).fence, agent)
         if path is None:
-            raise Refused(Exit.NOT_INSTALLED, f"fence agent {agent} is not installed on this machine")
+            raise ClientError(Exit.NOT_INSTALLED, f"fence agent {agent} is not installed on this machine")
         try:
             return subprocess.run(
                 [str(path)], input="\n".join([*lines, ""]), capture_output=True, text=True, errors="replace",
                 check=False, timeout=VALIDATE_TIMEOUT_S, env=agent_environment(self.root, self.root.node_name()),
             )  # fmt: skip
         except subprocess.TimeoutExpired as error:
-            raise Refused(Exit.TIMEOUT, f"{agent} did not answer within {VALIDATE_TIMEOUT_S} s") from error
+            raise ClientError(Exit.TIMEOUT, f"{agent} did not answer within {VALIDATE_TIMEOUT_S} s") from error
 
     def _validate(self) -> int:
         agent = self.options.agent
@@ -388,7 +357,7 @@ class _Command:
         ]
         given = [option for option in asked if "=" in option and "\n" not in option]
         if given != asked:
-            raise Refused(Exit.USAGE, "invalid --option: expected NAME=VALUE on one line")
+            raise ClientError(Exit.USAGE, "invalid --option: expected NAME=VALUE on one line")
         done = self._run_agent(["action=validate-all", *given])
         valid = done.returncode == 0
         if not self.options.quiet:
@@ -401,12 +370,10 @@ class _Command:
     # History ---------------------------------------------------------------------------------------------------------
 
     def _events(self, target: str, *, forget: bool = False) -> list[FenceEvent]:
-        from ha.stonith.msg import FenceHistory, ForgetFenceHistory, GetFenceHistory
+        from ha.client.fencing.requests import history
 
-        node = "" if target == "*" else node_key(target)
-        kind = ForgetFenceHistory if forget else GetFenceHistory
-        answer = self._ask(FenceHistory, lambda number: kind(request_id=number, target=node))
-        return answer.events
+        node = "" if target == "*" else target
+        return history(self.root, node, forget=forget, timeout_ms=self.options.timeout * 1000, program=self.program)
 
     def _history(self, target: str) -> int:
         if self.options.cleanup:
@@ -441,15 +408,12 @@ class _Command:
         return Exit.OK
 
     def _name_for_id(self, node_id: str) -> str:
-        from ha.client.source.cib import SourceError, open_cib
+        from ha.client.source.cib import open_cib
         from ha.client.source.nodes import node_entries
 
-        try:
-            names = {node.id: node.name for node in node_entries(open_cib(self.root, PROGRAM))}
-        except SourceError as error:
-            raise Refused(error.code, str(error)) from error
+        names = {node.id: node.name for node in node_entries(open_cib(self.root, PROGRAM))}
         if node_id not in names:
-            raise Refused(Exit.NO_SUCH_OBJECT, f"no node has the id {node_id} (crm_node -l lists them)")
+            raise ClientError(Exit.NO_SUCH_OBJECT, f"no node has the id {node_id} (crm_node -l lists them)")
         return names[node_id]
 
 

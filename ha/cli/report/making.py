@@ -16,10 +16,10 @@ from typing import NoReturn
 import click
 from msgspec import Struct
 
-from ha.cli.report.archive import ArchiveError, read_archive, write_archive, write_folder
-from ha.cli.report.evidence import Evidence, collect, mask_parameters
-from ha.cli.report.members import evidence_of_members
+from ha.cli.report.evidence import collect, mask_parameters
 from ha.client.exit_codes import Exit
+from ha.client.source.member_evidence import evidence_of_members
+from ha.client.source.report_archive import ArchiveError, Evidence, read_archive, write_archive, write_folder
 from ha.escaping import printable
 from ha.ipc.client import NotConnected
 from ha.root import Root
