@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from tests.documents import REPOSITORY, blocks
+from tests.examples import configuration_of
 from tests.real.legacy_lab import why_no_lab
 
 PATIENCE_S = 180
@@ -53,7 +54,7 @@ class Server(Protocol):
         """On each host."""
 
     def configured(self) -> str:
-        return (REPOSITORY / "docs" / "examples" / self.configuration).read_text()
+        return configuration_of(self.configuration)
 
     def boot(self, host: Any) -> None:
         """What else happens when a real node boots."""
@@ -85,7 +86,7 @@ class Server(Protocol):
 
 class MariaDB(Server):
     resource = "mariadb"
-    configuration = "mariadb.xml"
+    configuration = "mariadb"
     programs = ("mariadbd", "mariadb", "bc")
     process = "mariadbd"
     address = "10.77.0.101"
@@ -118,7 +119,7 @@ class Galera(MariaDB):
     """All of its servers take writes; the client's go to the one with the address."""
 
     resource = "galera"
-    configuration = "galera.xml"
+    configuration = "galera"
     programs = ("mariadbd", "mariadb", "rsync", "lsof")
     address = "10.77.0.103"
     left_out = frozenset(("prefer",))
@@ -138,7 +139,7 @@ class Galera(MariaDB):
 
 class Redis(Server):
     resource = "redis"
-    configuration = "redis.xml"
+    configuration = "redis"
     programs = ("redis-server", "redis-cli")
     process = "redis-server"
     address = "10.77.0.102"
@@ -163,7 +164,7 @@ class PostgreSQL(Server):
     """By the agent pgsql."""
 
     resource = "postgresql"
-    configuration = "postgresql.xml"
+    configuration = "postgresql"
     agent = "pgsql"
     process = "postgres"
     address = "10.77.0.200"
@@ -254,7 +255,7 @@ GRANT ALL ON numbers TO client;
 class PAF(PostgreSQL):
     """The PostgreSQL Automatic Failover."""
 
-    configuration = "postgresql-paf.xml"
+    configuration = "postgresql-paf"
     agent = "pgsqlms"
     rejoins = True
 

@@ -23,7 +23,7 @@ from typing import Any
 
 from ha.ipc.links import WORKERS
 from tests.bench.lab_stack import Power
-from tests.documents import REPOSITORY
+from tests.examples import configuration_of
 from tests.real.database_servers import shown
 from tests.real.faults import strike_named
 from tests.real.lab_cluster import LabCluster, lab_running
@@ -110,9 +110,11 @@ class Machines:
             self.start_libvirtd(host)
             for kind, amount in (("cpu", 4), ("host_memory", 96), ("hv_memory", 96)):
                 self.say("crm_attribute", "--node", host.name, "--utilization", "--name", kind, "--update", str(amount))
-        text = (REPOSITORY / "docs" / "examples" / "virtual-machines.xml").read_text()
         slow = r'\g<0><nvpair id="\1-slow" name="migrate_options" value="' + SLOWLY + '"/>'
-        cluster.load(re.sub(r'<nvpair id="(\w+)-migration-transport".*/>', slow, text))
+        transport = r'<nvpair id="([^"]+)" name="migration_transport"[^>]*/>'
+        text, count = re.subn(transport, slow, configuration_of("virtual-machines"))
+        assert count == len(MACHINES)
+        cluster.load(text)
         self.consoles = Consoles(self.lab)
 
     def _make_disks(self) -> None:

@@ -8,7 +8,7 @@ import re
 import pytest
 from lxml import etree
 
-from tests.documents import REPOSITORY
+from tests.examples import configuration_of
 from tests.unit.pe.small_cib import DUMMY, cib, operation, plan, running
 
 
@@ -18,7 +18,7 @@ from tests.unit.pe.small_cib import DUMMY, cib, operation, plan, running
 )
 def test_the_address_follows_when_the_primary_was_demoted_by_an_earlier_decision(example: str, address: str) -> None:
     """Its agent's scores, or a failure, may have stopped what was being done."""
-    text = (REPOSITORY / "docs" / "examples" / f"{example}.xml").read_text()
+    text = configuration_of(example)
     root = etree.fromstring(re.sub(r'class="ocf" provider="heartbeat" type="\w+"', DUMMY, text))
     resources, constraints = (
         "".join(etree.tostring(child, encoding="unicode") for child in root.iterfind(f"{section}/*"))

@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The configurations in docs/examples."""
+
+from __future__ import annotations
+
+import pytest
+from lxml import etree
+
+from ha.client.plan.differences import differences
+from ha.config.agents import installed_catalog
+from ha.config.validation import validate
+from ha.root import Root
+from tests.examples import FOLDER, configuration_of
+
+
+@pytest.mark.parametrize("name", sorted(path.stem for path in FOLDER.glob("*.yaml")))
+def test_an_example_has_no_mistake_but_agents_that_are_not_installed(name):
+    findings = validate(etree.fromstring(configuration_of(name)), installed_catalog(Root.choose()))
+    assert [str(each) for each in findings if each.kind != "agent"] == []
+
+
+def test_the_web_page_is_the_same_in_yaml_and_xml_but_for_advised_timeouts():
+    texts = ((FOLDER / "web-page.xml").read_text(), configuration_of("web-page"))
+    xml, yaml = (etree.fromstring(f"<cib>{text}</cib>") for text in texts)
+    for operation in yaml.xpath("//op[@name='start' or @name='stop']"):
+        operation.getparent().remove(operation)
+    assert [(each.kind, each.name) for each in differences(xml, yaml)] in ([], [("section", "resources")])
