@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import json
 import os
-import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
@@ -22,14 +21,12 @@ from ha.cib.language.ids import derive_id
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.remote_shell import SSH_VARIABLE, run_on
 from ha.client.source.cib import CibSource
 from ha.root import Root
 from ha.runner import secrets as files
 
 MAX_RECEIVED_BYTES = 64_000_000
-SSH_TIMEOUT_S = 60
-SSH_VARIABLE = "HA_SSH"
-"""The remote shell and its options; called with a node's name and `cibsecret receive`."""
 
 Entry = tuple[str, str, str | None]
 """Resource, parameter and value. None removes the secret."""
@@ -82,21 +79,14 @@ def send(root: Root, cib: Element, entries: Sequence[Entry], *, replace_all: boo
 
 
 def _send_to(root: Root, node: str, entries: Sequence[Entry], replace_all: bool) -> None:
-    if SSH_VARIABLE not in os.environ and root.path(PLAYGROUND_MARKER).exists():
+    if not os.environ.get(SSH_VARIABLE) and root.path(PLAYGROUND_MARKER).exists():
         folder = Path(root.prefix).parent / node  # a playground's node names are not host names
         if "/" in node or not Root(str(folder)).path(PLAYGROUND_MARKER).exists():
             raise ClientError(Exit.NO_HOST, f"{folder} is not a node of this playground")
         store(Root.choose(folder), entries, replace_all=replace_all)
-        return
-    command = [*os.environ.get(SSH_VARIABLE, "ssh -o BatchMode=yes --").split(), node, "cibsecret", "receive"]
-    parcel = json.dumps({"secrets": entries, "everything": replace_all}).encode()
-    try:
-        done = subprocess.run(command, input=parcel, capture_output=True, check=False, timeout=SSH_TIMEOUT_S)
-    except (OSError, subprocess.TimeoutExpired) as error:
-        raise ClientError(Exit.ERROR, str(error)) from error
-    if done.returncode:
-        output = (done.stderr + done.stdout).decode("utf-8", "replace").strip()
-        raise ClientError(Exit.ERROR, output or f"{command[0]} exited with code {done.returncode}")
+    else:
+        parcel = json.dumps({"secrets": entries, "everything": replace_all}).encode()
+        run_on(node, "cibsecret", "receive", data=parcel)
 
 
 def receive(root: Root, parcel: bytes) -> None:

@@ -14,6 +14,7 @@ from ha.cib.msg import Write, Written
 from ha.client.idle import await_idle
 from ha.client.source.cib import SourceError, connect
 from ha.crm.msg import GetState, Phase, State, Timeline, WatchTimeline
+from ha.heartbeat.model.ha_cf import Profile
 from ha.ipc.client import Connection, NotConnected
 from ha.playground import control, layout
 from ha.playground.layout import Layout, PlaygroundError
@@ -43,7 +44,7 @@ BASE_CONFIGURATION = """\
 """
 
 
-def up(folder: Path, count: int, profile: layout.Profile, tell: Callable[[str], None]) -> Layout:
+def up(folder: Path, count: int, profile: Profile, tell: Callable[[str], None]) -> Layout:
     """Make and start a new playground with fencing configured. Raises PlaygroundError."""
     try:
         running = control.is_up(layout.load(folder))

@@ -7,7 +7,6 @@ import os
 import shutil
 import socket
 from pathlib import Path
-from typing import Literal
 
 import msgspec
 from msgspec.structs import asdict
@@ -16,6 +15,7 @@ from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.cib.language.node_names import node_key
 from ha.client.setup.keys import new_keys
 from ha.heartbeat.model.authkeys import render
+from ha.heartbeat.model.ha_cf import Profile as Profile
 from ha.rmd.io.directories import DirectoryError, check_root_name
 from ha.root import MAX_ROOT_LENGTH, Root, RootError
 
@@ -25,8 +25,6 @@ MAX_NODES = 16
 DISCARD_PORT = 9
 
 MAX_DESCRIPTION_BYTES = 64 * 1024
-
-Profile = Literal["default", "fast"]
 
 
 class PlaygroundError(Exception):
@@ -62,10 +60,16 @@ def default_folder() -> Path:
     return Path(chosen) if chosen else Path(f"/tmp/ha-playground-{os.getuid()}")
 
 
-def create(folder: Path, count: int, profile: Profile) -> Layout:
-    """Make the directories and configuration of a new playground. Raises PlaygroundError."""
+def node_names(count: int) -> tuple[str, ...]:
+    """Return the names of a playground's nodes. Raises PlaygroundError for too few or too many."""
     if not 1 <= count <= MAX_NODES:
         raise PlaygroundError(f"{count} nodes: choose 1 to {MAX_NODES}")
+    return tuple(f"n{i + 1}" for i in range(count))
+
+
+def create(folder: Path, count: int, profile: Profile) -> Layout:
+    """Make the directories and configuration of a new playground. Raises PlaygroundError."""
+    nodes = node_names(count)
     folder = folder.absolute()
     if len(os.fsencode(folder)) + len("/n16") > MAX_ROOT_LENGTH:
         raise PlaygroundError(f"{folder} is too long for unix sockets below it: choose a shorter --dir")
@@ -76,7 +80,6 @@ def create(folder: Path, count: int, profile: Profile) -> Layout:
     except DirectoryError as error:
         raise PlaygroundError(f"{error}: choose another --dir") from error
     _claim(folder)
-    nodes = tuple(f"n{i + 1}" for i in range(count))
     ports = free_udp_ports(count + count * (count - 1))
     uplinks: dict[str, dict[str, int]] = {}
     taken = iter(ports[count:])

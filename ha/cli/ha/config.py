@@ -5,6 +5,8 @@ from __future__ import annotations
 
 import click
 
+from ha.cli.ha.config_edit import edit
+from ha.cli.ha.config_history import diff, history, restore
 from ha.cli.ha.conventions import examples, output_option, root_option
 from ha.cli.ha.convert import convert
 from ha.cli.render.terminal import Styled, line, print_json
@@ -19,6 +21,8 @@ def config() -> None:
 
 
 config.add_command(convert)
+for command in (diff, edit, history, restore):
+    config.add_command(command)
 
 
 @config.command(epilog=examples("ha config check", "CIB_file=cib.xml ha config check --output-as json"))

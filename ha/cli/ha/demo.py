@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`make demo`: what the program is for, shown on this machine in half a minute."""
+"""`make demo`: a failover on this machine, explained for someone who has never seen a cluster."""
 
 from __future__ import annotations
 
@@ -12,63 +12,80 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-import click
-
+from ha.cli.render import terminal
 from ha.playground import cluster, control
 from ha.playground.layout import Layout, PlaygroundError
 from ha.root import shipped
 
 ADDRESS = "127.0.0.77"
 DEFAULT_PORT = 8377
-EXAMPLE = "web-page.xml"
+EXAMPLE = "web-page.yaml"
 FETCH_TIMEOUT_S = 0.5
 RECOVER_TIMEOUT_S = 30
 
 
 def run(port: int) -> None:
-    """Show it. Raises PlaygroundError with one sentence when something is in the way."""
+    """Run the demonstration on a playground of its own. Raises PlaygroundError."""
     check_port_free(port)
+    terminal.line("A cluster keeps a service running when the machine that it runs on fails.", hang=0)
     with tempfile.TemporaryDirectory(prefix="ha-demo-", dir="/tmp") as folder:
-        say("Three nodes, each with its own processes, files and shared memory, on this machine")
-        place = cluster.up(Path(folder) / "d", 3, "default", click.echo)
+        step("1. Start a cluster", "Its three machines, called nodes, are simulated by processes on this computer.")
+        place = cluster.up(Path(folder) / "d", 3, "default", lambda _: None)
         try:
+            result(f"Nodes {', '.join(place.nodes)} are up and watch each other.")
             show(place, port)
         finally:
             with contextlib.suppress(PlaygroundError):
                 control.order(place, "quit")
-    click.echo("\nThat was it. Your own: 'ha playground up', then 'ha playground --help'.")
+    step("Try it yourself", "The demonstration's cluster is gone. This starts one that stays:")
+    terminal.line(f"ha playground up --cib {shipped('docs/examples') / EXAMPLE}", indent=4)
 
 
 def show(place: Layout, port: int) -> None:
-    url = f"http://{ADDRESS}:{port}/"
-    say(f"Load an example: a group of an address and a web page ({EXAMPLE})")
-    load_example(place, port)
-    home = await_served(url)
-    click.echo(f"GET {url} -> served by {home}")
+    url, first = f"http://{ADDRESS}:{port}/", place.nodes[0]
+    step("2. Describe the service", f"The things that a cluster runs are called resources. This is {EXAMPLE}:")
+    text = example(port)
+    (Path(place.folder) / EXAMPLE).write_text(text)
+    for line in text.splitlines():
+        terminal.line(line, indent=4)
 
-    say(f"Pull the plug of {home}, which serves the page")
-    pulled = time.time()
+    step("3. Apply the file", "The cluster shows its plan, chooses a node and starts the resources there.")
+    command(place, first, f"ha apply {EXAMPLE}")
+    home = await_served(url)
+    result(f"{url} is served by {home}.")
+
+    step(
+        f"4. Cut the power of {home}",
+        f"The other nodes stop hearing from {home}. It might only be hung or disconnected, so they first switch it off "
+        "to be sure; this is called fencing. Then they start the service on another node: a failover.",
+    )
+    failed_at = time.time()
     control.order(place, f"off {home}")
     new_home = await_served(url, not_by=home)
-    click.echo(f"GET {url} -> served by {new_home}, {(time.time() - pulled) * 1000:.0f} ms after the plug was pulled")
+    back_ms = (time.time() - failed_at) * 1000
     cluster.await_cluster(place, tuple(n for n in place.nodes if n != home))
-    tell_timeline(place, new_home, pulled)
+    show_phases(place, new_home, failed_at)
+    result(f"{url} is served by {new_home}, {back_ms:.0f} ms after the power failed.")
 
-    say(f"Give {home} its power back")
+    step(f"5. Switch {home} on again", "It rejoins. The service stays where it is, as a move would interrupt it.")
     control.order(place, f"on {home}")
     cluster.await_cluster(place, place.nodes)
-    click.echo(f"{home} is back; the page stays where it is: served by {await_served(url)}")
+    command(place, home, "ha status")
 
-    say("Move the service by hand, then drop the constraint that the move left")
-    command(place, new_home, f"crm_resource --move --resource web --node {home}")
-    click.echo(f"GET {url} -> served by {await_served(url, not_by=new_home)}")
-    command(place, home, "crm_resource --clear --resource web")
-    cluster.await_cluster(place, place.nodes)
-    command(place, home, "crm_mon -1")
+    step(f"6. Take {new_home} out for maintenance", "A node in standby hands its resources over to the others.")
+    command(place, new_home, f"ha node standby {new_home}")
+    result(f"{url} is served by {await_served(url, not_by=new_home)}.")
 
 
-def say(text: str) -> None:
-    click.secho(f"\n== {text}", bold=True)
+def step(title: str, explanation: str) -> None:
+    terminal.line()
+    terminal.heading(title)
+    terminal.line(explanation, hang=0)
+    terminal.line()
+
+
+def result(text: str) -> None:
+    terminal.line(terminal.Styled(f"=> {text}", "good"))
 
 
 def check_port_free(port: int) -> None:
@@ -78,18 +95,18 @@ def check_port_free(port: int) -> None:
             probe.bind((ADDRESS, port))
         except OSError as error:
             raise PlaygroundError(
-                f"port {port} on {ADDRESS} cannot be had ({error.strerror}): "
+                f"port {port} on {ADDRESS} is not available ({error.strerror}): "
                 f"choose another with --port (make demo PORT=8378)"
             ) from error
 
 
-def load_example(place: Layout, port: int) -> None:
+def example(port: int) -> str:
+    """Return the example's YAML, with `port` as the page's port."""
     path = shipped("docs/examples") / EXAMPLE
     try:
-        xml = path.read_text()
+        return path.read_text().replace(f"port: {DEFAULT_PORT}", f"port: {port}")
     except OSError as error:
         raise PlaygroundError(f"{path}: {error.strerror}") from error
-    cluster.load_configuration(place, xml.replace(f'value="{DEFAULT_PORT}"', f'value="{port}"').encode(), str(path))
 
 
 def served_by(url: str) -> str:
@@ -113,20 +130,22 @@ def await_served(url: str, not_by: str = "") -> str:
     return answered[0]
 
 
-def tell_timeline(place: Layout, node: str, pulled: float) -> None:
-    """The recovery as the DC saw it."""
-    click.echo("What happened, in milliseconds after the plug was pulled:")
+def show_phases(place: Layout, node: str, failed_at: float) -> None:
+    """Print the phases of the recovery, as the DC recorded them."""
     for phase in cluster.timeline(place, cluster.dc(place) or node):
-        if phase.at_ms >= pulled * 1000 - 1:
-            click.echo(f"  {phase.at_ms - pulled * 1000:7.0f}  {phase.what:<12} {phase.detail}")
+        if phase.at_ms >= failed_at * 1000 - 1:
+            terminal.line(f"{phase.at_ms - failed_at * 1000:5.0f} ms  {phase.what:<12} {phase.detail}", indent=4)
+    terminal.line()
 
 
 def command(place: Layout, node: str, line: str) -> None:
-    """Run a command as an operator on a node would, and show it."""
-    click.echo(f"[{node}]# {line}")
+    """Run a command as an operator on a node would, and show it with its output."""
+    terminal.line(terminal.Styled(f"[{node}]$ {line}", "bold"), indent=4)
     done = subprocess.run(
-        line.split(), env=control.environment(place, node), text=True, capture_output=True, check=False
-    )
-    click.echo((done.stdout + done.stderr).rstrip())
+        line.split(), env=control.environment(place, node), cwd=place.folder, text=True, stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT, check=False,
+    )  # fmt: skip
+    for text in (*done.stdout.rstrip().splitlines(), ""):
+        terminal.line(text, indent=4 if text else 0)
     if done.returncode:
         raise PlaygroundError(f"{line!r} failed with exit status {done.returncode}")

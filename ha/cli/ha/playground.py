@@ -10,9 +10,15 @@ from pathlib import Path
 import click
 
 from ha.cli.ha import demo
-from ha.client.source.cib import SourceError, read_file
+from ha.cli.ha.conventions import examples, output_option
+from ha.cli.render import terminal
+from ha.client import configuration
+from ha.client.errors import ClientError
+from ha.escaping import printable_lines
+from ha.heartbeat.model.ha_cf import PROFILES, Profile
 from ha.playground import cluster, control, layout
 from ha.playground.layout import PlaygroundError
+from ha.root import Root
 
 EXIT_FAILED = 1
 
@@ -42,49 +48,67 @@ def playground() -> None:
     """A whole cluster on this machine, without privileges.
 
     Every node has its own directory, processes and shared memory; a switch between them can be cut, and a power
-    supply fences them. 'HA_ROOT=DIR/n1 crm_mon -1' looks at it from outside.
+    supply fences them. 'HA_ROOT=DIR/n1 ha status' shows the cluster.
     """
 
 
-@playground.command()
+@playground.command(epilog=examples("ha playground up --nodes 3 --cib docs/examples/web-page.yaml"))
 @folder_option
 @click.option("--nodes", default=3, show_default=True, help=f"How many, 1 to {layout.MAX_NODES}.")
-@click.option("--profile", type=click.Choice(["default", "fast"]), default="default", show_default=True)
+@click.option("--profile", type=click.Choice(list(PROFILES)), default="default", show_default=True)
 @click.option(
     "--cib",
     "cib_file",
     type=click.Path(path_type=Path, exists=True, dir_okay=False),
-    help="Configuration to load (XML).",
+    help="A configuration to add, in YAML or XML.",
 )
-def up(folder: Path, nodes: int, profile: layout.Profile, cib_file: Path | None) -> None:
-    """Make the nodes and start them; wait until they form a cluster."""
-    try:
-        xml = b"" if cib_file is None else read_file(cib_file)
-    except SourceError as error:
-        raise PlaygroundError(str(error)) from error
+def up(folder: Path, nodes: int, profile: Profile, cib_file: Path | None) -> None:
+    """Create the nodes and start them; wait until they form a cluster."""
+    initial = None if cib_file is None else _read_configuration(folder, nodes, cib_file)
     place = cluster.up(folder, nodes, profile, click.echo)
-    if cib_file is not None:
-        cluster.load_configuration(place, xml, str(cib_file))
+    if initial is not None:
+        for node in place.nodes:
+            configuration.store_secrets(place.root(node), initial.secrets, None)
+        cluster.load_configuration(place, initial.xml, str(cib_file))
         click.echo(f"loaded {cib_file}")
-    click.echo(f"the cluster is up: HA_ROOT={place.root(place.nodes[0]).prefix} crm_mon -1")
+    click.echo(f"the cluster is up: HA_ROOT={place.root(place.nodes[0]).prefix} ha status")
 
 
-@playground.command()
+def _read_configuration(folder: Path, count: int, file: Path) -> configuration.Initial:
+    """Read the file before any node starts, so that a mistake leaves nothing running."""
+    names = layout.node_names(count)
+    try:
+        initial = configuration.read_initial(Root(str(folder.absolute() / names[0])), file, names)
+    except ClientError as error:
+        raise PlaygroundError(printable_lines(str(error))) from error
+    for warning in initial.warnings:
+        terminal.warn(warning)
+    return initial
+
+
+@playground.command(epilog=examples("ha playground status"))
 @folder_option
-def status(folder: Path) -> None:
-    """Show each node's power and what its crmd says."""
+@output_option
+def status(folder: Path, as_json: bool) -> None:
+    """Show each node's power and the state of its controller."""
     place = layout.load(folder)
-    for node in place.nodes:
-        power = control.order(place, f"status {node}")
-        click.echo(f"{node}: power {power}; {cluster.describe(place, node)}")
+    nodes = [(node, control.order(place, f"status {node}"), cluster.describe(place, node)) for node in place.nodes]
+    if as_json:
+        terminal.print_json(
+            {"nodes": [dict(zip(("name", "power", "controller"), each, strict=True)) for each in nodes]}
+        )
+    else:
+        click.echo("\n".join(f"{node}: power {power}; {controller}" for node, power, controller in nodes))
 
 
-@playground.command("exec", context_settings={"ignore_unknown_options": True})
+@playground.command(
+    "exec", context_settings={"ignore_unknown_options": True}, epilog=examples("ha playground exec n1 -- ha status")
+)
 @folder_option
 @click.argument("node")
 @click.argument("command", nargs=-1, type=click.UNPROCESSED, required=True)
 def execute(folder: Path, node: str, command: tuple[str, ...]) -> None:
-    """Run a command as if on NODE: ha playground exec n1 -- crm_mon -1"""
+    """Run a command as if on NODE."""
     place = layout.load(folder)
     try:
         os.execvpe(command[0], command, control.environment(place, node))
@@ -93,20 +117,20 @@ def execute(folder: Path, node: str, command: tuple[str, ...]) -> None:
 
 
 def _order_command(name: str, verb: str, text: str) -> None:
-    @playground.command(name, help=text)
+    @playground.command(name, help=text, epilog=examples(f"ha playground {name} n1"))
     @folder_option
     @click.argument("node")
     def carry_out(folder: Path, node: str) -> None:
         click.echo(f"{node}: {control.order(layout.load(folder), f'{verb} {node}')}")
 
 
-_order_command("kill", "off", "Pull NODE's plug: SIGKILL to all of its processes, shared memory gone.")
-_order_command("start", "on", "Give NODE power again; it boots and joins.")
-_order_command("freeze", "freeze", "Stop all processes of NODE where they stand (SIGSTOP).")
-_order_command("thaw", "thaw", "Let a frozen NODE go on.")
+_order_command("kill", "off", "Power NODE off: kill all of its processes and remove its shared memory.")
+_order_command("start", "on", "Power NODE on; it boots and joins the cluster.")
+_order_command("freeze", "freeze", "Suspend all processes of NODE (SIGSTOP).")
+_order_command("thaw", "thaw", "Resume a frozen NODE.")
 
 
-@playground.command()
+@playground.command(epilog=examples("ha playground cut n1 n2"))
 @folder_option
 @click.argument("a")
 @click.argument("b")
@@ -117,23 +141,23 @@ def cut(folder: Path, a: str, b: str, one_way: bool) -> None:
     click.echo("cut: " + control.order(layout.load(folder), f"{verb} {a} {b}"))
 
 
-@playground.command()
+@playground.command(epilog=examples("ha playground heal"))
 @folder_option
 def heal(folder: Path) -> None:
-    """Mend all cuts."""
+    """Restore the network between all nodes."""
     click.echo(control.order(layout.load(folder), "heal"))
 
 
-@playground.command()
+@playground.command(epilog=examples("ha playground down"))
 @folder_option
 def down(folder: Path) -> None:
-    """End all nodes, the switch and the power supply. The files stay until the next 'up'."""
+    """Stop all nodes, the switch and the power supply. The files stay until the next 'up'."""
     control.order(layout.load(folder), "quit")
     click.echo("the playground is down")
 
 
-@playground.command("demo")
-@click.option("--port", default=demo.DEFAULT_PORT, show_default=True, help="Of the web page.")
+@playground.command("demo", epilog=examples("ha playground demo"))
+@click.option("--port", default=demo.DEFAULT_PORT, show_default=True, help="The port of the web page.")
 def run_demo(port: int) -> None:
-    """Three nodes, a web page, the loss of its node: everything shown, with times."""
+    """Show a failover step by step: three nodes, a web page, and a power failure."""
     demo.run(port)

@@ -10,8 +10,9 @@ import msgspec
 import pytest
 from click.testing import CliRunner
 
-from ha.cli.ha.plan import describe, make_plan
 from ha.cli.ha.root_group import main
+from ha.cli.render.plan import describe
+from ha.client.changes import plan_between
 from ha.client.plan import edits
 from ha.client.plan.model import Plan, PlanError, Step, load
 from tests.unit.pe.small_cib import NOW, absent, cib, primitive, running
@@ -38,7 +39,7 @@ def steps(made: Plan) -> list[str]:
 
 
 def test_what_a_standby_would_move_is_told_in_order() -> None:
-    made = make_plan(two_nodes(), standby(two_nodes()), NOW)
+    made = plan_between(two_nodes(), standby(two_nodes()), NOW)
     assert steps(made) == ["stop A n1", "start A n2"]
     assert made.rests
     assert made.revision == "0.0.0"
@@ -50,13 +51,13 @@ def test_what_a_standby_would_move_is_told_in_order() -> None:
 
 def test_a_resource_that_is_deleted_is_stopped_and_forgotten() -> None:
     after = two_nodes().replace(primitive("B").encode(), b"")
-    made = make_plan(two_nodes(), after, NOW)
+    made = plan_between(two_nodes(), after, NOW)
     assert steps(made) == ["stop B n2"]
     assert made.rests
 
 
 def test_what_changes_nothing_is_said_to_do_so() -> None:
-    made = make_plan(two_nodes(), two_nodes().replace(b"<cib ", b'<cib epoch="7" '), NOW)
+    made = plan_between(two_nodes(), two_nodes().replace(b"<cib ", b'<cib epoch="7" '), NOW)
     assert made.patch == ""
     assert made.steps == ()
     assert "Nothing is changed" in next(describe(made, everything=False))
@@ -65,12 +66,12 @@ def test_what_changes_nothing_is_said_to_do_so() -> None:
 def test_what_the_cluster_would_refuse_is_no_plan() -> None:
     location = b'<constraints><rsc_location id="l" rsc="ghost" node="n1" score="1"/></constraints>'
     with pytest.raises(PlanError, match=r"would refuse it: .*ghost"):
-        make_plan(two_nodes(), two_nodes().replace(b"<constraints></constraints>", location), NOW)
+        plan_between(two_nodes(), two_nodes().replace(b"<constraints></constraints>", location), NOW)
 
 
 def test_the_status_is_not_the_operators_to_write() -> None:
     with pytest.raises(PlanError, match="only the cluster itself writes"):
-        make_plan(two_nodes(), two_nodes(history=[]), NOW)
+        plan_between(two_nodes(), two_nodes(history=[]), NOW)
 
 
 def test_a_command_works_on_a_copy_and_sees_no_other_cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -96,7 +97,7 @@ def test_an_editor_sees_a_readable_copy(monkeypatch: pytest.MonkeyPatch) -> None
 
 
 def test_a_saved_plan_is_the_same_when_it_is_read(tmp_path: Path) -> None:
-    made = make_plan(two_nodes(), standby(two_nodes()), NOW)
+    made = plan_between(two_nodes(), standby(two_nodes()), NOW)
     made.save(tmp_path / "plan")
     assert load(tmp_path / "plan") == made
 
@@ -112,12 +113,12 @@ def test_a_copy_that_others_have_overtaken_is_no_plan() -> None:
     """Its patch would take back what they changed."""
     live = two_nodes().replace(b"<cib ", b'<cib epoch="6" ')
     with pytest.raises(PlanError, match="take back") as refused:
-        make_plan(live, standby(two_nodes()).replace(b"<cib ", b'<cib epoch="5" '), NOW)
+        plan_between(live, standby(two_nodes()).replace(b"<cib ", b'<cib epoch="5" '), NOW)
     assert refused.value.code == 103
 
 
 def test_a_spoiled_plan_never_gets_through(tmp_path: Path) -> None:
-    made = make_plan(two_nodes(), standby(two_nodes()), NOW)
+    made = plan_between(two_nodes(), standby(two_nodes()), NOW)
     good = msgspec.json.encode(made)
     for cut in range(0, len(good) - 1, 7):
         (tmp_path / "plan").write_bytes(good[:cut])
@@ -133,7 +134,7 @@ def test_the_commands_on_a_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     run = CliRunner().invoke
     result = run(main, ["plan", "--cib", str(edited), "--save", str(saved)])
     assert result.exit_code == 0, result.output
-    assert f"To have it done: ha apply {saved}" in result.output
+    assert f"To apply it, run: ha apply {saved}" in result.output
     assert load(saved).steps[0] == Step(transition=1, operation="stop", resource="A", node="n1")
     assert file.read_bytes() == two_nodes()
     assert run(main, ["plan"]).exit_code == 2

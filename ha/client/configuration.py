@@ -1,0 +1,242 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The cluster as one YAML file: read a file, validate it, plan it and apply it.
+
+    proposal = plan_form(root, read(Path("cluster.yaml")))
+    apply(root, proposal.plan)
+    outcome = changes.wait(root, proposal.plan)
+
+All functions work on the running cluster, or on the file that CIB_file names. They raise ClientError.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import io
+import os
+import re
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+from lxml import etree
+from lxml.etree import _Element as Element
+
+from ha.cib.language.saved_xml import compression_of
+from ha.cib.model.document import Document
+from ha.client import changes, secrets
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.plan import model
+from ha.client.plan.model import Difference, Plan, SecretSource
+from ha.client.source.cib import read_stream
+from ha.config.agents import installed_catalog
+from ha.config.form.merging import Merged, merge
+from ha.config.form.reading import Form, read_form
+from ha.config.validation import Finding, validate
+from ha.ipc.client import listens
+from ha.pe.io.collector import paused_collector
+from ha.root import Root
+from ha.runner.secrets import MAGIC, SecretError, check
+from ha.saved_text import ConfigError, decoded_with_raw_bytes
+from ha.whole_file import read_text
+
+MAX_LISTED_ERRORS = 30
+_SAVED_PLAN = re.compile(r'\s*\{\s*"(format|revision|patch|summary|steps|rests)"')
+_HEAD_BYTES = 1024
+
+
+class Proposal(NamedTuple):
+    """The plan for a file, and the warnings about the file."""
+
+    plan: Plan
+    warnings: tuple[str, ...]
+
+
+class Compiled(NamedTuple):
+    """A file as a <configuration> element."""
+
+    configuration: Element
+    secrets: tuple[SecretSource, ...]
+    warnings: tuple[str, ...]
+
+
+class Initial(NamedTuple):
+    """The configuration for a new cluster."""
+
+    xml: bytes
+    """A <configuration> or <cib> in UTF-8."""
+    secrets: tuple[SecretSource, ...] = ()
+    """For `store_secrets`."""
+    warnings: tuple[str, ...] = ()
+
+
+class Applied(NamedTuple):
+    """The CIB's new revision, and the warnings about secrets that some node lacks."""
+
+    revision: str
+    warnings: tuple[str, ...]
+
+
+def read(path: Path) -> Form | Plan | bytes:
+    """Return a YAML file as a Form, a saved plan as a Plan, and XML as its bytes. "-" is standard input."""
+    name = "standard input" if str(path) == "-" else str(path)
+    try:
+        with contextlib.nullcontext(sys.stdin.buffer) if str(path) == "-" else path.open("rb") as stream:
+            data = stream.read(model.MAX_PLAN_BYTES + 1)
+    except OSError as error:
+        raise ClientError(Exit.NO_INPUT, f"{name} cannot be read: {error.strerror}") from error
+    try:
+        head = decoded_with_raw_bytes(data[:_HEAD_BYTES], name)
+    except ConfigError:
+        head = ""  # cut within a character, or not text: the reader says which
+    if _SAVED_PLAN.match(head):
+        return model.decode(data, name)
+    return data if head.lstrip().startswith("<") or compression_of(data[:8]) else parse_form(data, name)
+
+
+def parse_form(data: bytes, name: str) -> Form:
+    """Return the Form of YAML text. `name` names it in messages."""
+    with _mistakes_reported(), paused_collector():
+        return read_form(data, name)
+
+
+def compile_form(root: Root, form: Form, cib: Element, *, nodes: Sequence[str] = (), offline: bool = False) -> Compiled:
+    """Return the configuration of `cib` with the form's sections in place of its own. Fails if it has errors.
+
+    `nodes` names cluster nodes that `cib` does not list yet. With `offline`, what depends on this machine's agents or
+    on the cluster's nodes is only a warning.
+    """
+    catalog = installed_catalog(root)
+    with _mistakes_reported(), paused_collector():
+        merged = merge(form, cib, catalog)
+        findings = validate(merged.configuration, catalog, cib.find("configuration"), nodes=nodes, offline=offline)
+    errors = [_located(each, merged) for each in findings if each.severity == "error"]
+    if len(errors) > MAX_LISTED_ERRORS:
+        errors[MAX_LISTED_ERRORS:] = [f"and {len(errors) - MAX_LISTED_ERRORS} more errors"]
+    if errors:
+        raise ClientError(Exit.CONFIGURATION, "\n".join(errors))
+    sources = []
+    for secret in merged.secrets:
+        file = os.path.abspath(os.path.expanduser(secret.file)) if secret.file else ""
+        sources.append(SecretSource(secret.resource, secret.parameter, file, secret.env or ""))
+        try:
+            value_of(sources[-1])
+        except ClientError as error:
+            raise ClientError(error.code, f"{secret.place}: {error}") from error
+    warnings = tuple(_located(each, merged) for each in findings if each.severity != "error")
+    return Compiled(merged.configuration, tuple(sources), warnings)
+
+
+def read_initial(root: Root, path: Path, nodes: Sequence[str]) -> Initial:
+    """Read the configuration for a new cluster of these nodes from YAML, which is validated, or from XML."""
+    content = read(path)
+    if isinstance(content, Plan):
+        raise ClientError(Exit.DATA_ERROR, f"{path} is a saved plan: expected a configuration in YAML or XML")
+    if isinstance(content, bytes):
+        return Initial(read_stream(io.BytesIO(content), str(path)))
+    compiled = compile_form(root, content, Document.empty().root, nodes=nodes)
+    return Initial(etree.tostring(compiled.configuration, encoding="utf-8"), compiled.secrets, compiled.warnings)
+
+
+def plan_form(root: Root, form: Form) -> Proposal:
+    """Plan to make the form's sections the configuration."""
+    cib = changes.current_cib(root)
+    compiled = compile_form(root, form, cib, offline=not changes.is_live())
+    warnings = list(compiled.warnings)
+    new = [each for each in compiled.secrets if _stored(root, each) != value_of(each)]
+    if new and not changes.is_live() and listens(root.socket_address("cib")):
+        warnings.append("secrets are not stored: CIB_file is set, and they would replace those of the running cluster")
+        new = []
+    if changes.is_live():
+        warnings += _missing_secrets(root, compiled)
+
+    def replace(copy: Element) -> None:
+        copy[:] = [compiled.configuration, *(each for each in copy if each.tag != "configuration")]
+
+    plan = changes.plan_edit(root, replace, cib=cib)
+    differences = (*plan.differences, *(_secret_difference(root, each) for each in new))
+    return Proposal(msgspec.structs.replace(plan, differences=differences, secrets=tuple(new)), tuple(warnings))
+
+
+def apply(root: Root, plan: Plan, *, timeout_s: float = changes.DEFAULT_TIMEOUT_S) -> Applied:
+    """Store the plan's secrets on all nodes, then `changes.write` it. A refused write restores the old secrets."""
+    if not plan.secrets:
+        return Applied(changes.write(root, plan, timeout_s=timeout_s), ())
+    cib = changes.current_cib(root)
+    changes.check_current(plan, cib)
+    old = [(each.resource, each.parameter, _stored(root, each)) for each in plan.secrets]
+    try:
+        warnings = store_secrets(root, plan.secrets, cib if changes.is_live() else None)
+        return Applied(changes.write(root, plan, timeout_s=timeout_s), warnings)
+    except ClientError as error:
+        if error.code == Exit.OLD or changes.configuration_digest(changes.current_cib(root)) == plan.configuration:
+            if changes.is_live():
+                secrets.send(root, cib, old)
+            secrets.store(root, [entry for entry in old if secrets.stored_value(root, *entry[:2]) != entry[2]])
+        raise
+
+
+def store_secrets(root: Root, sources: Sequence[SecretSource], cib: Element | None) -> tuple[str, ...]:
+    """Store secrets on this node and on the nodes that are online in `cib`. Return warnings about the other nodes."""
+    entries = [(each.resource, each.parameter, value_of(each)) for each in sources]
+    secrets.store(root, entries)
+    if cib is None or not entries:
+        return ()
+    delivery = secrets.send(root, cib, entries)
+    if delivery.failed:
+        reasons = "; ".join(delivery.failed.values())
+        remedy = "Secrets travel by ssh, so root needs to log in on the other nodes without a password"
+        raise ClientError(Exit.ERROR, f"cannot send the secrets ({reasons}); the configuration is unchanged. {remedy}")
+    return tuple(f"node {node} is offline and lacks the new secrets; when it is back, run: cibsecret sync"
+                 for node in delivery.offline)  # fmt: skip
+
+
+def value_of(source: SecretSource) -> str:
+    """Return a secret's value: the file's text without its final line end, or the environment variable."""
+    origin = source.file or f"the environment variable {source.variable}"
+    try:
+        value = read_text(source.file, comment=None).rstrip("\n") if source.file else os.environ.get(source.variable)
+        if not value:
+            raise ClientError(Exit.NO_INPUT, f"no secret in {origin}: it is {'not set' if value is None else 'empty'}")
+        check(source.resource, source.parameter, value)
+    except OSError as error:
+        raise ClientError(Exit.NO_INPUT, f"cannot read the secret in {origin}: {error.strerror}") from error
+    except (ConfigError, SecretError) as error:
+        raise ClientError(Exit.DATA_ERROR, f"invalid secret in {origin}: {error}") from error
+    return value
+
+
+def _stored(root: Root, source: SecretSource) -> str | None:
+    return secrets.stored_value(root, source.resource, source.parameter)
+
+
+def _secret_difference(root: Root, source: SecretSource) -> Difference:
+    name, origin = f"{source.resource} {source.parameter}", f"from {source.file or '$' + source.variable}"
+    if _stored(root, source) is None:
+        return Difference("add", "secret", name, (origin,))
+    return Difference("change", "secret", name, (origin, f"{source.resource} is not restarted for it"))
+
+
+def _missing_secrets(root: Root, compiled: Compiled) -> Iterator[str]:
+    given = {(each.resource, each.parameter) for each in compiled.secrets}
+    for pair in compiled.configuration.iterfind(f"resources//primitive/instance_attributes/nvpair[@value='{MAGIC}']"):
+        resource, name = next(pair.iterancestors("primitive")).get("id", ""), pair.get("name", "")
+        if (resource, name) not in given and secrets.stored_value(root, resource, name) is None:
+            yield f"cannot read the secret {name} of {resource} on this node; run: cibsecret set {resource} {name}"
+
+
+def _located(finding: Finding, merged: Merged) -> str:
+    """Return the finding's sentence, after its file, line and key if the file is its source."""
+    place = merged.place(finding.source_id) if finding.source_id else None
+    place = place or merged.place(finding.element, finding.key or None) or merged.place(finding.element)
+    return f"{place}: {finding}" if place is not None else str(finding)
+
+
+@contextlib.contextmanager
+def _mistakes_reported() -> Iterator[None]:
+    try:
+        yield
+    except ConfigError as error:
+        raise ClientError(Exit.DATA_ERROR, str(error)) from error
