@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha apphb`: who is watched on this node, and how well everybody is; and the watch over shell scripts."""
+"""`ha apphb`: the processes that apphbd monitors on this node, and monitoring for shell scripts."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ from ha.apphbd.client import Application, Refused
 from ha.apphbd.model.applications import MAX_MS
 from ha.apphbd.msg import ClientEvent, ClientLine, Clients, GetClients, Subscribe
 from ha.apphbd.relay import LAST_LINE, Outcome, Relay
+from ha.cli.ha.conventions import examples
 from ha.client.exit_codes import Exit
 from ha.ipc.client import Connection, NotConnected, TimedOut
 from ha.machine import Message
@@ -32,7 +33,7 @@ BEATS_DESCRIPTOR = 3
 
 REFUSALS = {
     errno.EPERM: ("only root may ask for --boot", Exit.NO_PRIVILEGE),
-    errno.EINVAL: ("a name has 1 to 255 bytes, an instance at most as many, all printable", Exit.INVALID_PARAMETER),
+    errno.EINVAL: ("invalid name or instance: expected 1 to 255 printable bytes", Exit.INVALID_PARAMETER),
     errno.ENOSPC: ("too many applications are watched", Exit.UNAVAILABLE),
 }
 
@@ -41,7 +42,7 @@ MEANINGS = {
     "HBWARN": "is late",
     "NOHB": "is silent: it hangs",
     "HBAGAIN": "beats again",
-    "HUP": "hung up without a word",
+    "HUP": "disconnected without unregistering",
     "HBUNREG": "ended its watch",
 }
 
@@ -53,16 +54,16 @@ output_option = click.option("--output-as", type=click.Choice(["text", "json"]),
 
 @click.group()
 def apphb() -> None:
-    """Processes that have themselves watched: the node's workers, applications, and programs by NOTIFY_SOCKET."""
+    """Monitor processes by their heartbeats: workers, applications, and programs that use NOTIFY_SOCKET."""
 
 
-@apphb.command()
+@apphb.command(epilog=examples("ha apphb status"))
 @root_option
 @output_option
 def status(prefix: str | None, output_as: str) -> None:
     """Show every client of apphbd: its state, its last beat, and how long it may be silent.
 
-    Exit status 0 when all are well, 1 when somebody is late or hangs.
+    Exits with 1 if a client is late or hung.
     """
     with _connect(prefix) as apphbd:
         answer = _ask(apphbd, GetClients())
@@ -79,11 +80,11 @@ def status(prefix: str | None, output_as: str) -> None:
         raise SystemExit(Exit.ERROR)
 
 
-@apphb.command()
+@apphb.command(epilog=examples("ha apphb watch --output-as json"))
 @root_option
 @output_option
 def watch(prefix: str | None, output_as: str) -> None:
-    """Print what befalls the clients, as it happens, until interrupted."""
+    """Print the clients' events as they happen, until interrupted."""
     with _connect(prefix) as apphbd:
         _ask(apphbd, Subscribe())
         while True:
@@ -102,10 +103,10 @@ def registration_options(command: Callable[..., None]) -> Callable[..., None]:
     time_ms = click.IntRange(1, MAX_MS)
     for add in reversed((
         click.argument("name"),
-        click.option("--instance", default="default", show_default=True, help="Tells several of one name apart."),
-        click.option("--interval-ms", type=time_ms, metavar="MS", required=True, help="So long a silence is a hang."),
-        click.option("--warn-ms", type=time_ms, metavar="MS", help="So long a silence is late."),
-        click.option("--boot", is_flag=True, help="A failure resets this machine (for root alone)."),
+        click.option("--instance", default="default", show_default=True, help="Distinguishes clients of one name."),
+        click.option("--interval-ms", type=time_ms, metavar="MS", required=True, help="A silence this long is a failure."),
+        click.option("--warn-ms", type=time_ms, metavar="MS", help="A silence this long is reported as late."),
+        click.option("--boot", is_flag=True, help="A failure resets this machine (root only)."),
         root_option,
     )):  # fmt: skip
         command = add(command)
@@ -115,16 +116,16 @@ def registration_options(command: Callable[..., None]) -> Callable[..., None]:
 @apphb.command()
 @registration_options
 def beat(**registration: Any) -> None:
-    """Have a script watched as NAME: each line on standard input is a beat, and the line "end" ends the watch.
+    """Monitor a script as NAME: each line on standard input is a beat, and the line "end" ends the watch.
 
     \b
     { for file in *; do copy "$file" >&2 || exit; echo; done; echo end; } |
     ha apphb beat backup --interval-ms 60000
 
     Input that ends without that line is a failure, as silence is: the script has crashed. SIGTERM and SIGINT end the
-    watch in good order. A recovery kills this process and not the script: for that there is "ha apphb run".
+    watch cleanly. A recovery kills this process and not the script; to have the script killed, use "ha apphb run".
 
-    Exit status 0 after a good end, 1 when the input ended without one, 2 for a name or time that cannot be, 4 for
+    Exit status 0 after a clean end, 1 when the input ended without one, 2 for an invalid name or time, 4 for
     --boot without root, 69 when too many are watched, 102 without apphbd.
     """
     relay = Relay(0, _warn)
@@ -139,16 +140,16 @@ def beat(**registration: Any) -> None:
 @registration_options
 @click.argument("command", nargs=-1, required=True)
 def run(command: tuple[str, ...], **registration: Any) -> None:
-    """Run COMMAND and have it watched as NAME: each line that it writes to descriptor 3 is a beat (echo >&3).
+    """Run COMMAND and monitor it as NAME: each line that it writes to descriptor 3 is a beat (echo >&3).
 
     \b
     ha apphb run backup --interval-ms 60000 -- backup.sh /srv
 
-    Any other end than exit status 0 is a failure, as silence is. SIGTERM and SIGINT are passed on, and no end after
-    them is a failure. COMMAND is killed when this process is, by a recovery say.
+    Any exit status other than 0 is a failure, as silence is. SIGTERM and SIGINT are passed on, and no end after
+    them is a failure. COMMAND is killed when this process is, for example by a recovery.
 
-    The exit status is that of COMMAND, 128 + N after signal N. When it was not started: 2 for a name or time that
-    cannot be, 4 for --boot without root, 5 when it cannot be executed, 69 when too many are watched, 102 without
+    The exit status is that of COMMAND, 128 + N after signal N. When it was not started: 2 for an invalid name or
+    time, 4 for --boot without root, 5 when it cannot be executed, 69 when too many are watched, 102 without
     apphbd.
     """
     heard, said = os.pipe()
@@ -173,7 +174,7 @@ def _register(
     *, name: str, instance: str, interval_ms: int, warn_ms: int | None, boot: bool, prefix: str | None
 ) -> Application:
     if warn_ms is not None and warn_ms >= interval_ms:
-        _fail("--warn-ms has to be less than --interval-ms: who has failed is not late", Exit.INVALID_PARAMETER)
+        _fail("--warn-ms must be less than --interval-ms", Exit.INVALID_PARAMETER)
     try:
         return Application.register(
             Root.choose(prefix), name, instance, interval_ms=interval_ms, warntime_ms=warn_ms or 0, reset=boot
@@ -188,7 +189,7 @@ def _unregister(application: Application) -> bool:
     try:
         application.unregister()
     except (NotConnected, Refused) as error:
-        _warn(f"apphbd was not told of the good end: {error}")
+        _warn(f"cannot unregister from apphbd: {error}")
         return False
     return True
 

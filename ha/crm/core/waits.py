@@ -36,7 +36,7 @@ def _for_nodes(crmd: Crmd) -> Iterator[str]:
         yield f"the takeover grace of {node} ends in {_seconds(until - now)}"
     for node in crmd.context.members():
         if now >= crmd.join.deadline and not crmd.join.is_confirmed(node):
-            yield f"{node} is a member, and has not joined the DC: see supervisorctl status there"
+            yield f"{node} is a member but has not joined the DC: run `ha status` there"
 
 
 def _for_fences(crmd: Crmd) -> Iterator[str]:
@@ -44,7 +44,7 @@ def _for_fences(crmd: Crmd) -> Iterator[str]:
     for node, action in targets.items():
         yield f"{node} is being {'unfenced' if action == 'on' else 'fenced'}"
     for node in sorted(crmd.fencing.tries.keys() - targets.keys()):
-        yield f"the fence of {node} has failed, and is tried again"
+        yield f"fencing of {node} failed and is being retried"
 
 
 def _for_another_try(crmd: Crmd) -> Iterator[str]:

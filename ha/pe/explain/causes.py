@@ -13,6 +13,7 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ha.cib.language.history import Execution
 from ha.cib.language.scores import INFINITY
 from ha.pe.core.placement.node_scores import NODE_STATE
 from ha.pe.explain.account import cause_in_words, constraint_named
@@ -309,7 +310,8 @@ def _failures(part: Resource, node: Node) -> list[Cause]:
         failed = cluster.find(failure.resource_id) if failure.node is node else None
         if failed is None or failed.xml_id != name:
             continue
-        if failure.element.get("rc-code") == str(NOT_INSTALLED) and not failure.element.get("exit-reason"):
+        is_unexplained = failure.element.get("rc-code") == str(NOT_INSTALLED) and not failure.element.get("exit-reason")
+        if is_unexplained or failure.element.get("op-status") == str(Execution.NOT_INSTALLED.value):
             causes.append(_missing_agent(part))
         else:
             text = f"{failure.element.get('operation')} of {name} failed: {reason_of(failure)}"
