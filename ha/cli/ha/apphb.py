@@ -104,8 +104,8 @@ def registration_options(command: Callable[..., None]) -> Callable[..., None]:
     for add in reversed((
         click.argument("name"),
         click.option("--instance", default="default", show_default=True, help="Distinguishes clients of one name."),
-        click.option("--interval-ms", type=time_ms, metavar="MS", required=True, help="A silence this long is a failure."),
-        click.option("--warn-ms", type=time_ms, metavar="MS", help="A silence this long is reported as late."),
+        click.option("--interval-ms", type=time_ms, metavar="MS", required=True, help="The silence that is a failure."),
+        click.option("--warn-ms", type=time_ms, metavar="MS", help="The silence that counts as late."),
         click.option("--boot", is_flag=True, help="A failure resets this machine (root only)."),
         root_option,
     )):  # fmt: skip
