@@ -6,6 +6,7 @@ from __future__ import annotations
 import click
 
 from ha.cli.ha.config_edit import edit
+from ha.cli.ha.config_export import export, schema
 from ha.cli.ha.config_history import diff, history, restore
 from ha.cli.ha.conventions import examples, output_option, root_option
 from ha.cli.ha.convert import convert
@@ -21,7 +22,7 @@ def config() -> None:
 
 
 config.add_command(convert)
-for command in (diff, edit, history, restore):
+for command in (diff, edit, export, history, restore, schema):
     config.add_command(command)
 
 

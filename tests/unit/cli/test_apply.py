@@ -153,7 +153,7 @@ def test_a_status_change_during_the_write_does_not_fail_it(file, monkeypatch, wr
 def test_a_secret_is_stored_and_shows_nowhere(file, monkeypatch):
     assert "f.yaml:2" in apply(SECRET, "--yes", code=Exit.NO_INPUT)
     monkeypatch.setenv("PIN", "tiger")
-    shown = ha("plan", "--file", "f.yaml", "--save", "plan.json") + ha("apply", "plan.json")
+    shown = ha("plan", "--file", "f.yaml", "--save", "plan.json") + ha("apply", "plan.json") + ha("config", "export")
     assert secrets.read(Root.choose(), "db", "pin") == "tiger"
     assert "tiger" not in shown + Path("plan.json").read_text() + file.read_text()
     assert "Nothing to change" in apply(SECRET)
