@@ -60,8 +60,8 @@ class Root:
             prefix = str(Path(prefix).absolute())
         if len(os.fsencode(prefix)) > MAX_ROOT_LENGTH:
             raise RootError(
-                f"root directory {prefix!r} is longer than {MAX_ROOT_LENGTH} bytes: "
-                "unix sockets below it could not be named; choose a shorter one"
+                f"root directory {prefix!r} is longer than {MAX_ROOT_LENGTH} bytes, "
+                "too long for the paths of unix sockets: choose a shorter one"
             )
         return cls(prefix)
 
@@ -148,7 +148,10 @@ class Root:
                 if path == nodeinfo:  # who is kept out of the run directory can work on files all the same
                     raise RootError(f"{nodeinfo}: {error.strerror}") from error
         if not name or len(name) > MAX_NODE_NAME_LENGTH or any(c.isspace() for c in name):
-            raise RootError(f"{nodeinfo}: {name!r} is no node name (1 to {MAX_NODE_NAME_LENGTH} characters, no blanks)")
+            raise RootError(
+                f"{nodeinfo}: invalid node name {name!r}: "
+                f"expected 1 to {MAX_NODE_NAME_LENGTH} characters without spaces"
+            )
         return name.lower()
 
     def boot_id(self) -> str:

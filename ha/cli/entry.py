@@ -35,9 +35,7 @@ SIGINT, SIGPIPE = 2, 13
 """By POSIX; the module `signal` makes a table of all."""
 
 FUNCTIONS = {
-    "crm_report": ("ha.cli.ha.report", "crm_report"),
     "ha": ("ha.cli.ha.start", "main"),
-    "haresources2cib": ("ha.cli.ha.convert", "haresources2cib"),
     "pacemaker_based": ("ha.cli.compat.daemon_metadata", "based"),
     "pacemaker_controld": ("ha.cli.compat.daemon_metadata", "controld"),
     "pacemaker_fenced": ("ha.cli.compat.daemon_metadata", "fenced"),

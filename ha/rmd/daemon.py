@@ -103,10 +103,10 @@ def parser() -> argparse.ArgumentParser:
     )  # fmt: skip
     p.add_argument("--root", metavar="DIR", help="the node's root directory (default: HA_ROOT, else the machine)")
     p.add_argument("--foreground", action="store_true", help="do not detach; log lines go to standard error too")
-    p.add_argument("--stop", action="store_true", help="stop resources and node in good order; wait for the end")
-    p.add_argument("--status", action="store_true", help="say whether rmd runs: exit status 0 or 3, as LSB has it")
-    p.add_argument("--reload", action="store_true", help="read code and stanzas anew; resources run on")
-    p.add_argument("--check", action="store_true", help="say whether a start or a reload would find a mistake")
+    p.add_argument("--stop", action="store_true", help="stop the resources and the node cleanly, and wait")
+    p.add_argument("--status", action="store_true", help="exit with 0 if rmd is running, else with 3")
+    p.add_argument("--reload", action="store_true", help="reload the code and the stanzas; resources keep running")
+    p.add_argument("--check", action="store_true", help="check the configuration as a start or a reload would")
     p.add_argument("--takeover", metavar="REASON", help=argparse.SUPPRESS)
     p.add_argument("--version", action="version", version=f"rmd {ha.__version__}")
     return p
@@ -195,17 +195,17 @@ def _read_stanzas(root: Root, *, foreground: bool, takeover: bool) -> Path:
     except (ConfigError, DirectoryError) as error:
         if not takeover:
             raise
-        print(f"rmd: the stanzas of the former rmd hold: {error}", file=sys.stderr)
+        print(f"rmd: using the stanzas of the previous rmd: {error}", file=sys.stderr)
         return write_configuration(root, root.run_dir / KEPT_STANZAS)
     except OSError as error:  # no room in /run
         if not takeover:
             raise
-        print(f"rmd: the configuration of the former rmd holds: {error.strerror}", file=sys.stderr)
+        print(f"rmd: using the configuration of the previous rmd: {error.strerror}", file=sys.stderr)
         return root.run_dir / CONFIGURATION
     try:
         keep_stanzas(root)
     except OSError as error:  # they are for a bad day; this one goes on
-        print(f"rmd: the stanzas cannot be kept: {error}", file=sys.stderr)
+        print(f"rmd: cannot save the stanzas for a takeover: {error}", file=sys.stderr)
     return configuration
 
 
@@ -239,12 +239,12 @@ def _detach(root: Root, node: str, settings: Settings, systemd: Systemd, configu
 
 def _await_ready(read: int) -> int:
     if not select.select([read], [], [], READY_TIMEOUT_S)[0]:
-        print(f"rmd: the workers are not ready after {READY_TIMEOUT_S} s; rmd goes on trying", file=sys.stderr)
+        print(f"rmd: the workers are not ready after {READY_TIMEOUT_S} s; rmd keeps trying", file=sys.stderr)
         return EXIT_FAILED
     said = os.read(read, 4096)
     if said == b"ready":
         return 0
-    print(said.decode("utf-8", "replace") or "rmd ended during its start: see its log", file=sys.stderr)
+    print(said.decode("utf-8", "replace") or "rmd exited during startup: see its log", file=sys.stderr)
     return EXIT_FAILED
 
 
@@ -271,7 +271,7 @@ def _serve(
     options.set_rlimits_or_exit()
     supervisor = RootSupervisor(options, root=root, node=node, settings=settings, systemd=systemd)
     if takeover is not None:
-        supervisor.critical(f"a new rmd (pid {os.getpid()}) was started by apphbd: the former one: {takeover}")
+        supervisor.critical(f"a new rmd (pid {os.getpid()}) was started by apphbd; the previous one: {takeover}")
         supervisor.give_head_start()
         supervisor.resumes_stop = (root.run_dir / STOP_ASKED).exists()
     if former is not None:
@@ -318,7 +318,7 @@ def _stop(root: Root) -> int:
     if (notice := stop_notice.load(root)) is not None:
         print(f"rmd: {notice.text}", file=sys.stderr)
     if not has_stopped:
-        print("rmd has died while it stopped the node: see its log", file=sys.stderr)
+        print("rmd died while stopping the node: see its log", file=sys.stderr)
         return EXIT_FAILED
     return 0
 

@@ -92,7 +92,7 @@ def test_when_rmd_is_killed_its_workers_end_and_apphbd_becomes_the_new_rmd() -> 
         await_one_rmd(node, apphbd)
         titles = ["ha-apphbd n1", "ha-one n1", "ha-spare n1"]
         wait_for(lambda: sorted(titles_below(apphbd).values()) == titles, "there is one of each")
-        assert "the former one: it died" in node.log()
+        assert "the previous one: it died" in node.log()
 
 
 def test_when_rmd_is_frozen_it_is_killed_and_replaced() -> None:
