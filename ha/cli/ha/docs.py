@@ -7,18 +7,20 @@ from pathlib import Path
 
 import click
 
+from ha.cli.ha.conventions import examples
 from ha.cli.manuals.completion import for_bash
 from ha.cli.manuals.content import commands, manual
 from ha.cli.manuals.man_page import SECTION, man_page
+from ha.cli.manuals.overview import overview as overview_page
 from ha.client.exit_codes import Exit
 
 
 @click.group()
 def docs() -> None:
-    """Man pages and shell completion of all commands, made from the commands themselves."""
+    """Generate man pages and shell completion."""
 
 
-@docs.command()
+@docs.command(epilog=examples("ha docs man /tmp/man8"))
 @click.argument("folder", type=click.Path(path_type=Path, file_okay=False))
 def man(folder: Path) -> None:
     """Write a man page of every command into FOLDER."""
@@ -32,8 +34,14 @@ def man(folder: Path) -> None:
     click.echo(f"{len(commands())} man pages in {folder}: man {folder}/ha.{SECTION}")
 
 
-@docs.command()
+@docs.command(epilog=examples("source <(ha docs completion bash)"))
 @click.argument("shell", type=click.Choice(["bash"]))
 def completion(shell: str) -> None:
-    """Print completion for SHELL: source <(ha docs completion bash)"""
+    """Print completion for SHELL."""
     click.echo(for_bash([manual(name) for name in commands()]), nl=False)
+
+
+@docs.command(epilog=examples("ha docs overview"))
+def overview() -> None:
+    """Print a list of all commands, as Markdown."""
+    click.echo(overview_page([manual(name) for name in commands()]), nl=False)

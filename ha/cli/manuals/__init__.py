@@ -4,7 +4,7 @@
 content      every command with its options and words, from argparse or click
 man_page     as troff, see man(7)
 completion   as functions for bash
-commands     `ha docs`
+overview     as one Markdown page
 
 One layout for the parsers of two libraries; argparse-manpage, click-man and shtab would be three, with three layouts.
 """

@@ -15,9 +15,9 @@ from msgspec import Struct
 
 DAEMON_METADATA = ("pacemaker-based", "pacemaker-controld", "pacemaker-fenced", "pacemaker-schedulerd")
 CLICK = {
-    "crm_report": ("ha.cli.ha.report", "crm_report"),
+    "crm_report": ("ha.cli.compat.crm_report", "main"),
     "ha": ("ha.cli.ha.root_group", "main"),
-    "haresources2cib": ("ha.cli.ha.convert", "haresources2cib"),
+    "haresources2cib": ("ha.cli.compat.haresources2cib", "main"),
 }
 """Commands whose parser is click's."""
 PARSERS = {
@@ -63,7 +63,7 @@ def manual(name: str, *, with_hidden: bool = False) -> Manual:
         assert isinstance(command, click.Command), type(command)
         return _of_click(command, name, click.Context(command, info_name=name))
     if name in DAEMON_METADATA:
-        text = "Prints the cluster options that it heeds, as shells ask for them; the work is done by rmd's workers."
+        text = "Prints the metadata of this daemon's cluster options, for pcs and crmsh. It does not start a daemon."
         words = (Item(("metadata",), "", "the options"), Item(("version",), "", "the version"))
         return Manual(name, "cluster options for shells", text, f"{name} metadata | version", words=words)
     parser = importlib.import_module(PARSERS.get(name, f"ha.cli.compat.{name}")).parser()
@@ -121,6 +121,7 @@ def _of_click(command: click.Command, name: str, context: click.Context) -> Manu
     parts = [_of_click(sub, f"{name} {each}", inner) for each, sub, inner in _below(command, context)]
     words += [Item((part.name.rsplit(" ", 1)[-1],), "", part.summary) for part in parts]
     summary, text = _split(_flowing(command.help or ""))
+    text = "\n\n".join(filter(None, (text, _flowing(command.epilog or ""))))
     usage = " ".join([name, *command.collect_usage_pieces(context)])
     return Manual(name, summary, text, usage, tuple(options), tuple(words), tuple(parts))
 
