@@ -15,9 +15,11 @@ CASES ?= ../shared/conformance
 HA_LAB ?= ../shared/lab
 MINUTES ?= 5
 PREFIX ?= /usr/local
+DEB_PYTHON ?= /usr/bin/python3
+DIST ?= dist
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo lint check test minimum sim lab shells bench conformance compiled fuzz chaos install uninstall clean
+.PHONY: help setup demo lint check test minimum sim lab shells bench conformance compiled fuzz chaos deb install uninstall clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z]*\):[^#]*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 20
@@ -76,11 +78,14 @@ chaos: setup ## kill, freeze and cut for a while: lab hosts with fencing (root, 
 	@if [ "$$(id -u)" = 0 ] && [ -f "$(HA_LAB)/lab.py" ]; then HA_LAB='$(HA_LAB)' $(BIN)/python -m tests.real.lab_chaos --minutes $(MINUTES); \
 	else $(BIN)/python -m tests.real.chaos --minutes $(MINUTES); fi
 
-install: ## on a real node, as root: program to PREFIX/lib/ha, commands to PREFIX/sbin, unit, script, agents, stanzas
+deb: ## build a Debian package in dist/, with its Python dependencies inside
+	@PYTHON='$(DEB_PYTHON)' COMPILED='$(COMPILED)' sh init/deb/build '$(DIST)'
+
+install: ## as root: the program into PREFIX/lib/ha, ha and rmd into PREFIX/sbin, units, init script and manual
 	@PYTHON='$(PYTHON)' PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' COMPILED='$(COMPILED)' sh init/install
 
-uninstall: ## as root: take away what install has put, and put back what it has replaced; configuration and state stay
+uninstall: ## as root: remove the installation and restore the files that it replaced; configuration and state stay
 	@PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' sh init/uninstall
 
 clean: ## forget the virtual environment and what the tools cached
-	rm -rf $(VENV) build *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis
+	rm -rf $(VENV) build dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis

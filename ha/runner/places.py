@@ -109,15 +109,15 @@ def _entries(directory: Path) -> Iterator[Path]:
 def agent_environment(root: Root, node: str) -> dict[str, str]:
     """What every agent of the node finds in its environment, whatever its class: nothing of the worker's own.
 
-    HA_ROOT leads the commands that an agent calls to this node; HA_PYTHON is the interpreter that we run on. In its
-    directory our commands are: it comes first in PATH when the node has a root of its own, and is always HA_SBIN_DIR,
-    for agents call some commands by a whole path (`$HA_SBIN_DIR/crm_attribute`), else in /usr/sbin.
+    HA_ROOT leads the commands that an agent calls to this node; HA_PYTHON is the interpreter that we run on. Its
+    directory holds Heartbeat's commands and is HA_SBIN_DIR, because agents call `$HA_SBIN_DIR/crm_attribute`. On the
+    PATH these commands come before Pacemaker's.
 
     What an agent logs goes to syslog, and to its standard error: with a failure, whoever ordered it learns the cause.
     """
     commands = os.path.dirname(sys.executable)
     environment = {
-        "PATH": SYSTEM_PATH,
+        "PATH": f"{commands}:{SYSTEM_PATH}" if root.prefix else search_path(commands),
         "LC_ALL": "C",
         "HOME": "/",
         "HA_PYTHON": sys.executable,
@@ -131,5 +131,18 @@ def agent_environment(root: Root, node: str) -> dict[str, str]:
     }
     if root.prefix:
         environment["HA_ROOT"] = root.prefix
-        environment["PATH"] = f"{commands}:{SYSTEM_PATH}"
     return environment
+
+
+def search_path(commands: str, system: str = SYSTEM_PATH) -> str:
+    """Return a PATH that finds the cluster commands of the directory `commands`, whatever else is installed.
+
+    That directory also holds the virtual environment's python3, which lacks the system's modules that agents import.
+    So an installation has a second directory with only the commands. After `pip install` there is none, and `commands`
+    comes first only if another program's commands would be found otherwise.
+    """
+    if os.path.isdir(only_commands := os.path.join(os.path.dirname(commands), "commands")):
+        return f"{only_commands}:{system}"
+    found = next(filter(os.path.exists, (f"{folder}/crm_attribute" for folder in system.split(":"))), None)
+    is_hidden = found is not None and os.path.realpath(found) != os.path.realpath(f"{commands}/crm_attribute")
+    return f"{commands}:{system}" if is_hidden else f"{system}:{commands}"

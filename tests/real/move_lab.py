@@ -58,7 +58,7 @@ while True:
         print(heard, flush=True)
     select.select([], [], [], 0.1)
 """
-COMMANDS_OF_OURS = ("rmd", "ha", "cl_status", "hb_standby", "hb_takeover")
+COMMANDS_OF_OURS = ("rmd", "ha")
 
 
 class Move:
@@ -94,6 +94,7 @@ class Move:
         host.write("/etc/init.d/heartbeat", script, 0o755)
 
     def uninstall(self, host: Any) -> None:
+        host.run("ha commands restore")
         for command in COMMANDS_OF_OURS:
             host.run(["rm", f"/usr/local/sbin/{command}"])
         host.write("/etc/init.d/heartbeat", self.old_script, 0o755)
@@ -179,6 +180,7 @@ def started_pair(auto_failback: str, ours: tuple[str, ...] = (), extra: str = ""
             for host in move.nodes:
                 if host.name in ours:
                     move.install(host)
+                    host.run("ha commands switch")
                 host.run("service heartbeat start")
             move.at_rest()
             move.start_client()

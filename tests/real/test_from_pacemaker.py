@@ -16,7 +16,7 @@ import pytest
 
 from tests.bench import lab_stack
 from tests.documents import REPOSITORY, steps
-from tests.real.legacy_lab import why_no_lab
+from tests.real.legacy_lab import load_lab, why_no_lab
 from tests.real.waiting import wait_for
 
 PAGE = REPOSITORY / "docs" / "howto" / "from-pacemaker.md"
@@ -117,9 +117,7 @@ class Move:
 
     def stand_in(self, host: Any, words: list[str]) -> None:
         if words[0] == "make":
-            for command in lab_stack.TOOLS:
-                place = f"/usr/local/sbin/{command}"
-                host.run(["ln", "-sf", lab_stack.COMMANDS / command, place] if words[1] == "install" else ["rm", place])
+            host.run(["ln", "-sf", lab_stack.COMMANDS / "ha", lab_stack.COMMANDS / "rmd", "/usr/local/sbin"])
         elif "join" in words:
             for name, mode in (("ha.cf", 0o644), ("authkeys", 0o600)):
                 host.write(f"/etc/ha.d/{name}", self.lab[ALPHA].read(f"/etc/ha.d/{name}"), mode)
@@ -142,6 +140,7 @@ class Move:
 
 
 def test_a_running_cluster_is_moved_and_back_and_nothing_stops() -> None:
+    load_lab()  # makes this tree visible on the hosts
     stacks = lab_stack.load_lab()
     with stacks.Lab(3) as lab:
         move = Move(lab, stacks)

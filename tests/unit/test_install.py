@@ -13,13 +13,13 @@ import pytest
 HOUSE = Path(__file__).resolve().parents[2]
 PYTHON = """#!/bin/sh
 case "$1 $2" in
-"-m venv") mkdir -p "$3/bin" && cp "$0" "$3/bin/python" && touch "$3/bin/rmd" "$3/bin/ha" "$3/bin/pacemaker-based" ;;
+"-m venv") mkdir -p "$3/bin" "$3/lib" && cp "$0" "$3/bin/python" && (cd "$3/bin" && touch rmd ha crm_mon) ;;
 "-m pip")
     ls >built-from
     rm "${0%/*}/rmd"
     ls "$DESTDIR/usr/local/lib/ha/bin" >there-meanwhile
     touch "${0%/*}/rmd" ;;
-"-m ha.cli.ha") if [ "$4" = man ]; then mkdir -p "$5" && touch "$5/ha.8" "$5/rmd.8" "$5/pacemaker-based.8"; fi ;;
+"-m ha.cli.ha") if [ "$4" = man ]; then mkdir -p "$5" && touch "$5/ha.8" "$5/rmd.8" "$5/crm_mon.8"; fi ;;
 esac
 """
 SCRIPT = "etc/init.d/heartbeat"
@@ -38,6 +38,9 @@ def run(script: str, place: Path, code: int = 0) -> str:
 def place(tmp_path: Path) -> Path:
     """In a copy of the checkout, as an installation clears what an earlier one has built there."""
     shutil.copytree(HOUSE / "init", tmp_path / "init")
+    (tmp_path / "docs").mkdir()
+    for name in ("README.md", "CHANGELOG.md", "LICENSE", "docs/tutorial.md"):
+        (tmp_path / name).touch()
     python = tmp_path / "python"
     python.write_text(PYTHON)
     python.chmod(0o755)
@@ -57,7 +60,7 @@ def test_what_was_there_before_is_there_again(place: Path, times: int) -> None:
         run("install", place)
     assert "/usr/local/sbin/rmd" in (place / SCRIPT).read_text()
     assert {
-        "usr/local/sbin/rmd", "usr/local/share/man/man8/ha.8",
+        "usr/local/sbin/rmd", "usr/local/share/man/man8/ha.8.gz", "usr/local/share/doc/heartbeat-ha/docs/tutorial.md",
         "etc/systemd/system/heartbeat.service", "etc/systemd/system/heartbeat-resources.service",
     } <= files(place)  # fmt: skip
     enabled = place / "etc/systemd/system/multi-user.target.wants/heartbeat.service"
@@ -84,3 +87,24 @@ def test_a_running_node_has_its_commands_while_it_is_updated(place: Path) -> Non
     run("install", place)
     run("install", place)
     assert "rmd" in (place.parent / "there-meanwhile").read_text().split()
+
+
+def test_only_ha_and_rmd_get_onto_the_path(place: Path) -> None:
+    run("install", place)
+    assert sorted(os.listdir(place / "usr/local/sbin")) == ["ha", "rmd"]
+    assert sorted(os.listdir(place / "usr/local/share/man/man8")) == ["ha.8.gz", "rmd.8.gz"]
+    assert sorted(os.listdir(place / "usr/local/lib/ha/commands")) == ["crm_mon", "ha", "rmd"]
+
+
+def test_an_upgrade_keeps_the_commands_of_the_first_release_and_uninstall_removes_them(place: Path) -> None:
+    run("install", place)
+    (place / "usr/local/sbin/crm_mon").symlink_to("/usr/local/lib/ha/bin/crm_mon")
+    run("install", place)
+    assert os.readlink(place / "usr/local/sbin/crm_mon") == "/usr/local/lib/ha/bin/crm_mon"
+    run("uninstall", place)
+    assert files(place) == set()
+
+
+def test_the_package_is_not_hidden_by_an_installation_from_source(place: Path) -> None:
+    (place / "usr/lib/ha").mkdir(parents=True)
+    assert "the package heartbeat-ha is installed" in run("install", place, 1)

@@ -5,36 +5,32 @@ from __future__ import annotations
 
 import click
 
+from ha.cli.ha.conventions import examples, output_option, root_option
 from ha.cli.render import terminal
 from ha.client import command_names
 from ha.client.command_names import Installation
 from ha.client.errors import ClientError
 from ha.root import Root
 
-_root = click.option("--root", "prefix", metavar="DIR", help="Work below DIR (default: HA_ROOT, else this machine).")
 _dry_run = click.option("--dry-run", is_flag=True, help="Print the paths that would change, and change nothing.")
 _PROVIDERS = {"heartbeat": "Heartbeat", "other": "another package", "none": "not installed"}
 
 
 @click.group()
 def commands() -> None:
-    """Switch crm_mon, cibadmin and the other command names from Pacemaker to Heartbeat, and back."""
+    """Switch Pacemaker's command names to Heartbeat, and back."""
 
 
-@commands.command()
-@_root
+@commands.command(epilog=examples("ha commands switch"))
+@root_option
 @_dry_run
-def switch(prefix: str | None, dry_run: bool) -> None:
+def switch(root: Root, dry_run: bool) -> None:
     """Point the names in /usr/sbin and /usr/lib/pacemaker, and their man pages, at Heartbeat.
 
     pcs, crmsh, DRBD's fence handler and agents then use Heartbeat. The originals are kept as NAME.before-ha.
     Pacemaker must be stopped.
-
-    \b
-    Example:
-      ha commands switch
     """
-    changed = command_names.switch(_installation(prefix), dry_run=dry_run)
+    changed = command_names.switch(Installation.running(root), dry_run=dry_run)
     if dry_run:
         _print_plan("switch", changed)
     elif changed:
@@ -43,64 +39,46 @@ def switch(prefix: str | None, dry_run: bool) -> None:
         terminal.line("The commands already run Heartbeat.")
 
 
-@commands.command()
-@_root
+@commands.command(epilog=examples("ha commands restore"))
+@root_option
 @_dry_run
-def restore(prefix: str | None, dry_run: bool) -> None:
+def restore(root: Root, dry_run: bool) -> None:
     """Give the names back to Pacemaker or Heartbeat 3.
 
     The agents of a running Heartbeat node still find its commands, unless they call them by a fixed path.
-
-    \b
-    Example:
-      ha commands restore
     """
-    changed = command_names.restore(_installation(prefix), dry_run=dry_run)
+    changed = command_names.restore(Installation.running(root), dry_run=dry_run)
     if dry_run:
         _print_plan("restore", changed)
     else:
         terminal.line("The system's commands are restored." if changed else "The commands were not switched.")
 
 
-@commands.command()
-@_root
-@click.option("--output-as", type=click.Choice(["text", "json"]), default="text", help="The output format.")
-def status(prefix: str | None, output_as: str) -> None:
-    """Show who provides each name.
-
-    \b
-    Example:
-      ha commands status
-    """
-    found = command_names.names(_installation(prefix))
-    if output_as == "json":
+@commands.command(epilog=examples("ha commands status"))
+@root_option
+@output_option
+def status(root: Root, as_json: bool) -> None:
+    """Show who provides each name."""
+    found = command_names.names(Installation.running(root))
+    if as_json:
         terminal.print_json({"switched": all(name.provider == "heartbeat" for name in found), "names": found})
     else:
         shown = (name for name in found if not name.path.startswith((command_names.MAN, command_names.COMPLETIONS)))
         terminal.table(("Command", "Provided by"), ((name.path, _PROVIDERS[name.provider]) for name in shown))
 
 
-@commands.command(hidden=True)
-@_root
+@commands.command(hidden=True, epilog=examples("ha commands setup"))
+@root_option
 @click.option("--upgrade", "is_upgrade", is_flag=True, help="An earlier installation was replaced.")
-def setup(prefix: str | None, is_upgrade: bool) -> None:
-    """Take the names if no other package has them. The installer runs this.
-
-    \b
-    Example:
-      ha commands setup
-    """
+def setup(root: Root, is_upgrade: bool) -> None:
+    """Take the names if no other package has them. The installer runs this."""
     try:
-        has_names = command_names.after_installation(_installation(prefix), is_upgrade=is_upgrade)
+        has_names = command_names.after_installation(Installation.running(root), is_upgrade=is_upgrade)
     except ClientError as error:  # the installation itself is complete and usable
         terminal.warn(f"{error}. Afterwards run: ha commands switch")
         return
     if not has_names and not is_upgrade:
         terminal.line("crm_mon and the other commands stay with Pacemaker or Heartbeat 3 until: ha commands switch")
-
-
-def _installation(prefix: str | None) -> Installation:
-    return Installation.running(Root.choose(prefix))
 
 
 def _print_plan(verb: str, paths: list[str]) -> None:

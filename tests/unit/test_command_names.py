@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Switching the system's command names below a root directory, the agents' PATH, and detecting Pacemaker."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from ha.cli.manuals.content import commands
+from ha.client import command_names
+from ha.client.command_names import DAEMONS, TOOLS, Installation, after_installation, restore, switch
+from ha.client.errors import ClientError
+from ha.rmd.io.pacemaker import running_pacemaker
+from ha.root import Root
+from ha.runner.places import search_path
+
+PACEMAKERS = ("usr/sbin/crm_mon", "usr/lib/pacemaker/pacemaker-based", "usr/share/man/man8/crm_mon.8.gz")
+needs_dpkg = pytest.mark.skipif(not shutil.which("dpkg-divert"), reason="dpkg is not installed")
+
+
+def write(path: Path, text: str = "") -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+
+
+def tree(system: Path) -> dict[Path, str]:
+    files = (path for path in (system / "usr").rglob("*") if not path.is_dir() or path.is_symlink())
+    return {path: os.readlink(path) if path.is_symlink() else path.read_text() for path in files}
+
+
+def divert(system: Path, *arguments: str) -> str:
+    return subprocess.check_output(["dpkg-divert", "--admindir", system / "var/lib/dpkg", *arguments], text=True)
+
+
+@pytest.fixture
+def ours(tmp_path: Path) -> Installation:
+    program = tmp_path / "usr/local/lib/ha"
+    for name in ("bin/crm_mon", "bin/cl_status", "bin/pacemaker-based", "share/man/man8/crm_mon.8.gz"):
+        write(program / name)
+    return Installation(Root(str(tmp_path)), program)
+
+
+def test_every_command_has_a_place() -> None:
+    assert {*TOOLS, *DAEMONS, "ha", "rmd"} == set(commands())
+
+
+@pytest.mark.parametrize("has_dpkg", [False, pytest.param(True, marks=needs_dpkg)])
+def test_switch_and_restore_are_idempotent_and_lose_nothing(ours: Installation, tmp_path: Path, has_dpkg: bool) -> None:
+    for path in (*PACEMAKERS, "usr/bin/cl_status", *(["var/lib/dpkg/status"] if has_dpkg else [])):
+        write(tmp_path / path, "" if "dpkg" in path else path)
+    before = tree(tmp_path)
+    planned = switch(ours, dry_run=True)
+    assert tree(tmp_path) == before
+    assert switch(ours) == planned and switch(ours) == []
+    assert {name.provider for name in command_names.names(ours)} == {"heartbeat"}
+    assert os.readlink(tmp_path / "usr/bin/cl_status") == "/usr/lib/ha-commands/bin/cl_status"
+    assert os.readlink(tmp_path / "usr/lib/ha-commands") == "/usr/local/lib/ha"
+    assert (tmp_path / "usr/share/man/man8/crm_mon.before-ha.8.gz").exists()
+    assert not has_dpkg or divert(tmp_path, "--truename", "/usr/sbin/crm_mon") == "/usr/sbin/crm_mon.before-ha\n"
+    assert restore(ours) == sorted(planned) and restore(ours) == []
+    assert tree(tmp_path) == before
+    assert not has_dpkg or divert(tmp_path, "--list") == ""
+
+
+@pytest.mark.parametrize("switches_again", [False, True])
+def test_without_dpkg_an_upgraded_original_wins(ours: Installation, tmp_path: Path, switches_again: bool) -> None:
+    original = tmp_path / PACEMAKERS[0]
+    write(original, "old")
+    switch(ours)
+    original.unlink()
+    write(original, "new")
+    if switches_again:
+        assert switch(ours) == ["/usr/sbin/crm_mon"]
+    restore(ours)
+    assert os.listdir(original.parent) == ["crm_mon"] and original.read_text() == "new"
+
+
+@needs_dpkg
+def test_the_operators_own_diversion_and_file_are_left_alone(ours: Installation, tmp_path: Path) -> None:
+    write(tmp_path / "var/lib/dpkg/status")
+    write(tmp_path / PACEMAKERS[0], "pacemaker")
+    divert(tmp_path, "--local", "--no-rename", "--add", "/usr/sbin/crm_mon")
+    before = tree(tmp_path)
+    with pytest.raises(ClientError, match="/usr/sbin/crm_mon is already diverted"):
+        switch(ours)
+    assert tree(tmp_path) == before
+    divert(tmp_path, "--local", "--no-rename", "--remove", "/usr/sbin/crm_mon")
+    switch(ours)
+    (tmp_path / PACEMAKERS[0]).unlink()
+    write(tmp_path / PACEMAKERS[0], "a wrapper")
+    for change in (switch, restore):
+        with pytest.raises(ClientError, match="replaced by hand"):
+            change(ours)
+    assert {"pacemaker", "a wrapper"} <= set(tree(tmp_path).values())
+
+
+@pytest.mark.parametrize("other", ["usr/sbin/crm_mon", "usr/bin/cl_status", "usr/local/sbin/cibadmin"])
+def test_an_installation_leaves_names_that_are_taken(ours: Installation, tmp_path: Path, other: str) -> None:
+    write(tmp_path / other)
+    before = tree(tmp_path)
+    assert not after_installation(ours, is_upgrade=False) and tree(tmp_path) == before
+
+
+def test_free_names_are_taken_and_an_upgrade_keeps_the_choice(ours: Installation, tmp_path: Path) -> None:
+    assert after_installation(ours, is_upgrade=False)
+    write(ours.program / "bin/cibadmin")
+    assert after_installation(ours, is_upgrade=True) and (tmp_path / "usr/sbin/cibadmin").is_symlink()
+    restore(ours)
+    assert not after_installation(ours, is_upgrade=True) and os.listdir(tmp_path / "usr/sbin") == []
+
+
+def test_the_commands_of_the_first_release_stay_until_a_restore(ours: Installation, tmp_path: Path) -> None:
+    early = tmp_path / "usr/local/sbin/crm_mon"
+    early.parent.mkdir()
+    early.symlink_to("/usr/local/lib/ha/bin/crm_mon")
+    assert after_installation(ours, is_upgrade=True) and early.is_symlink()
+    assert "/usr/local/sbin/crm_mon" in restore(ours) and not early.is_symlink()
+
+
+def test_agents_find_our_commands_and_the_systems_python(tmp_path: Path) -> None:
+    ours, system = tmp_path / "ha/bin", tmp_path / "sbin"
+    write(ours / "crm_attribute")
+    assert search_path(str(ours), str(system)) == f"{system}:{ours}"
+    write(system / "crm_attribute")
+    assert search_path(str(ours), str(system)) == f"{ours}:{system}"
+    (tmp_path / "ha/commands").mkdir()
+    assert search_path(str(ours), str(system)) == f"{tmp_path}/ha/commands:{system}"
+
+
+@pytest.mark.parametrize(
+    ("name", "command", "pids", "expected"),
+    [
+        ("pacemakerd", "/usr/sbin/pacemakerd\0-f", "7", 7),
+        ("pacemaker-contr", "/usr/lib/pacemaker/pacemaker-controld", "7", 7),
+        ("pacemakerd", "/usr/lib/ha/bin/python\0/usr/sbin/pacemakerd\0--version", "7", None),
+        ("pacemakerd", "", "7", None),
+        ("pacemakerd", "pacemakerd", "7\t1", None),
+        ("less", "less\0pacemakerd", "7", None),
+    ],
+    ids=["pacemakerd", "orphan", "our command", "zombie", "container", "other"],
+)
+def test_detecting_pacemaker(tmp_path: Path, name: str, command: str, pids: str, expected: int | None) -> None:
+    (tmp_path / "3").mkdir()  # a process that has just ended
+    for file, text in (("comm", f"{name}\n"), ("cmdline", command), ("status", f"NSpid:\t{pids}\n")):
+        write(tmp_path / "7" / file, text)
+    assert running_pacemaker(tmp_path) == expected
