@@ -14,6 +14,7 @@ from ha.config.agent_metadata import Agent, AgentError
 from ha.root import Root
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents, list_providers
 
+CLASSES = ("ocf", "stonith", "systemd", "lsb", "service", "heartbeat")
 METADATA_TIMEOUT_S = 30
 MAX_SCRIPT_BYTES = 2_000_000
 UNIT_DIRECTORIES = (

@@ -42,6 +42,11 @@ class Parameter(Struct, frozen=True):
     old_names: tuple[str, ...] = ()
     """Deprecated parameters that this one replaces. Any of them satisfies `required`."""
 
+    @property
+    def must_be_given(self) -> bool:
+        """Many agents mark a parameter as required although it has a default or a successor."""
+        return self.required and not self.default and not self.deprecated
+
 
 class Action(Struct, frozen=True):
     """An action with the times that the agent advises, as it writes them: "20s", "20" or ""."""
@@ -91,12 +96,11 @@ def read_metadata(document: bytes) -> Metadata:
 
 def _parameter(element: etree._Element, old_names: list[str]) -> Parameter:
     content = element.find("content")
-    attributes = {} if content is None else dict(content.items())
     return Parameter(
         name=element.get("name", ""),
-        type=attributes.get("type", "string"),
+        type="string" if content is None else content.get("type", "string"),
         required=is_true(element.get("required")),
-        default=attributes.get("default", ""),
+        default="" if content is None else content.get("default", ""),
         summary=" ".join(_text(element, "shortdesc").split()),
         description=_text(element, "longdesc"),
         choices=tuple(option.get("value", "") for option in element.iterfind("content/option")),

@@ -14,14 +14,13 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from ha.config.agent_cache import CachedAgentFiles
-from ha.config.agent_files import AgentFiles
+from ha.config.agent_files import CLASSES, AgentFiles
 from ha.config.agent_metadata import Action, Agent, AgentError, Metadata, Parameter, read_metadata
 from ha.config.spelling import nearest, with_suggestion
 from ha.root import Root
 
 __all__ = ["CLASSES", "Action", "Agent", "AgentError", "Catalog", "Metadata", "Parameter", "installed_catalog"]
 
-CLASSES = ("ocf", "stonith", "systemd", "lsb", "service", "heartbeat")
 FOREIGN_CLASSES = ("upstart", "nagios")
 """Valid in a CIB, although lrmd cannot run them."""
 DEFAULT_PROVIDER = "heartbeat"

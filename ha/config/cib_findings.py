@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What is wrong with a CIB: what it may not say, what is not heeded, what is doubtful."""
+"""The errors and warnings that `crm_verify` reports for a CIB."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from ha.pe.model.resource import Resource
 
 LIKE_ENOUGH = 0.85
-"""How like a known option an unknown one must be to be taken for a slip."""
+"""How like a known option an unknown one must be to count as a typo."""
 
 
 class Findings:
@@ -118,7 +118,7 @@ def _all(resources: list[Resource]) -> Iterator[Resource]:
 
 
 def _target_role_errors(resource: Resource) -> Iterator[str]:
-    """A member is silent about what it has from its collection."""
+    """A value that a member inherits is reported for its group or clone only."""
     from ha.pe.model.roles import Role, parse_role
 
     value = resource.meta.get("target-role")
@@ -127,9 +127,9 @@ def _target_role_errors(resource: Resource) -> Iterator[str]:
         return
     role = parse_role(value)
     if role is Role.UNKNOWN:
-        yield f"target-role of {resource.id}: {value!r} is no role: it does not count"
+        yield f"invalid target-role {value!r} of {resource.id} is ignored: expected Started, Stopped or Promoted"
     elif role > Role.STARTED and not resource.top.promotable:
-        yield f"target-role of {resource.id}: {value!r} makes sense for promotable clones only: it does not count"
+        yield f"target-role of {resource.id}: {value!r} is ignored: it applies only to promotable clones"
 
 
 def _limit_errors(resource: Resource) -> Iterator[str]:
@@ -143,7 +143,7 @@ def _limit_errors(resource: Resource) -> Iterator[str]:
         try:
             read_limits({name: value})
         except LimitError as error:
-            yield f"{resource.id}: {error}: it does not count"
+            yield f"{resource.id}: {error}; it is ignored"
 
 
 # Warnings ----------------------------------------------------------------------------------------------------------
@@ -159,7 +159,7 @@ def _warnings(cluster: Cluster) -> Iterator[str]:
 
 
 def unknown_options(cluster: Cluster) -> Iterator[str]:
-    """Any name is allowed, so only a slip is worth a word."""
+    """Any name is allowed, so only a probable typo is reported."""
     from ha.cib.language.daemon_options import BASE, CONTROLLER
     from ha.cib.language.options import OPTIONS
 
@@ -168,11 +168,11 @@ def unknown_options(cluster: Cluster) -> Iterator[str]:
     unknown = sorted(set(cluster.options) - known)
     if not unknown:
         return
-    from difflib import get_close_matches
+    from ha.config.spelling import nearest, with_suggestion
 
     for name in unknown:
-        if like := get_close_matches(name, sorted(known), n=1, cutoff=LIKE_ENOUGH):
-            yield f"cluster option {name!r} is not known, and does not count: is {like[0]!r} meant?"
+        if like := nearest(name, known, LIKE_ENOUGH):
+            yield with_suggestion(f"unknown cluster option {name!r} is ignored", like)
 
 
 def _notices(document: Document, now_s: int) -> Iterator[str]:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Configurations that are valid and do something else than their authors expect; each with its remedy.
+"""Finds valid configurations that behave differently than their authors probably expect.
 
-What operators of Pacemaker clusters are caught by: infinite scores that beat each other, services that move back and
-are interrupted for it, nodes that stay banned, failures that nobody looks for.
+The usual surprises: infinite scores that conflict, resources that move back and are interrupted, nodes that stay
+banned, and failures that no monitor detects.
 """
 
 from __future__ import annotations
@@ -20,13 +20,13 @@ from ha.pe.model.resource import Resource
 from ha.pe.view import primitives
 
 Trap = tuple[str, str]
-"""(what it does, how to have it otherwise)."""
+"""The behaviour, and the remedy."""
 
 OF_SAFETY = ("maintenance-mode", "no-quorum-policy", "stonith-enabled", "fencing-enabled", "takeover-grace")
 
 
 def traps(cluster: Cluster) -> Iterator[Trap]:
-    """Of a cluster that was read. What concerns several resources is one trap."""
+    """Yield the traps. One that concerns several resources is reported once."""
     services = {
         base_name(one.id): one for one in primitives(cluster.resources) if not (one.fence_device or one.removed)
     }
@@ -43,8 +43,8 @@ def _unwatched(services: dict[str, Resource]) -> Iterator[Trap]:
     names = [name for name, resource in services.items() if not _is_watched(resource)]
     if names:
         yield (
-            f"no recurring monitor operation: {', '.join(names)}. A failure is noticed by nobody",
-            f'give each one, such as <op id="{names[0]}-monitor" name="monitor" interval="10s"/>',
+            f"no recurring monitor operation: {', '.join(names)}. Failures are not detected",
+            "give each a monitor: `monitor: 10s` in `ha config edit`",
         )
 
 
@@ -58,14 +58,14 @@ def _options_by_rule(cluster: Cluster) -> Iterator[Trap]:
         names = [name for pair in children(properties, "nvpair") if (name := pair.get("name") or "") in OF_SAFETY]
         if names and children(properties, "rule"):
             yield (
-                f"{properties.get('id')} has a rule for {', '.join(names)}. Only the scheduler heeds it: for fencing "
+                f"{properties.get('id')} has a rule for {', '.join(names)}. Only the scheduler evaluates it: for fencing "
                 "and the takeover grace the set holds at all times",
-                "set the option by crm_attribute when it is due, from a timer perhaps",
+                "remove the rule, and run `ha option set` from a timer",
             )
 
 
 def _unaimed(cluster: Cluster) -> Iterator[Trap]:
-    """Several devices of one agent are mostly one for each node, and such an agent does not ask whose board it is."""
+    """Several devices of one agent are usually one per node, and such an agent ignores the target's name."""
     by_agent: dict[str | None, set[str]] = {}
     for device in primitives(cluster.resources):
         sets = children(device.xml, "instance_attributes") if device.fence_device else ()
@@ -76,9 +76,9 @@ def _unaimed(cluster: Cluster) -> Iterator[Trap]:
     for devices in map(sorted, by_agent.values()):
         if len(devices) > 1 and (topology is None or not children(topology, "fencing-level")):
             yield (
-                f"fence devices that do not say which nodes they reach: {', '.join(devices)}. Unless their agent "
-                "knows, any of them is tried for any node, and the wrong machine may be reset",
-                f"crm_resource --resource {devices[0]} --set-parameter pcmk_host_list --parameter-value NODE",
+                f"fence devices that do not list the nodes they can fence: {', '.join(devices)}. Unless their "
+                "agent knows, any of them is tried for any node, and the wrong machine may be reset",
+                f"ha resource set {devices[0]} pcmk_host_list=NODE",
             )
 
 
@@ -86,8 +86,8 @@ def _moving(services: dict[str, Resource]) -> Iterator[Trap]:
     names = [name for name, one in services.items() if one.stickiness == 0 and not one.top.is_clone]
     if names:
         yield (
-            f"resource-stickiness is 0: {', '.join(names)}. A node that comes back takes services from the others, and "
-            "each is interrupted for it",
+            f"resource-stickiness is 0: {', '.join(names)}. When a node comes back, resources may move to it, which "
+            "interrupts them",
             "crm_attribute --type rsc_defaults --name resource-stickiness --update 1",
         )
 
@@ -99,7 +99,7 @@ def _banned_for_good(services: dict[str, Resource]) -> Iterator[Trap]:
     if names:
         yield (
             f"migration-threshold without failure-timeout: {', '.join(names)}. A node where one failed that often "
-            "stays banned until somebody cleans up, and in the end there is none left",
+            "stays banned until a cleanup, and eventually no node is left",
             f"crm_resource --resource {names[0]} --meta --set-parameter failure-timeout --parameter-value 10min",
         )
 
@@ -120,10 +120,10 @@ def _infinite_preferences(cluster: Cluster) -> Iterator[Trap]:
         resource = cluster.find(name)
         wish = f"{id} wants {name} on {node} with INFINITY"
         if ban := against.get((name, node_key(node))):
-            remedy = f"delete one: cibadmin --delete --xml-text '<rsc_location id=\"{id}\"/>'"
-            yield f"{wish}, and {ban} forbids it there: the ban counts", remedy
+            remedy = f"delete one of them: ha constraint delete {id}"
+            yield f"{wish}, and {ban} forbids it there: the ban wins", remedy
         elif resource is not None and resource.stickiness >= INFINITY:
-            yield f"{wish}, but resource-stickiness is INFINITY, too: it stays where it is", "make one of them a number"
+            yield f"{wish}, but resource-stickiness is INFINITY, too: it stays where it is", "make one of them finite"
         elif not id.startswith("cli-prefer-"):
             remedy = "a score below its resource-stickiness lets it stay where it is"
-            yield f"{wish}: whenever {node} comes back, it is moved there, and interrupted for it", remedy
+            yield f"{wish}: whenever {node} comes back, it is moved there, which interrupts it", remedy

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The conditions between deadlines under which nobody acts too early; docs/internals/timing.md derives each of them.
+"""The conditions that the deadlines must meet together. docs/internals/timing.md derives each of them.
 
-A breach is an error where it may cost a second copy of a resource, or a healthy node; else a warning.
+A breach is an error if it can make a resource run twice or reset a healthy node, and a warning otherwise.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from ha.crm.model.self_fencing import least_wait_ms, wait_of
 from ha.crm.model.takeover import HUNG_WORKER_MS, SKEW_DEADTIMES
 
 BACK_MS = 150
-"""From the death of heartbeat or rmd to the first word of the next heartbeat worker, on a machine with four busy
+"""From the death of heartbeat or rmd to the first packet of the next heartbeat worker, on a machine with four busy
 processes per core: 64 to 115 ms were measured, and 139 when a core was dumped (docs/benchmarks.md)."""
 
 PAIR_BACK_MS = 500
@@ -23,7 +23,7 @@ PAIR_BACK_MS = 500
 (350 ms)."""
 
 MIN_HANG_MS = 50
-"""heartbeat is called hung after a third of deadtime, and not before this."""
+"""heartbeat counts as hung after a third of deadtime, but no sooner than this."""
 
 
 class Timing(Struct, frozen=True):
@@ -44,15 +44,17 @@ class Timing(Struct, frozen=True):
     leave_timeout_ms: int = 20 * 60_000
     least_deadtime_ms: int = 0
     """Of an adaptive detector; 0: it is fixed."""
+    expects_pauses: bool = False
+    """The profile is `vm`: the whole machine may pause for almost a deadtime."""
 
     @property
     def shortest_ms(self) -> int:
-        """The shortest silence for which peers may give a node up."""
+        """The shortest silence after which peers may declare a node dead."""
         return self.least_deadtime_ms or self.deadtime_ms
 
     @property
     def silence_ms(self) -> int:
-        """The longest that peers hear nothing of a healthy host."""
+        """The longest silence of a healthy host."""
         return self.keepalive_ms + max(self.shortest_ms // 3, MIN_HANG_MS) + BACK_MS
 
     @property
@@ -61,7 +63,7 @@ class Timing(Struct, frozen=True):
 
     @property
     def stopped_ms(self) -> int:
-        """After which a node that is cut off has stopped its resources, if the stops succeed."""
+        """The time after which a partitioned node has stopped its resources, if the stops succeed."""
         return SKEW_DEADTIMES * self.deadtime_ms + HUNG_WORKER_MS + self.stop_chain_ms
 
     @property
@@ -70,7 +72,7 @@ class Timing(Struct, frozen=True):
 
     @property
     def longest_petting_gap_ms(self) -> int:
-        """Of a root pair one of whose halves froze and was replaced."""
+        """The longest time without a pet while a frozen rmd or apphbd is replaced."""
         return self.watchdog_interval_ms + self.pair_deadline_ms + PAIR_BACK_MS
 
 
@@ -81,7 +83,7 @@ class Breach(Struct, frozen=True):
 
 
 def breaches(timing: Timing) -> Iterator[Breach]:
-    """In the order of docs/internals/timing.md."""
+    """Yield the broken conditions, in the order of docs/internals/timing.md."""
     yield from _silence(timing)
     yield from _grace(timing)
     yield from _watchdog(timing)
@@ -95,7 +97,7 @@ def breaches(timing: Timing) -> Iterator[Breach]:
 
 
 def _silence(timing: Timing) -> Iterator[Breach]:
-    """A heartbeat worker that hangs is heard again before its node is given up."""
+    """A heartbeat worker that hangs is replaced before its node is declared dead."""
     if timing.silence_ms < timing.shortest_ms:
         return
     name = "the least deadtime of the detector," if timing.least_deadtime_ms else "deadtime"
@@ -105,14 +107,14 @@ def _silence(timing: Timing) -> Iterator[Breach]:
     )
     remedy = f"raise {'it' if timing.least_deadtime_ms else 'deadtime'} to {least_deadtime_ms(timing.keepalive_ms)} ms"
     if timing.fencing is False:
-        yield Breach("error", f"{what}, and without fencing nothing then keeps a second copy away",
+        yield Breach("error", f"{what}, and without fencing its resources may then run twice",
                      f"{remedy}, or configure fencing")  # fmt: skip
     else:
         yield Breach("warning", f"{what}, and its peers then fence it", remedy)
 
 
 def least_deadtime_ms(keepalive_ms: int) -> int:
-    """The smallest that satisfies the condition of `_silence`, a round number."""
+    """Return the smallest round deadtime that satisfies the condition of `_silence`."""
     deadtime_ms = 50
     while Timing(keepalive_ms=keepalive_ms, deadtime_ms=deadtime_ms).silence_ms >= deadtime_ms:
         deadtime_ms += 50
@@ -120,15 +122,15 @@ def least_deadtime_ms(keepalive_ms: int) -> int:
 
 
 def _grace(timing: Timing) -> Iterator[Breach]:
-    """A node that is cut off has stopped its resources before its peers start them."""
+    """A partitioned node has stopped its resources before its peers start them."""
     if timing.fencing is not False or not timing.takeover_grace_ms:
         return
     if timing.takeover_grace_ms < timing.stopped_ms:
         yield Breach(
-            "error", f"takeover-grace {timing.takeover_grace_ms} ms is shorter than what a node that is cut off may "
+            "error", f"takeover-grace {timing.takeover_grace_ms} ms is shorter than what a partitioned node may "
             f"need to stop its resources: {timing.stopped_ms} ms ({SKEW_DEADTIMES} deadtimes, {HUNG_WORKER_MS} ms "
             f"for a worker that hangs, {timing.stop_chain_ms} ms for the longest ordered chain of stops by timeouts)",
-            "set takeover-grace to auto, or shorten the timeouts of the stops; 0 says that you accept two copies",
+            "set takeover-grace to auto, or shorten the timeouts of the stops; 0 accepts the risk of split brain",
         )  # fmt: skip
 
 
@@ -140,14 +142,14 @@ def _self_fencing(timing: Timing) -> Iterator[Breach]:
         yield Breach(
             "warning", "stonith-watchdog-timeout is set, and this node does not fence itself: apphbd.cf names no "
             "watchdog_device with its watchdog_timeout_ms",
-            "name them, or have a fence device for this node: peers start nothing of what it ran until it is fenced",
+            "set both, or add a fence device for this node: its resources are not recovered until it is fenced",
         )  # fmt: skip
     if not wait_ms:
         return
     least_ms = least_wait_ms(timing.deadtime_ms, timeout_ms, timing.tie_breaker_wait_ms, timing.least_deadtime_ms)
     if timeout_ms and wait_ms < least_ms:
         yield Breach(
-            "error", f"stonith-watchdog-timeout {wait_ms} ms: after its peers have lost it a node may live for "
+            "error", f"stonith-watchdog-timeout {wait_ms} ms: after its peers have lost it, a node may run for "
             f"{least_ms} ms until its watchdog ({timeout_ms} ms) resets it: it will not fence itself",
             f"set stonith-watchdog-timeout to {-(-least_ms // 1000)}s or more",
         )  # fmt: skip
@@ -171,11 +173,18 @@ def _watchdog(timing: Timing) -> Iterator[Breach]:
             "the node would be reset for it",
             f"set it to more than {timing.longest_petting_gap_ms}, or shorten the other two",
         )  # fmt: skip
+    paused_ms = timing.deadtime_ms - timing.keepalive_ms + timing.watchdog_interval_ms
+    if timing.expects_pauses and timeout_ms <= paused_ms:
+        yield Breach(
+            "warning", f"watchdog_timeout_ms {timeout_ms} of apphbd.cf is too short for profile vm: if the watchdog "
+            "keeps counting while this machine is paused, it resets a node that its peers would have waited for",
+            f"set it to more than {paused_ms}",
+        )  # fmt: skip
     covered_ms = timing.shortest_ms + timing.grace_ms
     frozen_ms = timeout_ms + timing.keepalive_ms
     if timing.fencing is False and timing.grace_ms and covered_ms <= frozen_ms:
         yield Breach(
             "warning", f"a frozen host is reset by its watchdog within {timeout_ms} ms, and its resources start "
-            f"elsewhere after {covered_ms} ms (deadtime and takeover-grace): there may be two copies meanwhile",
+            f"elsewhere after {covered_ms} ms (deadtime and takeover-grace): they may run twice meanwhile",
             f"set takeover-grace to more than {frozen_ms - timing.shortest_ms} ms, or configure fencing",
         )  # fmt: skip

@@ -6,7 +6,7 @@ Options of Pacemaker that have no effect here are listed too: clients refuse to 
 
 from __future__ import annotations
 
-NO_EFFECT = "accepted, without effect here"
+NO_EFFECT = "accepted, but has no effect"
 
 
 class Parameter:
@@ -25,30 +25,28 @@ class Parameter:
 CONTROLLER = (
     Parameter("dc-version", "string", "none", "Version of the DC; written by the cluster"),
     Parameter("cluster-infrastructure", "string", "heartbeat", "The messaging layer; written by the cluster"),
-    Parameter("cluster-recheck-interval", "time", "15min", "How often the policy engine looks again without an event"),
+    Parameter("cluster-recheck-interval", "time", "15min", "How often the scheduler runs without an event"),
     Parameter("shutdown-escalation", "time", "20min", "How long a node that shuts down waits for its resources"),
-    Parameter("takeover-grace", "string", "auto", "Without fencing: how long peers wait for a cut-off node to stop its "
-              "resources; auto computes it, 0 does not wait (two copies are then possible)"),
-    Parameter("fencing-drill-interval", "time", "1h", "How often each node tries the fence devices that it may use; 0 "
-              "never does (ha fencing status shows the results)"),
-    Parameter("fencing-disarmed-until", "integer", "0", "Until this Unix time the cluster fences nobody, and resources "
-              "of lost nodes are started nowhere else; set by ha fencing disarm"),
+    Parameter("takeover-grace", "string", "auto", "Without fencing: how long to wait for a partitioned node to stop "
+              "its resources; auto computes it, 0 risks split brain"),
+    Parameter("fencing-drill-interval", "time", "1h", "How often each node tests its fence devices; 0 never"),
+    Parameter("fencing-disarmed-until", "integer", "0", "Until this Unix time, lost nodes are neither fenced nor "
+              "recovered; set by ha fencing disarm"),
     Parameter("fencing-mass-limit", "integer", "0", "When more nodes than this are lost within a minute, fencing the "
               "further ones waits for fencing-mass-hold; 0 never waits"),
-    Parameter("fencing-mass-hold", "time", "5min", "How long a fence held back by fencing-mass-limit waits for the "
-              "node to come back"),
+    Parameter("fencing-mass-hold", "time", "5min", "How long fencing-mass-limit delays fencing"),
     Parameter("dc-deadtime", "time", "20s", f"How long to wait for other nodes during start-up ({NO_EFFECT})"),
     Parameter("load-threshold", "string", "80%", f"Utilization above which fewer actions are started ({NO_EFFECT})"),
     Parameter("node-action-limit", "integer", "0", f"Actions at once on a node ({NO_EFFECT})"),
-    Parameter("fence-reaction", "select", "stop", "What a node does that learns of its own fencing: it stops "
-              "its resources and leaves; panic does the same", ("stop", "panic")),
+    Parameter("fence-reaction", "select", "stop", "A node that learns of its own fencing stops its resources "
+              "and leaves, with either value", ("stop", "panic")),
     Parameter("election-timeout", "time", "2min", f"Longest election of the DC ({NO_EFFECT})"),
     Parameter("join-integration-timeout", "time", "3min", f"Longest integration of a node ({NO_EFFECT})"),
     Parameter("join-finalization-timeout", "time", "30min", f"Longest end of a join ({NO_EFFECT})"),
     Parameter("transition-delay", "time", "0s", f"Pause before a transition ({NO_EFFECT})"),
     Parameter("crmd-transition-delay", "time", "0s", f"Older name of transition-delay ({NO_EFFECT})"),
-    Parameter("stonith-watchdog-timeout", "time", "0", "When a node that is lost counts as reset by its watchdog; "
-              "-1: twice the watchdog's timeout, 0: nodes do not fence themselves"),
+    Parameter("stonith-watchdog-timeout", "time", "0", "When a lost node counts as reset by its watchdog; "
+              "-1 for twice the watchdog's timeout, 0 for never"),
     Parameter("stonith-max-attempts", "integer", "10", f"Failed fencings before giving up ({NO_EFFECT})"),
 )  # fmt: skip
 
@@ -59,11 +57,11 @@ SCHEDULER = (
               "in that series, too)"),
     Parameter("remove-after-stop", "boolean", "false", f"Forget a resource that was stopped ({NO_EFFECT})"),
 )  # fmt: skip
-"""Beside what the policy engine heeds."""
+"""Pacemaker's scheduler options that are not in `options`."""
 
 BASE = (
     Parameter("enable-acl", "boolean", "false", "Enable access control lists (ACLs) for the CIB"),
-    Parameter("cluster-ipc-limit", "integer", "500", f"Backlog of a client before it is cut off ({NO_EFFECT})"),
+    Parameter("cluster-ipc-limit", "integer", "500", f"Backlog of a client before it is disconnected ({NO_EFFECT})"),
 )
 
 DEVICE = (

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Every cluster option the policy engine heeds: name, older name, default, unit, what is allowed, meaning.
+"""The cluster options that the scheduler reads: name, older name, default, unit, what is allowed, meaning.
 
 Source: Pacemaker Explained, "Cluster Options", and the options' published metadata.
 """
@@ -56,31 +56,34 @@ def _any(_text: str) -> bool:
 
 
 _TABLE = (
-    Option("cluster-name", "", "text", _any, "name of the cluster, given to nodes as an attribute"),
+    Option("cluster-name", "", "text", _any, "the cluster's name, also available to rules"),
     Option("no-quorum-policy", "stop", "word", OneOf("stop", "freeze", "ignore", "demote", "fence", "suicide"),
            "what to do with resources when the partition has no quorum"),
     Option("symmetric-cluster", "true", "boolean", _flag, "whether resources may run on any node by default"),
-    Option("stop-all-resources", "false", "boolean", _flag, "stop everything"),
-    Option("stop-removed-resources", "true", "boolean", _flag, "stop resources that left the configuration",
+    Option("stop-all-resources", "false", "boolean", _flag, "stop all resources"),
+    Option("stop-removed-resources", "true", "boolean", _flag, "stop resources that were deleted",
            "stop-orphan-resources"),
-    Option("cancel-removed-actions", "true", "boolean", _flag, "cancel recurring actions that left the configuration",
+    Option("cancel-removed-actions", "true", "boolean", _flag, "cancel recurring operations that were deleted",
            "stop-orphan-actions"),
-    Option("maintenance-mode", "false", "boolean", _flag, "leave every resource alone"),
-    Option("enable-startup-probes", "true", "boolean", _flag, "find out what is active before starting anything"),
+    Option("maintenance-mode", "false", "boolean", _flag, "do not start, stop or monitor any resource"),
+    Option("enable-startup-probes", "true", "boolean", _flag, "probe for active resources before starting any"),
     Option("start-failure-is-fatal", "true", "boolean", _flag, "one failed start bans the node"),
-    Option("fencing-enabled", "true", "boolean", _flag, "nodes that may be unsafe are fenced", "stonith-enabled"),
+    Option("fencing-enabled", "true", "boolean", _flag,
+           "fence nodes that are lost or fail to stop a resource", "stonith-enabled"),
     Option("fencing-action", "reboot", "word", OneOf("reboot", "off"), "what fencing does",
            "stonith-action"),
     Option("fencing-timeout", "60s", "duration", _time, "how long fencing may take", "stonith-timeout"),
     Option("have-watchdog", "false", "boolean", _flag, "nodes fence themselves by a watchdog"),
     Option("concurrent-fencing", "true", "boolean", _flag, "fence several nodes at once"),
-    Option("startup-fencing", "true", "boolean", _flag, "fence nodes never seen"),
-    Option("priority-fencing-delay", "0", "duration", _time, "head start of the half with more important resources"),
-    Option("node-pending-timeout", "0", "duration", _time, "how long a node may take to join, 0 for ever"),
-    Option("fence-remote-without-quorum", "false", "boolean", _flag, "without quorum, too, fence remote nodes"),
+    Option("startup-fencing", "true", "boolean", _flag, "fence nodes that were not seen since the cluster started"),
+    Option("priority-fencing-delay", "0", "duration", _time,
+           "delay before fencing the node with the highest resource priority"),
+    Option("node-pending-timeout", "0", "duration", _time, "how long a node may take to join, 0 for no limit"),
+    Option("fence-remote-without-quorum", "false", "boolean", _flag, "fence remote nodes even without quorum"),
     Option("cluster-delay", "60s", "duration", _time, "longest round trip of a message"),
-    Option("batch-limit", "0", "count", _number, "actions under way at once, 0 for no limit"),
-    Option("migration-limit", "-1", "count", _number, "live migrations under way at once per node, -1 for no limit"),
+    Option("batch-limit", "0", "count", _number, "parallel actions in the cluster, 0 for no limit"),
+    Option("migration-limit", "-1", "count", _number,
+           "parallel live migrations per node, -1 for no limit"),
     Option("node-health-strategy", "none", "word",
            OneOf("none", "migrate-on-red", "only-green", "progressive", "custom"), "what node health attributes do"),
     Option("node-health-base", "0", "score", _number, "score every node starts with (progressive)"),
@@ -88,11 +91,11 @@ _TABLE = (
     Option("node-health-yellow", "0", "score", _number, "score of yellow"),
     Option("node-health-red", "-INFINITY", "score", _number, "score of red"),
     Option("placement-strategy", "default", "word", OneOf("default", "utilization", "minimal", "balanced"),
-           "how utilization attributes take part"),
+           "how utilization affects placement"),
     Option("shutdown-lock", "false", "boolean", _flag, "resources wait for their node's return from a clean shutdown"),
-    Option("shutdown-lock-limit", "0", "duration", _time, "how long they wait, 0 for ever"),
+    Option("shutdown-lock-limit", "0", "duration", _time, "how long shutdown-lock holds, 0 for no limit"),
     Option("pe-input-series-max", "400", "count", _number,
-           "decisions whose CIB is kept for crm_simulate, 0 for none, -1 for as many as there is room for"),
+           "scheduler inputs kept for crm_simulate, 0 for none, -1 for as many as fit"),
 )  # fmt: skip
 
 OPTIONS: Mapping[str, Option] = {option.name: option for option in _TABLE}
@@ -101,7 +104,7 @@ NOT_DECIDED_BY = frozenset((
     "batch-limit", "cluster-delay", "fencing-timeout", "migration-limit", "pe-input-series-max",
     "start-failure-is-fatal",
 ))  # fmt: skip
-"""Those that are for whoever carries a graph out, or keeps what it was made of."""
+"""Options that affect how a transition is executed or saved, not the scheduler's decision."""
 
 
 def option_value(values: Mapping[str, str], name: str) -> str:

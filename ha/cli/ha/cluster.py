@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha cluster init`, `invite` and `join`."""
+"""The `ha cluster` group, with `init`, `invite` and `join`."""
 
 from __future__ import annotations
 
@@ -13,6 +13,8 @@ import click
 
 from ha.cib.language.node_names import node_key
 from ha.cib.schema import load as load_schema
+from ha.cli.ha.conventions import Verbs, examples
+from ha.cli.ha.lifecycle import start, stop
 from ha.client.exit_codes import Exit
 from ha.client.setup import plan
 from ha.client.setup.invitation import Invitation, InvitationError, invite, read_invitation, same_fingerprint
@@ -20,13 +22,14 @@ from ha.client.setup.keys import HEADER, new_keys
 from ha.client.setup.own import adapt, adapt_to_newcomer, interface_of
 from ha.client.setup.placing import NewFile, PlacingError, in_the_way, place
 from ha.client.setup.plan import Node, PlanError
+from ha.client.setup.virtualization import virtual_platform
 from ha.client.source.cib import SourceError, read_file
 from ha.config.cib_findings import fences
 from ha.heartbeat.io import cut_keys, host_names
 from ha.heartbeat.io.config import load, load_authkeys
 from ha.heartbeat.io.udp import is_own_address
 from ha.heartbeat.model.authkeys import AuthKeysError, render
-from ha.heartbeat.model.ha_cf import HaCfError
+from ha.heartbeat.model.ha_cf import PROFILES, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
 from ha.pe.view import view_of
 from ha.rmd.io.directories import DirectoryError, cluster_owner, prepare
@@ -37,20 +40,20 @@ from ha.whole_file import read_text
 SSH_TIMEOUT_S = 60
 
 _root = click.option("--root", "prefix", help="The node's root directory (default: HA_ROOT, else this machine's own).")
-_self = click.option("--self", "self_name", metavar="NAME", help="Which of the nodes this is (default: `uname -n`).")
+_self = click.option("--self", "self_name", metavar="NAME", help="This node's name (default: `uname -n`).")
 _dry = click.option("--dry-run", is_flag=True, help="Show the files, write nothing.")
 
 
 class Failed(Exception):
-    """One sentence and an exit code."""
+    """A command failed: its message and exit code."""
 
     def __init__(self, text: str, code: int) -> None:
         super().__init__(text)
         self.code = code
 
 
-class Group(click.Group):
-    """Tells what went wrong, and ends with its exit code."""
+class Group(Verbs):
+    """Prints the message of a failed command, and exits with its code."""
 
     def invoke(self, context: click.Context) -> object:
         try:
@@ -62,46 +65,54 @@ class Group(click.Group):
 
 @click.group(cls=Group)
 def cluster() -> None:
-    """From machines to a cluster.
+    """Create, join, start and stop a cluster.
 
     \b
     On the first node:      ha cluster init mycluster --node alpha=192.0.2.11 --node beta=192.0.2.12
     On each other node:     ha cluster join --from alpha            (by ssh)
-      or, where there is none:
+      or, without ssh:
         on the first node:  ha cluster invite --output invitation
         on the others:      ha cluster join invitation              (shows a fingerprint to compare)
     On every node:          systemctl enable --now heartbeat
 
-    Nothing is ever overwritten.
+    init and join never overwrite a file.
     """
 
 
-@cluster.command()
+cluster.add_command(start)
+cluster.add_command(stop)
+
+
+@cluster.command(epilog=examples(
+    "ha cluster init web --node alpha=192.0.2.11 --node beta=192.0.2.12",
+    "ha cluster init web --node alpha=192.0.2.11 --node beta=192.0.2.12 --profile vm --cib cluster.yaml",
+))  # fmt: skip
 @click.argument("name")
 @click.option("--node", "nodes", multiple=True, required=True, metavar="NAME=ADDRESS[,ADDRESS...]",
               help="Each node, this one too, with its address on each network (or ADDRESS:PORT).")  # fmt: skip
-@click.option("--profile", type=click.Choice(["default", "fast"]), default="default", show_default=True,
-              help="A lost node is noticed after 1 s, or 150 ms.")  # fmt: skip
+@click.option("--profile", type=click.Choice(list(PROFILES)),
+              help="How soon a silent node is declared dead: default 1 s, fast 150 ms, vm 15 s (for virtual "
+              "machines and clouds).")  # fmt: skip
 @click.option("--directive", "directives", multiple=True, metavar="LINE",
               help="A further line of ha.cf, such as 'bcast eth1' or 'deadtime 3'.")  # fmt: skip
 @click.option("--cib", "cib_file", type=click.Path(path_type=Path, exists=True, dir_okay=False),
-              help="XML that the first configuration begins with.")  # fmt: skip
+              help="The first configuration, as YAML or XML.")  # fmt: skip
 @_self
 @_root
 @_dry
 def init(
-    name: str, nodes: Sequence[str], profile: str, directives: Sequence[str], cib_file: Path | None,
+    name: str, nodes: Sequence[str], profile: str | None, directives: Sequence[str], cib_file: Path | None,
     self_name: str | None, prefix: str | None, dry_run: bool,
 ) -> None:  # fmt: skip
-    """Make the first node of cluster NAME: ha.cf, new keys, the first configuration, and the directories."""
+    """Create the first node of cluster NAME: ha.cf, new keys, the first configuration, and the directories."""
     try:
         root = Root.choose(prefix)
         if not plan.CLUSTER_NAME.fullmatch(name):
-            raise PlanError(f"{name!r} is no name of a cluster: letters, digits, '-', '_' and '.', at most 64")
+            raise PlanError(f"invalid cluster name {name!r}: expected up to 64 letters, digits, '-', '_' and '.'")
         members = tuple(plan.read_node(text) for text in nodes)
         plan.check_nodes(members)
         own = _own(members, self_name or root.node_name())
-        ha_cf = plan.render_ha_cf(members, own, interface_of, name, profile, directives)
+        ha_cf = plan.render_ha_cf(members, own, interface_of, name, profile or "default", directives)
         cib = plan.first_cib(name, _read(cib_file), load_schema(), members)
     except (PlanError, RootError) as error:
         raise Failed(str(error), Exit.USAGE) from error
@@ -124,13 +135,26 @@ def init(
         if configured.fencing_enabled and not fences(configured):
             click.echo("  then configure fencing: until that is done no resource is started")
         click.echo(f"fingerprint of the invitation: {_invitation(root).fingerprint}")
+    if profile is None and "deadtime" not in parse(ha_cf, "ha.cf").parameters:
+        _suggest_vm_profile(root, dry_run)
+
+
+def _suggest_vm_profile(root: Root, dry_run: bool) -> None:
+    """A root directory that has its own /sys describes a machine of its own."""
+    platform = virtual_platform(root.path("/") if root.path("/sys").is_dir() else Path("/"))
+    if platform:
+        remedy = "add --profile vm" if dry_run else f"write 'profile vm' in {root.ha_cf} before other nodes join"
+        click.echo(
+            f"note: this machine runs on {platform}, which may pause it for several seconds. The default profile "
+            f"fences a node after 1 s of silence. To wait {PROFILES['vm'].deadtime_ms // 1000} s, {remedy}."
+        )
 
 
 def _own(members: Sequence[Node], name: str) -> Node:
     own = next((node for node in members if node.name == node_key(name)), None)
     if own is None:
         known = " ".join(node.name for node in members)
-        raise PlanError(f"this node is {name!r} and none of {known}: say --self NAME, or run it on one of them")
+        raise PlanError(f"this node, {name!r}, is not one of {known}: add --self NAME, or run this on one of them")
     for address in own.addresses:
         if not is_own_address(address.host):
             raise PlanError(f"{own.name}'s address {address.host} is not this machine's: is this another node?")
@@ -146,14 +170,14 @@ def _read(path: Path | None) -> str:
         raise PlanError(str(error)) from error
 
 
-@cluster.command(name="invite")
+@cluster.command(name="invite", epilog=examples("ha cluster invite --output invitation"))
 @_root
 @click.option("--output", type=click.Path(path_type=Path, dir_okay=False),
               help="Write it here, mode 0600, instead of to standard output.")  # fmt: skip
 def invite_command(prefix: str | None, output: Path | None) -> None:
     """Print the invitation that `ha cluster join` takes: one line, which holds the cluster's keys.
 
-    Carry it as you would carry a password. Its fingerprint may be read aloud: who joins compares it.
+    Treat it as a password. Its fingerprint is not secret: `ha cluster join` shows it for comparison.
     """
     try:
         invitation = _invitation(Root.choose(prefix))
@@ -179,12 +203,12 @@ def _invitation(root: Root) -> Invitation:
         raise Failed(str(error), Exit.CONFIGURATION) from error
 
 
-@cluster.command()
+@cluster.command(epilog=examples("ha cluster join --from alpha", "ha cluster join invitation"))
 @click.argument("file", required=False)
 @click.option("--from", "host", metavar="HOST", help="Ask a node for the invitation, by ssh.")
 @click.option("--fingerprint", metavar="TEXT", help="What `ha cluster invite` showed; anything else is refused.")
-@click.option("--bind", metavar="ADDRESS[:PORT]", help="This node's, where the cluster's ha.cf has bindaddr.")
-@click.option("--new", "is_new", is_flag=True, help="The cluster's ha.cf does not name this node: `ha node add` will.")
+@click.option("--bind", metavar="ADDRESS[:PORT]", help="This node's address, if the cluster's ha.cf has bindaddr.")
+@click.option("--new", "is_new", is_flag=True, help="Join as a node that is yet to be added with `ha node add`.")
 @_self
 @_root
 @_dry
@@ -192,7 +216,7 @@ def join(
     file: str | None, host: str | None, fingerprint: str | None, bind: str | None, is_new: bool,
     self_name: str | None, prefix: str | None, dry_run: bool,
 ) -> None:  # fmt: skip
-    """Make this machine a node, by the invitation in FILE (- is standard input) or from a node.
+    """Make this machine a node, with the invitation in FILE (- is standard input) or from a node.
 
     Compare the fingerprint with what `ha cluster invite` showed: it is asked for on a terminal, and has to be given
     with --fingerprint where there is none. An invitation that came by ssh needs none.
@@ -207,8 +231,8 @@ def join(
         ha_cf = parse(content.ha_cf, "the invitation's ha.cf")
         name = node_key(self_name or root.node_name())
         if (name in ha_cf.nodes) == is_new:
-            raise PlanError(f"this node is {name!r} and the cluster's nodes are {' '.join(ha_cf.nodes)}: say --self "
-                            "NAME, and --new if it is to be one more")  # fmt: skip
+            raise PlanError(f"this node is {name!r} and the cluster's nodes are {' '.join(ha_cf.nodes)}: add --self "
+                            "NAME, or use --new for an additional node only")  # fmt: skip
         address = plan.read_address(bind) if bind else None
         ha_cf = host_names.with_addresses(ha_cf, host_names.resolve(root, ha_cf))
         text = (adapt_to_newcomer if is_new else adapt)(content.ha_cf, ha_cf, address)
@@ -233,14 +257,14 @@ def _given(file: str) -> str:
             return decoded(sys.stdin.buffer.read(MAX_TEXT_BYTES + 1), "standard input", MAX_TEXT_BYTES)
         return read_text(file, MAX_TEXT_BYTES)
     except ConfigError as error:
-        raise InvitationError(f"this is no invitation: {error}") from error
+        raise InvitationError(f"invalid invitation: {error}") from error
     except OSError as error:
         raise Failed(f"{file} cannot be read: {error}", Exit.NO_INPUT) from error
 
 
 def _asked(host: str) -> str:
     if host.startswith("-"):
-        raise Failed(f"{host!r} is no host", Exit.USAGE)
+        raise Failed(f"invalid host name {host!r}", Exit.USAGE)
     try:
         stdin = None if sys.stdin.isatty() else subprocess.DEVNULL
         done = subprocess.run(["ssh", host, "ha", "cluster", "invite"], stdin=stdin,
@@ -256,8 +280,8 @@ def _compare(invitation: Invitation, given: str | None, *, by_ssh: bool, has_std
     known = invitation.fingerprint
     if given is not None:
         if not same_fingerprint(given, known):
-            raise Failed(f"the invitation's fingerprint is {known}, not {given}: it is another one, or was changed on "
-                         "its way", Exit.DIGEST)  # fmt: skip
+            raise Failed(f"the invitation's fingerprint is {known}, not {given}: it is a different invitation, or "
+                         "was changed in transit", Exit.DIGEST)  # fmt: skip
         return
     if by_ssh:
         return
@@ -269,7 +293,7 @@ def _compare(invitation: Invitation, given: str | None, *, by_ssh: bool, has_std
 
 
 def _node_files(root: Root, name: str, ha_cf: str, keys: str) -> list[NewFile]:
-    """What every node has. ha.cf comes last: where it is, all of it is."""
+    """Return the files of every node. ha.cf comes last, so that its presence means that all were written."""
     files = [NewFile(root.authkeys, keys.encode(), 0o600, is_secret=True)]
     try:
         is_known = root.node_name() == name
@@ -281,15 +305,15 @@ def _node_files(root: Root, name: str, ha_cf: str, keys: str) -> list[NewFile]:
 
 
 def _write(root: Root, files: list[NewFile], dry_run: bool) -> None:
-    # A CIB of former times would be a claim on what the cluster has: the greater version counts.
+    # An old CIB with a higher version would replace the cluster's.
     try:
         taken = sorted({*in_the_way(files), *(path for path in [root.cib_dir / "cib.xml"] if path.exists())})
     except OSError as error:
-        raise Failed(f"{error.filename}: {error.strerror}: be root, or give --root a directory of your own",
+        raise Failed(f"{error.filename}: {error.strerror}: run as root, or give --root a directory of your own",
                      Exit.CANNOT_CREATE) from error  # fmt: skip
     if taken:
         raise Failed(f"there is a cluster here already: {', '.join(map(str, taken))}; nothing was written. "
-                     "If it is to go, move these files away first", Exit.EXISTS)  # fmt: skip
+                     "To replace it, move these files away first", Exit.EXISTS)  # fmt: skip
     if dry_run:
         for file in files:
             click.echo(f"--- {file.path} (mode {file.mode:04o})")

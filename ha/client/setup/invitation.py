@@ -29,7 +29,7 @@ FINGERPRINT_GROUPS = 6
 
 
 class InvitationError(ValueError):
-    """The text is no invitation; says why, and quotes nothing of it."""
+    """The text is not a valid invitation. The message never quotes it."""
 
 
 class Content(msgspec.Struct, frozen=True, kw_only=True):
@@ -66,7 +66,7 @@ def read_invitation(text: str) -> Invitation:
     """Raises InvitationError for anything but an invitation that is whole and whose files can be used."""
     text = "".join("".join(line.partition("#")[0].split()) for line in text.split("\n"))  # mail breaks lines
     if len(text) > MAX_TEXT_BYTES or not text.startswith(PREFIX):
-        raise InvitationError(f"this is no invitation: it begins with {PREFIX} and is one line of `ha cluster invite`")
+        raise InvitationError(f"invalid invitation: expected one line from `ha cluster invite`, starting with {PREFIX}")
     try:
         packed = base64.b64decode(text[len(PREFIX) :].encode(), altchars=b"-_", validate=True)
         unpacker = zlib.decompressobj()

@@ -60,9 +60,9 @@ def read_address(text: str) -> Address:
     try:
         host = str(ipaddress.ip_address(bare))
     except ValueError:
-        raise PlanError(f"{text!r} is no IP address (write 10.0.0.1, or 10.0.0.1:694 with a port)") from None
+        raise PlanError(f"invalid IP address {text!r}: expected 10.0.0.1, or 10.0.0.1:694 with a port") from None
     if port and not (port.isascii() and port.isdigit() and 0 < int(port[:6]) < 65536):
-        raise PlanError(f"{text!r}: {port!r} is no port")
+        raise PlanError(f"invalid port {port!r} in {text!r}")
     return Address(host, int(port or 0))
 
 
@@ -72,7 +72,7 @@ def read_node(text: str) -> Node:
     if not equals or not addresses:
         raise PlanError(f"{text!r}: say NAME=ADDRESS, such as alpha=192.0.2.11")
     if not NODE_NAME.fullmatch(node_key(name)):
-        raise PlanError(f"{name!r} is no node name: letters, digits, '-', '_' and '.', as `uname -n` says it")
+        raise PlanError(f"invalid node name {name!r}: expected letters, digits, '-', '_' and '.', as in `uname -n`")
     return Node(node_key(name), tuple(read_address(word) for word in addresses.split(",")))
 
 
@@ -97,7 +97,7 @@ def render_ha_cf(
     nodes: Sequence[Node], own: Node, interface_of: Callable[[Address], str], name: str, profile: str,
     directives: Sequence[str],
 ) -> str:  # fmt: skip
-    """The node's ha.cf. Raises PlanError when a directive is none, or all of it is no ha.cf."""
+    """Return the node's ha.cf. Raises PlanError if the directives make it invalid."""
     lines = [f"# Cluster {name}. Written by `ha cluster init`; every directive is in the documentation of ha.cf.",
              f"cluster {name}", f"profile {profile}", *directives]  # fmt: skip
     for place, address in enumerate(own.addresses):

@@ -103,8 +103,7 @@ def _missing_parameters(resource: str, agent: Agent, metadata: Metadata, given: 
     if agent.agent_class == "stonith":
         names |= {*SET_BY_STONITHD, given.get("pcmk_host_argument", "")}
     for parameter in metadata.parameters:
-        is_needed = parameter.required and not parameter.default and not parameter.deprecated
-        if is_needed and names.isdisjoint((parameter.name, *parameter.old_names)):
+        if parameter.must_be_given and names.isdisjoint((parameter.name, *parameter.old_names)):
             summary = f" ({parameter.summary.rstrip('.')})" if parameter.summary else ""
             text = f"resource {resource}: {agent} requires the parameter {parameter.name!r}{summary}"
             # cluster-glue marks every parameter of a plug-in as required.

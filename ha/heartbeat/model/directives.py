@@ -95,7 +95,7 @@ class Directive(Struct, frozen=True):
 
 def _name(word: str, what: str) -> str:
     if not _NAME.fullmatch(word) or len(word) > MAX_NAME_LENGTH:
-        raise ValueError(f"{word!r} is no name of a {what}")
+        raise ValueError(f"invalid {what} name {word!r}")
     return word
 
 
@@ -106,13 +106,13 @@ def is_node_name(word: str) -> bool:
 
 def _interface(word: str) -> str:
     if not _INTERFACE.fullmatch(word):
-        raise ValueError(f"{word!r} is no name of a network interface")
+        raise ValueError(f"invalid network interface name {word!r}")
     return word
 
 
 def _one_of(word: str, choices: tuple[str, ...]) -> str:
     if word.lower() not in choices:
-        raise ValueError(f"{word!r} is none of {', '.join(choices)}")
+        raise ValueError(f"invalid value {word!r}: expected one of {', '.join(choices)}")
     return word.lower()
 
 
@@ -227,7 +227,7 @@ def _read_mcast(draft: Draft, words: list[str]) -> None:
     interface, group, port, ttl, loop = words
     group = parse_ipv4(group)
     if not ipaddress.IPv4Address(group).is_multicast:
-        raise ValueError(f"{group} is no multicast group")
+        raise ValueError(f"{group} is not a multicast address")
     _add_medium(
         draft,
         "mcast",
@@ -243,7 +243,7 @@ def _read_mcast6(draft: Draft, words: list[str]) -> None:
     interface, group, port, hops, loop = words
     group = parse_ipv6(group)
     if not ipaddress.IPv6Address(group).is_multicast:
-        raise ValueError(f"{group} is no multicast group")
+        raise ValueError(f"{group} is not a multicast address")
     _add_medium(
         draft,
         "mcast6",
@@ -275,13 +275,13 @@ def _read_ucast6(draft: Draft, words: list[str]) -> None:
 def _read_serial(draft: Draft, words: list[str]) -> None:
     for word in words:
         if not word.startswith("/"):
-            raise ValueError(f"{word!r} is no path of a terminal")
+            raise ValueError(f"invalid terminal {word!r}: expected an absolute path")
         _add_medium(draft, "serial", word, baud=draft.baud)
 
 
 def _read_baud(draft: Draft, words: list[str]) -> None:
     if parse_number(words[0], 1, 10**6) not in BAUD_RATES:
-        raise ValueError(f"{words[0]!r} is none of {', '.join(map(str, BAUD_RATES))}")
+        raise ValueError(f"invalid value {words[0]!r}: expected one of {', '.join(map(str, BAUD_RATES))}")
     if not any(medium.kind == "serial" for medium in draft.media):
         draft.baud = int(words[0])
     elif draft.baud != int(words[0]):
@@ -338,7 +338,7 @@ def _read_apiauth(draft: Draft, words: list[str]) -> None:
 def _respawn(failfast: bool) -> Reader:
     def read(draft: Draft, words: list[str]) -> None:
         if not words[1].startswith("/"):
-            raise ValueError(f"{words[1]!r} is no absolute path of a program")
+            raise ValueError(f"invalid program {words[1]!r}: expected an absolute path")
         draft.respawn.append(Respawn(words[0], tuple(words[1:]), failfast))
 
     return read
@@ -364,13 +364,13 @@ def _read_env(draft: Draft, words: list[str]) -> None:
 
 def _read_watchdog(draft: Draft, words: list[str]) -> None:
     if not words[0].startswith("/"):
-        raise ValueError(f"{words[0]!r} is no path of a device")
+        raise ValueError(f"invalid device {words[0]!r}: expected an absolute path")
     draft.settings["watchdog"] = words[0]
 
 
 def _read_stonith(draft: Draft, words: list[str]) -> None:
     if not words[1].startswith("/"):
-        raise ValueError(f"{words[1]!r} is no path of a configuration file")
+        raise ValueError(f"invalid configuration file {words[1]!r}: expected an absolute path")
     draft.stonith_hosts.append(StonithHost("*", words[0], words[1], is_file=True))
 
 

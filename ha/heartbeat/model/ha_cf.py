@@ -3,10 +3,10 @@
 
 Syntax and meaning are Heartbeat's. What is ours:
 
-* Where the file is silent on timing, the defaults of `PROFILES` hold; `profile fast` chooses the second set. An
+* Where the file is silent on timing, the defaults of `PROFILES` hold; `profile` chooses among them. An
   explicit value always wins, wherever it stands.
 * initdead ends at once when every configured node has been heard.
-* Extra directives: `profile default|fast`, `node_weight NODE NUMBER` (its weight in the quorum, else 1),
+* Extra directives: `profile default|fast|vm`, `node_weight NODE NUMBER` (its weight in the quorum, else 1),
   `tie_breaker KIND TARGET [TIME] [OPTION...]` (who decides between two halves of the cluster),
   `detector fixed|adaptive [TIME]` (whether every node is given deadtime, or less where its packets come regularly),
   `unfenced_takeover TIME` (without a CRM: start what a lost node held after that time, though nothing has fenced it),
@@ -36,7 +36,7 @@ DEFAULT_PORT = 694  # ha-cluster/udp, registered with IANA
 
 Autojoin: TypeAlias = Literal["none", "other", "any"]
 CrmMode: TypeAlias = Literal["off", "on", "respawn", "minimal", "manual", "ccm-only", "valgrind"]
-Profile: TypeAlias = Literal["default", "fast"]
+Profile: TypeAlias = Literal["default", "fast", "vm"]
 
 
 class Times(Struct, frozen=True):
@@ -61,7 +61,10 @@ class Times(Struct, frozen=True):
 PROFILES: Mapping[Profile, Times] = {
     "default": Times(keepalive_ms=200, warntime_ms=500, deadtime_ms=1000, initdead_ms=10_000),
     "fast": Times(keepalive_ms=25, warntime_ms=75, deadtime_ms=150, initdead_ms=10_000),
+    "vm": Times(keepalive_ms=1000, warntime_ms=5000, deadtime_ms=15_000, initdead_ms=60_000),
 }
+"""`vm` is for guests that a snapshot, a live migration or host maintenance pauses. It tolerates a pause of 14 s, and
+of 8 s even if heartbeat hangs right afterwards (1 s + 5 s + 150 ms). Its initdead covers guests that boot unevenly."""
 
 
 class ApiAuth(Struct, frozen=True):

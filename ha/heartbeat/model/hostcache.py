@@ -21,7 +21,7 @@ def encode(weights: Mapping[str, int], uuids: Mapping[str, bytes]) -> bytes:
 
 
 def decode(data: bytes) -> list[str]:
-    """The names. Raises ValueError for a file that is none of these."""
+    """Return the names. Raises ValueError for an invalid file."""
     lines = data.decode("utf-8").splitlines()
     names = [line.split("\t")[0] for line in lines if line]
     if not all(len(line.split("\t")) == 4 for line in lines if line) or not all(names):

@@ -63,7 +63,7 @@ def parse(words: list[str]) -> TieBreakerConfig:
     """Parse `KIND TARGET [TIME] [NAME=VALUE...]`. Raises ValueError, whose text repeats no secret."""
     kind = next((known for known in _KINDS if known == words[0].lower()), None)
     if kind is None:
-        raise ValueError(f"{public_url(words[0])!r} is none of {', '.join(_KINDS)}")
+        raise ValueError(f"invalid kind {public_url(words[0])!r}: expected one of {', '.join(_KINDS)}")
     target, rest = words[1], words[2:]
     if kind == "ping":
         if rest:
@@ -77,7 +77,7 @@ def parse(words: list[str]) -> TieBreakerConfig:
         raise ValueError(f"more than {MAX_TARGET_LENGTH} characters")
     if kind == "lease":
         if not target.startswith("/"):
-            raise ValueError(f"{public_url(target)!r} is no absolute path of a folder on shared storage")
+            raise ValueError(f"invalid folder {public_url(target)!r}: expected an absolute path on shared storage")
         return TieBreakerConfig("lease", target, timeout_ms)
     urls = [url for url in target.split(",") if url] if kind == "etcd" else [target]
     if not 0 < len(urls) <= MAX_ENDPOINTS:
@@ -128,13 +128,13 @@ def _check_url(kind: str, url: str) -> None:
         parts = urlsplit(url)
         port = parts.port
     except ValueError:
-        raise ValueError(f"{shown} is no URL: its host or port is invalid") from None
+        raise ValueError(f"invalid host or port in the URL {shown}") from None
     is_http = parts.scheme in ("http", "https") and bool(parts.hostname) and port != 0
     if kind == "etcd":
         if not is_http or parts.path.strip("/"):
             raise ValueError(f"invalid etcd endpoint {shown}: expected http://HOST:PORT, or https")
     elif not is_http or not parts.path.strip("/"):
-        raise ValueError(f"{shown} is no URL of an object: http://HOST[:PORT]/PATH, or https")
+        raise ValueError(f"invalid URL {shown}: expected http://HOST[:PORT]/PATH, or https")
     if parts.username is not None or parts.fragment or not url.isascii() or not url.isprintable():
         raise ValueError(f"{shown}: user names, fragments and letters outside ASCII are not allowed")
     if parts.query and kind != "http":

@@ -19,7 +19,7 @@ def parse_time_ms(word: str) -> int:
     """
     match = _TIME.fullmatch(word.lower())
     if match is None:
-        raise ValueError(f"{word!r} is no time: a number of seconds, or with ms or us after it (2, 0.5, 500ms)")
+        raise ValueError(f"invalid time {word!r}: expected seconds, or a number with ms or us (2, 0.5, 500ms)")
     whole, _, fraction = match[1].partition(".")
     nanounits = int(whole or "0") * 10**9 + int(fraction.ljust(9, "0")[:9] or "0")
     per_ms = {None: 10**6, "ms": 10**9, "us": 10**12}[match[2]]
@@ -40,5 +40,5 @@ def parse_boolean(word: str) -> bool:
 
 def parse_number(word: str, least: int, most: int) -> int:
     if not _NUMBER.fullmatch(word) or not least <= int(word) <= most:
-        raise ValueError(f"{word!r} is no whole number from {least} to {most}")
+        raise ValueError(f"invalid value {word!r}: expected a whole number from {least} to {most}")
     return int(word)

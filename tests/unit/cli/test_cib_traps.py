@@ -35,9 +35,9 @@ def test_a_settled_cluster_has_none() -> None:
     [
         (cluster(), "resource-stickiness is 0: A, B.", True),
         (cluster(meta=STICKY, constraints=WISH), "whenever n2 comes back, it is moved there", True),
-        (cluster(meta=STICKY, constraints=WISH + BAN), "never forbids it there: the ban counts", False),
+        (cluster(meta=STICKY, constraints=WISH + BAN), "never forbids it there: the ban wins", False),
         (cluster(meta={"resource-stickiness": "INFINITY"}, constraints=WISH), "it stays where it is", False),
-        (cluster(meta={**STICKY, "migration-threshold": "3"}), "stays banned until somebody cleans up", False),
+        (cluster(meta={**STICKY, "migration-threshold": "3"}), "stays banned until a cleanup", False),
     ],
 )
 def test_each_trap_is_named_and_is_one(text: bytes, words: str, moves: bool) -> None:
@@ -49,8 +49,8 @@ def test_each_trap_is_named_and_is_one(text: bytes, words: str, moves: bool) -> 
 
 def test_what_nobody_watches_is_named_once() -> None:
     assert said(cluster(meta=STICKY, monitor_s=0)) == [
-        "no recurring monitor operation: A, B. A failure is noticed by nobody | "
-        'give each one, such as <op id="A-monitor" name="monitor" interval="10s"/>'
+        "no recurring monitor operation: A, B. Failures are not detected | "
+        "give each a monitor: `monitor: 10s` in `ha config edit`"
     ]
 
 
@@ -65,7 +65,7 @@ def test_a_board_for_each_node_has_to_say_whose_it_is(parameter: str, count: int
         f'<nvpair id="{name}-p" name="{parameter}" value="x"/></instance_attributes></primitive>'
         for name in ("b1", "b2")
     )
-    assert sum("which nodes they reach: b1, b2." in line for line in said(cib(resources=boards))) == count
+    assert sum("nodes they can fence: b1, b2." in line for line in said(cib(resources=boards))) == count
 
 
 def test_a_window_for_maintenance_by_a_rule_is_named() -> None:

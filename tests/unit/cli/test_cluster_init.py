@@ -95,10 +95,10 @@ def test_who_joins_with_a_configuration_of_former_times_is_told(folder: Path) ->
     ("arguments", "code", "words"),
     [
         (("join", "-", "--self", "b"), Exit.USAGE, "--fingerprint"),
-        (("join", "-", "--self", "b", "--fingerprint", "0000-1111"), Exit.DIGEST, "changed on"),
+        (("join", "-", "--self", "b", "--fingerprint", "0000-1111"), Exit.DIGEST, "changed in transit"),
         (("join", "--self", "b"), Exit.USAGE, "--from HOST"),
         (("join", "/nowhere", "--self", "b"), Exit.NO_INPUT, "/nowhere"),
-        (("join", "--from", "-oProxyCommand=x", "--self", "b"), Exit.USAGE, "no host"),
+        (("join", "--from", "-oProxyCommand=x", "--self", "b"), Exit.USAGE, "invalid host name"),
     ],
 )
 def test_an_invitation_is_not_taken_unseen(arguments: tuple[str, ...], code: int, words: str, folder: Path) -> None:
@@ -154,9 +154,9 @@ def test_a_fingerprint_is_of_all_that_is_invited_to() -> None:
     ("nodes", "words"),
     [
         (["a"], "NAME=ADDRESS"),
-        (["a=1.2.3"], "no IP address"),
-        (["a=10.0.0.1:99999"], "no port"),
-        (["a b=10.0.0.1"], "no node name"),
+        (["a=1.2.3"], "invalid IP address"),
+        (["a=10.0.0.1:99999"], "invalid port"),
+        (["a b=10.0.0.1"], "invalid node name"),
         (["a=10.0.0.1", "a=10.0.0.2"], "node a is given twice"),
         (["a=10.0.0.1", "b=10.0.0.1"], "address 10.0.0.1 is given twice"),
         (["a=10.0.0.1,10.1.0.1", "b=10.0.0.2"], "one address on each of the same networks"),

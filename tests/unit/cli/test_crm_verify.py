@@ -39,10 +39,10 @@ INVALID = {
     ),
     "option": (cib(options={"no-quorum-policy": "bogus"}), "invalid no-quorum-policy 'bogus' in crm_config"),
     "time": (cib(options={"cluster-delay": "soon"}), "invalid cluster-delay 'soon'"),
-    "role": (cib(resources=primitive("A", meta={"target-role": "Up"})), "target-role of A: 'Up' is no role"),
+    "role": (cib(resources=primitive("A", meta={"target-role": "Up"})), "invalid target-role 'Up' of A"),
     "promoted": (
         cib(resources=primitive("A", meta={"target-role": "Promoted"})),
-        "target-role of A: 'Promoted' makes sense for promotable clones only",
+        "target-role of A: 'Promoted' is ignored: it applies only to promotable clones",
     ),
     "limit": (cib(resources=primitive("A", meta={"memory-max": "lots"})), "A: invalid memory-max 'lots'"),
     "text": (b"<cib", "line 1"),
@@ -83,7 +83,7 @@ def test_a_role_from_a_clone_is_told_once(capsys: pytest.CaptureFixture[str]) ->
     meta = '<meta_attributes id="C-m"><nvpair id="C-m-t" name="target-role" value="Up"/></meta_attributes>'
     _, lines = verify(capsys, cib(resources=f'<clone id="C">{meta}{primitive("A")}</clone>'))
     assert [line for line in lines if "target-role" in line] == [
-        "error: target-role of C: 'Up' is no role: it does not count"
+        "error: invalid target-role 'Up' of C is ignored: expected Started, Stopped or Promoted"
     ]
 
 
@@ -110,8 +110,8 @@ def test_a_slip_in_the_name_of_an_option_is_doubtful(capsys: pytest.CaptureFixtu
     text = cib(options={"no-quorum-polcy": "freeze", "my-own-option": "1"})
     code, lines = verify(capsys, text, "-VV")
     assert code == 0
-    assert lines == ["warning: cluster option 'no-quorum-polcy' is not known, and does not count: "
-                     "is 'no-quorum-policy' meant?"]  # fmt: skip
+    assert lines == ["warning: unknown cluster option 'no-quorum-polcy' is ignored; "
+                     "did you mean 'no-quorum-policy'?"]  # fmt: skip
 
 
 def test_a_bundle_that_asks_for_more_than_it_gets_is_doubtful(capsys: pytest.CaptureFixture[str]) -> None:

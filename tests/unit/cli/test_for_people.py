@@ -124,7 +124,7 @@ def test_the_cib_is_checked_for_what_does_not_count(short_path: Path, monkeypatc
     monkeypatch.setenv("CIB_file", str(file))
     root = node(short_path)
     assert any("invalid no-quorum-policy 'frieze'" in error for error in found(root, "error"))
-    assert any("is 'maintenance-mode' meant?" in warning for warning in found(root, "warning"))
+    assert any("did you mean 'maintenance-mode'?" in warning for warning in found(root, "warning"))
 
 
 def test_help_of_every_command_works() -> None:

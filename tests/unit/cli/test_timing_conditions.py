@@ -20,6 +20,8 @@ from tests.unit.cli.test_for_people import CIB, node
 UNFENCED = Timing(fencing=False, stop_chain_ms=40_000)
 FENCED = Timing(fencing=True, stop_chain_ms=40_000)
 PETTED = replace(FENCED, watchdog_timeout_ms=10_000)
+VM = replace(FENCED, keepalive_ms=PROFILES["vm"].keepalive_ms, deadtime_ms=PROFILES["vm"].deadtime_ms,
+             expects_pauses=True)  # fmt: skip
 SELF = "stonith-watchdog-timeout"
 
 
@@ -57,6 +59,10 @@ def weights(timing: Timing) -> list[tuple[str, str]]:
         (replace(FENCED, watchdog_timeout_ms=2_500), [("error", "watchdog_timeout_ms 2500")]),
         (replace(FENCED, watchdog_timeout_ms=2_501), []),
         (replace(FENCED, watchdog_timeout_ms=1_200, watchdog_interval_ms=300, pair_deadline_ms=300), []),
+        # with profile vm it outlasts a pause: deadtime - keepalive + interval
+        (replace(VM, watchdog_timeout_ms=15_000), [("warning", "watchdog_timeout_ms 15000")]),
+        (replace(VM, watchdog_timeout_ms=15_001), []),
+        (replace(VM, watchdog_timeout_ms=20_000, watchdog_wait_ms=-1), []),
         # and the resources of a frozen host
         (replace(UNFENCED, stop_chain_ms=0, watchdog_timeout_ms=4_299), []),
         (replace(UNFENCED, stop_chain_ms=0, watchdog_timeout_ms=4_300), [("warning", "a frozen")]),

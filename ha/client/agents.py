@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The agents that are installed on this node. No cluster needs to run. All functions raise ClientError."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.config.agents import CLASSES, Action, Agent, AgentError, Catalog, Parameter, installed_catalog
+from ha.config.spelling import nearest, with_suggestion
+from ha.root import Root
+
+USUAL_CLASSES = ("ocf", "stonith", "systemd", "lsb", "heartbeat")
+"""Without `service`, which only repeats systemd and lsb."""
+
+
+class InstalledAgent(Struct, frozen=True):
+    name: str
+    """The full name, such as ocf:heartbeat:IPaddr2."""
+    short_name: str
+    """The shortest name that means this agent."""
+
+
+class AgentDescription(Struct, frozen=True):
+    name: str
+    summary: str
+    description: str
+    parameters: tuple[Parameter, ...]
+    actions: tuple[Action, ...]
+
+
+def list_agents(root: Root, wanted: str = "") -> list[InstalledAgent]:
+    """Return the installed agents. `wanted` is a class, CLASS:PROVIDER, or part of a name in any case."""
+    catalog = installed_catalog(root)
+    agent_class, _, rest = wanted.partition(":")
+    if agent_class in CLASSES:
+        found = [each for each in catalog.agents(agent_class) if str(each).startswith(f"{agent_class}:{rest}")]
+    else:
+        everything = (each for name in USUAL_CLASSES for each in catalog.agents(name))
+        found = [each for each in everything if wanted.lower() in str(each).lower()]
+    return [InstalledAgent(str(each), _short_name(each, catalog)) for each in found]
+
+
+def describe(root: Root, name: str) -> AgentDescription:
+    """Return the metadata of the agent with this short or full name."""
+    catalog = installed_catalog(root)
+    try:
+        agent = catalog.resolve(name)
+    except AgentError as error:
+        raise ClientError(Exit.USAGE, str(error)) from error
+    if not catalog.has(agent):
+        suggestion = catalog.nearest(agent) or nearest(name, (each.type for each in catalog.agents("stonith")))
+        raise ClientError(Exit.NO_SUCH_OBJECT, with_suggestion(f"agent {name!r} is not installed", suggestion))
+    try:
+        found = catalog.metadata(agent)
+    except AgentError as error:
+        raise ClientError(Exit.ERROR, str(error)) from error
+    return AgentDescription(str(agent), found.summary, found.description, found.parameters, found.actions)
+
+
+def _short_name(agent: Agent, catalog: Catalog) -> str:
+    try:
+        return agent.type if catalog.resolve(agent.type) == agent else str(agent)
+    except AgentError:
+        return str(agent)  # the bare name is ambiguous

@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`ha agent`, `ha option`, and the checks that `ha status` shares with `ha config check`."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+from click.testing import CliRunner
+
+from ha.cli.compat.crm_resource.agents import STANDARDS
+from ha.cli.ha.agent import agent
+from ha.cli.ha.config import config
+from ha.cli.ha.option import option
+from ha.client.check import current_findings, examine
+from ha.config.agent_files import AgentFiles
+from ha.config.agents import Agent, installed_catalog
+from tests.unit.cli.test_for_people import node
+
+CIB = """<cib validate-with="pacemaker-3.0" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config>
+<cluster_property_set id="cib-bootstrap-options"><nvpair id="f" name="fencing-enabled" value="false"/>
+</cluster_property_set></crm_config><nodes><node id="1" uname="n1"/></nodes><resources>{}</resources><constraints/>
+</configuration><status/></cib>"""
+SCRIPT = """#!/bin/sh
+echo run >>"$0.runs"
+echo '<resource-agent><parameters><parameter name="{}" required="1"/></parameters></resource-agent>'
+"""
+
+
+@pytest.fixture
+def root(short_path, monkeypatch):
+    monkeypatch.setenv("HA_ROOT", str(short_path))
+    root = node(short_path)
+    root.run_dir.mkdir(parents=True)
+    return root
+
+
+@pytest.fixture
+def cib_file(root, short_path, monkeypatch):
+    path = short_path / "cib.xml"
+    path.write_text(CIB.format(""))
+    monkeypatch.setenv("CIB_file", str(path))
+    return path
+
+
+def install(root, parameter):
+    path = root.path("/usr/lib/ocf/resource.d/heartbeat/Own")
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(SCRIPT.format(parameter))
+    path.chmod(0o755)
+    return path.with_suffix(".runs")
+
+
+def run(group, *words):
+    return CliRunner().invoke(group, words, catch_exceptions=False)
+
+
+def shown(group, *words):
+    return json.loads(run(group, *words, "--output-as", "json").stdout)
+
+
+def test_agents_are_listed_and_described(root):
+    assert {"name": "ocf:heartbeat:WebPage", "short_name": "WebPage"} in shown(agent, "list", "webp")["agents"]
+    assert {each["name"].split(":")[0] for each in shown(agent, "list", "stonith")["agents"]} == {"stonith"}
+    assert ["ip", "required", "string", "IP", "address"] in map(
+        str.split, run(agent, "describe", "Address").stdout.splitlines()
+    )
+    missing = run(agent, "describe", "WebPaeg")
+    assert missing.exit_code == 105 and "did you mean 'ocf:heartbeat:WebPage'?" in missing.stderr
+
+
+def test_no_two_listed_classes_have_an_agent_of_ours_under_one_name(root):
+    """pcs refuses a short name that it finds twice."""
+    files = AgentFiles(root)
+    assert [str(each) for name in STANDARDS for each in files.installed(name) if each.type == "WebPage"] == [
+        "ocf:heartbeat:WebPage"
+    ]
+
+
+def test_an_instance_of_a_template_unit_is_installed(root):
+    root.path("/etc/systemd/system").mkdir(parents=True)
+    root.path("/etc/systemd/system/own@.service").touch()
+    catalog = installed_catalog(root)
+    assert catalog.advised_actions(Agent("systemd", "", "own@a.b"))
+    assert not catalog.has(Agent("systemd", "", "own"))
+
+
+def test_an_option_is_set_under_the_name_that_the_cib_has(cib_file):
+    assert run(option, "set", "stonith-enabled=true", "batch-limit=5").exit_code == 0
+    assert 'name="fencing-enabled" value="true"' in cib_file.read_text()
+    assert run(option, "set", "migration-limit", "-1").exit_code == 0
+    listed = {each["name"]: each["value"] for each in shown(option, "list")["options"]}
+    assert listed == {"batch-limit": "5", "migration-limit": "-1", "stonith-enabled": "true"}
+    assert run(option, "unset", "batch-limit").exit_code == 0
+    assert run(option, "get", "batch-limit").stdout == "0\n"
+
+
+@pytest.mark.parametrize(
+    ("words", "code", "text"),
+    [(["no-quorum-polcy=stop"], 105, "'no-quorum-policy'?"), (["no-quorum-policy=frieze"], 78, "'freeze'?"),
+     (["batch-limit=1", "cluster-delay=soon"], 78, "a duration"), (["resource-stickiness=1"], 105, "meta attribute"),
+     (["batch-limit=1", "--dry-run"], 0, "batch-limit"), (["batch-limit", "--dryrun"], 2, "--dryrun")],
+)  # fmt: skip
+def test_a_refused_or_dry_change_writes_nothing(cib_file, words, code, text):
+    done = run(option, "set", *words)
+    assert done.exit_code == code and text in done.output
+    assert cib_file.read_text() == CIB.format("")
+
+
+def test_the_check_names_a_typo_in_a_file_as_a_warning(cib_file):
+    cib_file.write_text(CIB.format('<primitive id="web" class="ocf" provider="heartbeat" type="WebPaeg"/>'))
+    report = shown(config, "check")
+    assert report["errors"] == 0
+    assert [each["severity"] for each in report["problems"] if each["code"] == "agent"] == ["warning"]
+
+
+def test_quick_checks_run_an_agent_again_only_when_it_changes(root):
+    data = CIB.format('<primitive id="r" class="ocf" provider="heartbeat" type="Own"/>').encode()
+    runs = install(root, "first")
+    for _ in range(2):
+        (finding,) = current_findings(root, data)
+        assert "requires the parameter 'first'" in finding.what
+    assert runs.read_text() == "run\n"
+    install(root, "second")
+    assert "'second'" in current_findings(root, data)[0].what
+
+
+def test_the_result_of_slow_checks_is_kept_until_the_files_change(root):
+    logd_cf = root.config_dir / "logd.cf"
+    logd_cf.write_text("logformat braille\n")
+    assert current_findings(root, None) == []
+    (error,) = (each for each in examine(root) if each.weight == "error")
+    (kept,) = current_findings(root, None)
+    assert kept.what == error.what and kept.checked_at > 0
+    logd_cf.unlink()
+    assert current_findings(root, None) == []
