@@ -4,15 +4,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING
 
-TYPE_CHECKING = False
+from ha.config.cluster_findings import fences, unknown_options, value_errors
+
+__all__ = ["Findings", "examine", "fences"]
+
 if TYPE_CHECKING:
     from ha.cib.model.document import Document
     from ha.pe.model.cluster import Cluster
-    from ha.pe.model.resource import Resource
-
-LIKE_ENOUGH = 0.85
-"""How like a known option an unknown one must be to count as a typo."""
 
 
 class Findings:
@@ -90,62 +90,6 @@ def _errors(cluster: Cluster) -> Iterator[str]:
         )
 
 
-def value_errors(cluster: Cluster) -> Iterator[str]:
-    """Values that the grammar allows and their options do not."""
-    from ha.cib.language.invalid_values import invalid_values
-
-    yield from map(str, invalid_values(cluster.document.root))
-    for resource in _all(cluster.resources):
-        yield from _target_role_errors(resource)
-        yield from _limit_errors(resource)
-
-
-def fences(cluster: Cluster) -> bool:
-    """Whether the configuration names any means of fencing: a device, or the nodes' own watchdogs."""
-    return cluster.have_fencing or fences_by_watchdog(cluster)
-
-
-def fences_by_watchdog(cluster: Cluster) -> bool:
-    from ha.cib.language.values import milliseconds
-
-    return bool(milliseconds(cluster.options.get("stonith-watchdog-timeout")))
-
-
-def _all(resources: list[Resource]) -> Iterator[Resource]:
-    for resource in resources:
-        yield resource
-        yield from _all(resource.children)
-
-
-def _target_role_errors(resource: Resource) -> Iterator[str]:
-    """A value that a member inherits is reported for its group or clone only."""
-    from ha.pe.model.roles import Role, parse_role
-
-    value = resource.meta.get("target-role")
-    above = None if resource.parent is None else resource.parent.meta.get("target-role")
-    if value is None or value == above or value.lower() == "default":
-        return
-    role = parse_role(value)
-    if role is Role.UNKNOWN:
-        yield f"invalid target-role {value!r} of {resource.id} is ignored: expected Started, Stopped or Promoted"
-    elif role > Role.STARTED and not resource.top.promotable:
-        yield f"target-role of {resource.id}: {value!r} is ignored: it applies only to promotable clones"
-
-
-def _limit_errors(resource: Resource) -> Iterator[str]:
-    """Once for each, where it is written or comes to bear first."""
-    from ha.lrm.model.limits import LIMITS, LimitError, read_limits
-
-    for name in LIMITS:
-        value = resource.meta.get(name)
-        if value is None or (resource.parent is not None and resource.parent.meta.get(name) == value):
-            continue
-        try:
-            read_limits({name: value})
-        except LimitError as error:
-            yield f"{resource.id}: {error}; it is ignored"
-
-
 # Warnings ----------------------------------------------------------------------------------------------------------
 
 
@@ -156,23 +100,6 @@ def _warnings(cluster: Cluster) -> Iterator[str]:
     yield from cluster.curtailed
     for failure in cluster.failed:
         yield f"{failure.key} failed on {failure.node.name}, with exit code {failure.element.get('rc-code')}"
-
-
-def unknown_options(cluster: Cluster) -> Iterator[str]:
-    """Any name is allowed, so only a probable typo is reported."""
-    from ha.cib.language.daemon_options import BASE, CONTROLLER
-    from ha.cib.language.options import OPTIONS
-
-    known = {option.older_name for option in OPTIONS.values() if option.older_name} | set(OPTIONS)
-    known |= {parameter.name for parameter in (*CONTROLLER, *BASE)}
-    unknown = sorted(set(cluster.options) - known)
-    if not unknown:
-        return
-    from ha.config.spelling import nearest, with_suggestion
-
-    for name in unknown:
-        if like := nearest(name, known, LIKE_ENOUGH):
-            yield with_suggestion(f"unknown cluster option {name!r} is ignored", like)
 
 
 def _notices(document: Document, now_s: int) -> Iterator[str]:

@@ -58,8 +58,8 @@ def _options_by_rule(cluster: Cluster) -> Iterator[Trap]:
         names = [name for pair in children(properties, "nvpair") if (name := pair.get("name") or "") in OF_SAFETY]
         if names and children(properties, "rule"):
             yield (
-                f"{properties.get('id')} has a rule for {', '.join(names)}. Only the scheduler evaluates it: for fencing "
-                "and the takeover grace the set holds at all times",
+                f"{properties.get('id')} has a rule for {', '.join(names)}. Only the scheduler evaluates it: for "
+                "fencing and the takeover grace the set holds at all times",
                 "remove the rule, and run `ha option set` from a timer",
             )
 

@@ -24,7 +24,7 @@ from ha.client.setup.placing import NewFile, PlacingError, in_the_way, place
 from ha.client.setup.plan import Node, PlanError
 from ha.client.setup.virtualization import virtual_platform
 from ha.client.source.cib import SourceError, read_file
-from ha.config.cib_findings import fences
+from ha.config.cluster_findings import fences
 from ha.heartbeat.io import cut_keys, host_names
 from ha.heartbeat.io.config import load, load_authkeys
 from ha.heartbeat.io.udp import is_own_address

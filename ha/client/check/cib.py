@@ -15,7 +15,7 @@ from ha.client.check.finding import Finding
 from ha.client.source.cib import chosen_file
 from ha.config import validation
 from ha.config.agents import installed_catalog
-from ha.config.cib_findings import fences, fences_by_watchdog, unknown_options, value_errors
+from ha.config.cluster_findings import fences, fences_by_watchdog, unknown_options, value_errors
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.view import primitives
 from ha.root import Root

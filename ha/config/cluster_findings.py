@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The checks of a cluster's view that `crm_verify`, `ha config check` and `ha status` share. None schedules."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from ha.config.cluster_options import KNOWN_NAMES
+from ha.config.spelling import nearest, with_suggestion
+
+if TYPE_CHECKING:
+    from ha.pe.model.cluster import Cluster
+    from ha.pe.model.resource import Resource
+
+LIKE_ENOUGH = 0.85
+"""How like a known option an unknown one must be to count as a typo."""
+
+
+def value_errors(cluster: Cluster) -> Iterator[str]:
+    """Values that the grammar allows and their options do not."""
+    from ha.cib.language.invalid_values import invalid_values
+
+    yield from map(str, invalid_values(cluster.document.root))
+    for resource in _all(cluster.resources):
+        yield from _target_role_errors(resource)
+        yield from _limit_errors(resource)
+
+
+def fences(cluster: Cluster) -> bool:
+    """Whether the configuration names any means of fencing: a device, or the nodes' own watchdogs."""
+    return cluster.have_fencing or fences_by_watchdog(cluster)
+
+
+def fences_by_watchdog(cluster: Cluster) -> bool:
+    from ha.cib.language.values import milliseconds
+
+    return bool(milliseconds(cluster.options.get("stonith-watchdog-timeout")))
+
+
+def unknown_options(cluster: Cluster) -> Iterator[str]:
+    """Any name is allowed, so only a probable typo is reported."""
+    for name in sorted(cluster.options.keys() - KNOWN_NAMES):
+        if like := nearest(name, KNOWN_NAMES, LIKE_ENOUGH):
+            yield with_suggestion(f"unknown cluster option {name!r} is ignored", like)
+
+
+def _all(resources: list[Resource]) -> Iterator[Resource]:
+    for resource in resources:
+        yield resource
+        yield from _all(resource.children)
+
+
+def _target_role_errors(resource: Resource) -> Iterator[str]:
+    """A value that a member inherits is reported for its group or clone only."""
+    from ha.pe.model.roles import Role, parse_role
+
+    value = resource.meta.get("target-role")
+    above = None if resource.parent is None else resource.parent.meta.get("target-role")
+    if value is None or value == above or value.lower() == "default":
+        return
+    role = parse_role(value)
+    if role is Role.UNKNOWN:
+        yield f"invalid target-role {value!r} of {resource.id} is ignored: expected Started, Stopped or Promoted"
+    elif role > Role.STARTED and not resource.top.promotable:
+        yield f"target-role of {resource.id}: {value!r} is ignored: it applies only to promotable clones"
+
+
+def _limit_errors(resource: Resource) -> Iterator[str]:
+    """Once for each, where it is written or comes to bear first."""
+    from ha.lrm.model.limits import LIMITS, LimitError, read_limits
+
+    for name in LIMITS:
+        value = resource.meta.get(name)
+        if value is None or (resource.parent is not None and resource.parent.meta.get(name) == value):
+            continue
+        try:
+            read_limits({name: value})
+        except LimitError as error:
+            yield f"{resource.id}: {error}; it is ignored"
