@@ -12,7 +12,6 @@ from pathlib import Path
 import click
 from msgspec.structs import asdict
 
-from ha.cli.compat.haresources2cib import main as haresources2cib  # noqa: F401
 from ha.cli.conversion import INCOMPLETE, RESOURCE_D, fail, report, script_names, stonith_parameters, text_of
 from ha.client.exit_codes import Exit, words
 from ha.client.source.cib import SourceError, read_file

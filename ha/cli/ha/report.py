@@ -7,7 +7,6 @@ from pathlib import Path
 
 import click
 
-from ha.cli.compat.crm_report import main as crm_report  # noqa: F401
 from ha.cli.report.making import Wanted, fail, make
 from ha.client.exit_codes import Exit
 from ha.client.source.durations import DurationError, parse_duration
