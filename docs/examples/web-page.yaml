@@ -1,4 +1,5 @@
-# A service address and a web page. As a group they run on the same node, and start in this order.
+# A service address and a web page.
+# As a group, they run on one node and start in this order.
 resources:
   web:
     group:

@@ -7,8 +7,11 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from lxml import etree
+
 from ha.cib.language.node_names import node_key
-from ha.cib.language.parse import parse_own
+from ha.cib.language.parse import parse, parse_own
+from ha.cib.language.refusal import Refusal
 from ha.cib.language.xml_text import quoteattr
 from ha.cib.msg import Write, Written
 from ha.client.idle import await_idle
@@ -127,6 +130,23 @@ def timeline(place: Layout, node: str) -> list[Phase]:
         answer = crmd.ask(WatchTimeline(request_id=crmd.new_request_id()), ASK_TIMEOUT_MS)
     assert isinstance(answer, Timeline), type(answer)
     return answer.phases
+
+
+def with_own_node_ids(place: Layout, xml: bytes) -> bytes:
+    """Return a configuration in which the playground's nodes have the ids that its cluster gave them.
+
+    An entry with another id would count as a second node of that name, and the cluster would fence it.
+    """
+    try:
+        configuration = parse(xml)
+        listed = parse_own(connect(place.root(place.nodes[0]), "playground").query(scope="nodes"))
+    except (Refusal, SourceError) as error:
+        raise PlaygroundError(f"the configuration cannot be loaded: {error}") from error
+    ids = {node.get("uname"): node.get("id", "") for node in listed}
+    nodes = [node for node in configuration.iter("node") if node_key(node.get("uname", "")) in ids]
+    for node in nodes:
+        node.set("id", ids[node_key(node.get("uname", ""))])
+    return etree.tostring(configuration, encoding="utf-8") if nodes else xml
 
 
 def load_configuration(place: Layout, xml: bytes, name: str) -> None:

@@ -15,7 +15,6 @@ import time
 from pathlib import Path
 
 from ha.playground import control
-from tests.examples import FOLDER
 from tests.real import cluster
 
 STATUS_ROUNDS = 15
@@ -56,11 +55,12 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--resources", type=int, default=1000)
     count = parser.parse_args().resources
-    with cluster.running(3) as c:
+    with cluster.running(3, "vm") as c:
         file, exported = (Path(c.layout.folder) / name for name in ("cluster.yaml", "exported.yaml"))
-        timed(c, "apply", FOLDER / "web-page.yaml")
+        file.write_text(form(3))
+        timed(c, "apply", file)
         show_status(c, "3 resources")
-        file.write_text("resources: {}\n")
+        file.write_text("resources: {}\nconstraints: []\n")
         timed(c, "apply", "--yes", file)
         file.write_text(form(count))
         show(f"plan, {count} new resources", *timed(c, "plan", "--file", file))

@@ -4,10 +4,14 @@
 from __future__ import annotations
 
 import json
+import subprocess
+import sys
+from pathlib import Path
 
 import pytest
 
 from ha.client.exit_codes import Exit
+from ha.playground import layout
 from ha.runner import secrets
 from tests.real import cluster
 
@@ -40,3 +44,15 @@ def test_a_group_is_applied_deleted_and_restored() -> None:
         assert (added["node"], added["program"]) == ("n1", "ha")
         c.run("n2", "ha", "config", "restore", str(added["number"]), "--yes")
         assert c.where("a") == c.where("b") != []
+
+
+def test_a_playground_starts_from_yaml_that_names_its_node() -> None:
+    with cluster.folder_for_nodes() as folder:
+        file = folder / "cluster.yaml"
+        file.write_text("nodes: {n1: {attributes: {rack: a}}}\noptions: {stonith-action: reboot}\n")
+        ha = Path(sys.executable).with_name("ha")
+        subprocess.run([ha, "playground", "up", "--nodes", "1", "--dir", folder / "p", "--cib", file], check=True)
+        cib = cluster.TestCluster(layout.load(folder / "p"), folder).run("n1", "cibadmin", "-Q").stdout
+    assert (cib.count("<node "), cib.count('name="rack"'), cib.count('name="stonith-action"')) == (1, 1, 1)
+    assert 'value="reboot"' in cib
+    assert "power-switch" in cib

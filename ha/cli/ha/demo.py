@@ -22,6 +22,7 @@ DEFAULT_PORT = 8377
 EXAMPLE = "web-page.yaml"
 FETCH_TIMEOUT_S = 0.5
 RECOVER_TIMEOUT_S = 30
+SHOWN_PHASES = ("loss-seen", "fencing", "fenced", "start-ordered")
 
 
 def run(port: int) -> None:
@@ -131,10 +132,11 @@ def await_served(url: str, not_by: str = "") -> str:
 
 
 def show_phases(place: Layout, node: str, failed_at: float) -> None:
-    """Print the phases of the recovery, as the DC recorded them."""
+    """Print the main phases of the recovery, as the DC recorded them."""
     for phase in cluster.timeline(place, cluster.dc(place) or node):
-        if phase.at_ms >= failed_at * 1000 - 1:
-            terminal.line(f"{phase.at_ms - failed_at * 1000:5.0f} ms  {phase.what:<12} {phase.detail}", indent=4)
+        if phase.at_ms >= failed_at * 1000 - 1 and phase.what in SHOWN_PHASES:
+            summary = phase.detail.partition(" (")[0]
+            terminal.line(f"after {phase.at_ms - failed_at * 1000:4.0f} ms: {summary}", indent=4)
     terminal.line()
 
 

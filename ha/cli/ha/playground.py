@@ -69,7 +69,7 @@ def up(folder: Path, nodes: int, profile: Profile, cib_file: Path | None) -> Non
     if initial is not None:
         for node in place.nodes:
             configuration.store_secrets(place.root(node), initial.secrets, None)
-        cluster.load_configuration(place, initial.xml, str(cib_file))
+        cluster.load_configuration(place, cluster.with_own_node_ids(place, initial.xml), str(cib_file))
         click.echo(f"loaded {cib_file}")
     click.echo(f"the cluster is up: HA_ROOT={place.root(place.nodes[0]).prefix} ha status")
 

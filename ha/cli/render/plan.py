@@ -47,7 +47,7 @@ def describe(plan: Plan, *, everything: bool = False) -> Iterator[str]:
     yield from _listed(at_once, "The cluster would do, in this order, or at the same time where it can:", everything)
     if not at_once:
         yield "The cluster would do nothing."
-    later = [step for step in plan.steps if step.transition > 1]
+    later = [step for step in plan.steps if step.transition > 1 and (everything or not step.is_minor)]
     yield from _listed(later, "And when it looks again (an event, or cluster-recheck-interval):", everything)
     if not plan.rests:
         yield "The cluster would not become idle after this: see 'crm_simulate -SL' and 'ha explain'."
@@ -76,4 +76,4 @@ def _listed(steps: list[Step], title: str, everything: bool) -> Iterator[str]:
     if left := len(major) - len(shown):
         yield f"       {left} more actions, none of them a stop"
     if minor := len(steps) - len(major):
-        yield f"       {minor} probes, monitors and the like ('ha plan --all' lists them)"
+        yield f"       plus checks and monitors: {minor} ('ha plan --all' lists them)"

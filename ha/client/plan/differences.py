@@ -121,6 +121,8 @@ def _settings(element: Element, label: str) -> Iterator[tuple[str, str]]:
         yield "agent", ":".join(own.pop(part) for part in ("class", "provider", "type") if part in own)
     if element.tag == "op":
         label = " ".join(own.pop(part) for part in ("name", "role") if part in own)
+        if own.get("interval") in ("0", "0s"):
+            del own["interval"]
         yield label, ", ".join(f"{name} {value}" for name, value in sorted(own.items()))
     else:
         yield from ((f"{label} {_WORDS.get(name, name)}".lstrip(), value) for name, value in own.items())

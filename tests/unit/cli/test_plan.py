@@ -46,7 +46,7 @@ def test_what_a_standby_would_move_is_told_in_order() -> None:
     text = "\n".join(describe(made, everything=False))
     assert "Move       A" in text
     assert "1. stop         A" in text
-    assert "1 probes, monitors and the like" in text
+    assert "plus checks and monitors: 1" in text
 
 
 def test_a_resource_that_is_deleted_is_stopped_and_forgotten() -> None:
