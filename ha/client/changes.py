@@ -15,6 +15,7 @@ import copy
 import hashlib
 import os
 import pwd
+import re
 import socket
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -50,6 +51,8 @@ DEFAULT_TIMEOUT_S = 1200.0
 WRITE_TIMEOUT_S = 30.0
 """How long a write is repeated while only the status changes under it."""
 PROGRESS_EVERY_S = 0.2
+_INSTANCE = re.compile(r"(:|-(docker|podman|rkt)-)\d+$")
+"""What the name of a clone's instance, or of a bundle's container, adds to the configured name."""
 
 Edit = Callable[[Element], None]
 """Changes the <cib> element that it is given, in place. It may read the status, and may raise ClientError."""
@@ -79,9 +82,10 @@ def plan_edit(root: Root, edit: Edit, *, cib: Element | None = None) -> Plan:
         changed = differences(before, after) if running else None
         stop_first = deletion.keep_disabled(before, after, set(running)) if running else ()
     plan = plan_between(etree.tostring(before), etree.tostring(after), now_s)
-    stopped = {step.resource.partition(":")[0] for step in plan.steps if step.operation == "stop"}
+    stopped = {_INSTANCE.sub("", step.resource) for step in plan.steps if step.operation == "stop"}
+    stopped |= {step.resource for step in plan.steps if step.operation == "stop"}
     for name, nodes in running.items():
-        if name not in stopped and not any(each.startswith(f"{name}-") for each in stopped):  # a bundle's replicas
+        if name not in stopped:
             raise PlanError(
                 Exit.UNSAFE,
                 f"cannot delete {name}: it runs on {', '.join(nodes)} and the cluster cannot stop it, because it is "

@@ -101,7 +101,8 @@ def apply(root: Root, yes: bool, dry_run: bool, no_wait: bool, timeout: str, fil
     """Make the sections of a YAML file the configuration, or apply a saved plan, and wait for the outcome.
 
     Sections that the file omits stay as they are. Within a section that it has, what it lacks is deleted. The command
-    asks before it deletes anything or stops a resource. A saved plan counts as approved.
+    asks before it deletes anything or stops a resource. A saved plan counts as approved. Deleted resources are
+    stopped first, even with --no-wait.
 
     \b
     Exit codes:
