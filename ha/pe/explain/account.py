@@ -128,7 +128,7 @@ def node_account(judged: Judgement, resource: Resource, node: Node) -> NodeAccou
     if reaches(resource, node):
         reason = "without a score" if entry is None else f"score{whose} {readable(entry.score)}"
     else:
-        reason = "; ".join(_obstacles(judged, resource, one, node))
+        reason = "; ".join(dict.fromkeys(_obstacles(judged, resource, one, node)))
     scores = tuple(ScoreTerm(readable(term.amount), cause_in_words(judged, term.cause)) for term in _telling(terms))
     return NodeAccount(reason, scores, tuple(dict.fromkeys(_failures(resource, node))))
 

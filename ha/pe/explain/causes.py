@@ -18,7 +18,7 @@ from ha.cib.language.scores import INFINITY
 from ha.pe.core.placement.node_scores import NODE_STATE
 from ha.pe.explain.account import cause_in_words, constraint_named
 from ha.pe.explain.trial import GROUP_MEMBERS, Judgement, family, reaches
-from ha.pe.model.action import MIN_RUNNABLE, RUNNABLE, UNRUNNABLE_FIRST_BLOCKS, Action
+from ha.pe.model.action import ASYMMETRIC, MIN_RUNNABLE, RUNNABLE, UNRUNNABLE_FIRST_BLOCKS, Action
 from ha.pe.model.node import Node, available
 from ha.pe.model.reasons import counting
 from ha.pe.model.resource import Resource
@@ -26,6 +26,7 @@ from ha.pe.model.roles import Role
 from ha.pe.view import NOT_INSTALLED, agent_name, is_in_maintenance, is_there, primitives, reason_of
 
 MAX_NAMED_DEPENDENCIES = 5
+_BLOCKING = UNRUNNABLE_FIRST_BLOCKS | MIN_RUNNABLE | ASYMMETRIC
 _FAILURE_RULES = (
     "fatal error", "hard error", "masked probe failure", "migration-threshold", "not installed", "on-fail=migrate",
     "stop failed",
@@ -91,7 +92,14 @@ def _causes(judged: Judgement, part: Resource) -> Iterator[Cause | Resource]:
     start = part.first_action("start")
     if part.assigned is not None and start is not None and not start.has(RUNNABLE):
         yield from _blockers(start)
+        yield from _clones_before(part)
+        yield from _companions(part)
+        for node in nodes:
+            if node.pending:  # a start waits for the probe there
+                yield from (replace(cause, nodes=(node.name,)) for cause in _node_state(node))
         return
+    if judged.reasons.refusals(part):
+        yield from _clones_before(part)
     for node in nodes:
         if not node.is_bundle_node or part.is_bundled:
             yield from (
@@ -119,7 +127,7 @@ def _of_cluster(judged: Judgement, part: Resource) -> Iterator[Cause]:
             "fencing is enabled and there is no fence device, so no resource is started",
             "choose an agent from `ha agent list`, then: ha fencing add NAME AGENT KEY=VALUE...",
         )
-    if not cluster.quorate and cluster.no_quorum_policy != "ignore" and part.needs_quorum:
+    if not cluster.quorate and cluster.no_quorum_policy != "ignore" and (part.needs_quorum or part.needs_fencing):
         missing = " ".join(node.name for node in cluster.nodes if not node.is_remote_kind and not is_there(node))
         last_resort = f"; if they are permanently off: ha membership go-on-without {missing}" if missing else ""
         yield Cause(
@@ -166,13 +174,27 @@ def _blockers(start: Action) -> Iterator[Resource]:
             owner = action.resource
             if action in seen or action.has(RUNNABLE):
                 continue
-            is_blocking = relation.flags & (UNRUNNABLE_FIRST_BLOCKS | MIN_RUNNABLE)
+            is_blocking = relation.flags & _BLOCKING
             is_parent = owner is not None and start.resource is not None and start.resource.is_within(owner)
             if is_parent or (owner is None and is_blocking):
                 seen.add(action)
                 queue.append(action)
             elif owner is not None and is_blocking:
                 yield owner
+
+
+def _companions(part: Resource) -> Iterator[Resource]:
+    """Yield the resources that this one must run with."""
+    return (each.primary for level in family(part) for each in level.this_with if each.score >= INFINITY)
+
+
+def _clones_before(part: Resource) -> Iterator[Resource]:
+    """Yield the resources that must start before the instance's clone."""
+    for ordering in part.cluster.orderings if part.top.is_clone else ():
+        first = ordering.first_resource
+        is_mandatory = ordering.then_resource is part.top and ordering.flags & _BLOCKING
+        if is_mandatory and first is not None and first.outermost is not part.outermost:
+            yield first
 
 
 def _not_promoted(judged: Judgement, part: Resource) -> Iterator[Cause]:
@@ -293,7 +315,7 @@ def _of_constraint(judged: Judgement, part: Resource, node: Node, rule: str) -> 
     elif part.outermost is part or part.outermost.is_group:  # else the clone's own rule: it has no node to give
         yield Cause(cause_in_words(judged, rule), f"see the scores: ha explain {name} --node {node.name}")
     else:
-        yield from (each.primary for level in levels for each in level.this_with if each.score >= INFINITY)
+        yield from _companions(part)
 
 
 def _location_id(judged: Judgement, rule: str) -> str:

@@ -48,6 +48,11 @@ CASES = [
         cib(resources=A + FENCER, options=FENCING, lost=["n2"], history=[running("a", "n2")]),
         "node n2 is unclean", "ha fencing confirm n2",
     ),
+    (cib(resources=A + FENCER, options=FENCING, quorum=False, down=["n2"]), "has no quorum", "missing nodes"),
+    (
+        cib(resources=A + primitive("b", meta=STOPPED), constraints=order("b", "a", 'symmetrical="false"')),
+        "depends on b; b is disabled", "ha resource start b",
+    ),
     (cib(resources=A, transient=on_both(standby="on")), "on n1: the node is in standby", "ha node online n1"),
     (cib(resources=primitive("a", meta=STOPPED)), "a is disabled", "ha resource start a"),
     (cib(resources=primitive("a", meta={"is-managed": "false"})), "a is not managed", "is-managed=true"),
