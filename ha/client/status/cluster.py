@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from ha.client.fencing.arming import disarmed_for_s
 from ha.client.status.model import Problem, error, warning
-from ha.config.cib_findings import fences
+from ha.config.cluster_findings import fences
 from ha.pe.model.cluster import Cluster
 from ha.pe.view import is_there
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from ha.apphbd.msg import ClientLine
 from ha.client.status.model import Problem, error, warning
 from ha.crm.msg import RestartLoop
+from ha.heartbeat.model.ha_cf import PROFILES
 from ha.heartbeat.msg import NodeLine
 from ha.ipc.links import WITHOUT_CRM, WORKERS
 from ha.rmd.msg import WorkerLine
@@ -48,10 +49,11 @@ def silence_problems(root: Root, nodes: Sequence[NodeLine]) -> Iterator[Problem]
     name, worst = max(silences.items(), key=lambda item: item[1].silent_ms)
     others = f" (also: {', '.join(other for other in silences if other != name)})" if len(silences) > 1 else ""
     suggested_s = -(-DEADTIME_MARGIN * worst.silent_ms // 1000)
+    profile = "`profile vm` or " if worst.deadtime_ms < PROFILES["vm"].deadtime_ms else ""
     yield warning(
         f"{name} was silent for {worst.silent_ms} ms, {worst.age_ms // 1000} s ago, close to the deadtime of "
         f"{worst.deadtime_ms} ms{others}: a longer pause gets a healthy node declared dead",
-        f"in {root.ha_cf} on every node, set `profile vm` or a longer deadtime, such as `deadtime {suggested_s}`",
+        f"in {root.ha_cf} on every node, set {profile}a longer deadtime, such as `deadtime {suggested_s}`",
     )
 
 
