@@ -15,6 +15,9 @@ from ha.cib.language.node_names import node_key
 from ha.cib.schema import load as load_schema
 from ha.cli.ha.conventions import Verbs, examples
 from ha.cli.ha.lifecycle import start, stop
+from ha.cli.render.terminal import warn
+from ha.client import configuration
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.setup import plan
 from ha.client.setup.invitation import Invitation, InvitationError, invite, read_invitation, same_fingerprint
@@ -23,7 +26,6 @@ from ha.client.setup.own import adapt, adapt_to_newcomer, interface_of
 from ha.client.setup.placing import NewFile, PlacingError, in_the_way, place
 from ha.client.setup.plan import Node, PlanError
 from ha.client.setup.virtualization import virtual_platform
-from ha.client.source.cib import SourceError, read_file
 from ha.config.cluster_findings import fences
 from ha.heartbeat.io import cut_keys, host_names
 from ha.heartbeat.io.config import load, load_authkeys
@@ -113,9 +115,12 @@ def init(
         plan.check_nodes(members)
         own = _own(members, self_name or root.node_name())
         ha_cf = plan.render_ha_cf(members, own, interface_of, name, profile or "default", directives)
-        cib = plan.first_cib(name, _read(cib_file), load_schema(), members)
+        initial = _read(root, cib_file, members)
+        cib = plan.first_cib(name, initial.xml.decode(), load_schema(), members)
     except (PlanError, RootError) as error:
         raise Failed(str(error), Exit.USAGE) from error
+    for warning in initial.warnings:
+        warn(warning)
     keys = HEADER + render(new_keys())
     owner = cluster_owner(root)
     data = cib + b"\n"
@@ -126,11 +131,15 @@ def init(
         *_node_files(root, own.name, ha_cf, keys),
     ], dry_run)  # fmt: skip
     if not dry_run:
+        if initial.secrets:
+            configuration.store_secrets(root, initial.secrets, None)
         click.echo(f"{own.name} is the first node of cluster {name}. Next:")
         others = ", ".join(node.name for node in members if node != own)
         if others:
             click.echo(f"  on {others}:  ha cluster join --from {own.name}   (or: see ha cluster --help)")
         click.echo("  on every node:  ha config check && systemctl enable --now heartbeat")
+        if others and initial.secrets:
+            click.echo("  here, when they have joined:  cibsecret sync")
         configured = view_of(cib, 0)
         if configured.fencing_enabled and not fences(configured):
             click.echo("  then configure fencing: until that is done no resource is started")
@@ -161,13 +170,17 @@ def _own(members: Sequence[Node], name: str) -> Node:
     return own
 
 
-def _read(path: Path | None) -> str:
+def _read(root: Root, path: Path | None, members: Sequence[Node]) -> configuration.Initial:
+    """Read the first configuration, and check that its secrets can be read before any file is written."""
     if path is None:
-        return ""
+        return configuration.Initial(b"")
     try:
-        return read_file(path).decode()
-    except SourceError as error:
+        initial = configuration.read_initial(root, path, [node.name for node in members])
+        for secret in initial.secrets:
+            configuration.value_of(secret)
+    except ClientError as error:
         raise PlanError(str(error)) from error
+    return initial
 
 
 @cluster.command(name="invite", epilog=examples("ha cluster invite --output invitation"))

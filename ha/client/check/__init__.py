@@ -66,12 +66,13 @@ def examine(root: Root) -> Iterator[Finding]:
 
 
 def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = None) -> list[Finding]:
-    """Return the errors that `examine` would find, quickly and without using the network. Warnings are left out.
+    """Return the errors that `examine` would find, quickly and without using the network.
 
     `data` is the CIB, or None without a CRM; `cluster` is its view, if the caller has one. The slow checks contribute
-    their last result, unless the node's files have changed since. With CIB_file set, only the CIB is checked.
+    their last result, or a warning if it had errors and is outdated. With CIB_file set, only the CIB is checked.
     """
     findings: list[Finding] = []
+    stored: list[Finding] = []
     if data is not None:
         try:
             cluster = cluster or view_of(data, int(time.time()))
@@ -82,8 +83,8 @@ def current_findings(root: Root, data: bytes | None, cluster: Cluster | None = N
         if _may_read_node_files(root):
             ha_cf, problems = _ha_cf(root)
             findings += [*problems, *node_files.file_findings(root, ha_cf), *_node_findings(root, ha_cf, data)]
-        findings += last_result.load(root)
-    return [each for each in dict.fromkeys(findings) if each.weight == "error"]
+        stored = last_result.load(root)
+    return [*(each for each in dict.fromkeys(findings) if each.weight == "error"), *stored]
 
 
 def _may_read_node_files(root: Root) -> bool:

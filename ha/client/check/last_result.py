@@ -40,13 +40,14 @@ def store(root: Root, stamp: str, findings: list[Finding]) -> None:
 
 
 def load(root: Root) -> list[Finding]:
-    """Return the stored findings with their time, or none if there is no result for the present files."""
+    """Return the stored findings with their time. If the files have changed since, return one warning instead."""
     try:
         result = msgspec.json.decode(_path(root).read_bytes(), type=LastResult)
     except (OSError, msgspec.DecodeError):
         return []
-    if not result.findings or result.stamp != files_stamp(root):
-        return []
+    if result.findings and result.stamp != files_stamp(root):
+        text = "the last configuration check found errors, and the node's files have changed since"
+        return [Finding("warning", text, "ha config check", "outdated", result.checked_at)]
     return [msgspec.structs.replace(each, checked_at=result.checked_at) for each in result.findings]
 
 

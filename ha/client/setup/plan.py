@@ -119,6 +119,11 @@ SETTLED = (
     'name="resource-stickiness" value="1"/></meta_attributes></rsc_defaults>'
 )
 """A node that comes back takes no running service from another one."""
+OVERRIDDEN = (
+    "/cib/*/rsc_defaults[meta_attributes[@id!='rsc-options'][not(rule)]/nvpair[@name='resource-stickiness']]"
+    "/meta_attributes[@id='rsc-options'][count(*)=1][nvpair[@id='rsc-options-resource-stickiness'][@value='1']]"
+)
+"""Selects the set of SETTLED if the operator's own defaults have a stickiness."""
 
 
 def first_cib(name: str, configuration: str, schema: Schema, nodes: Sequence[Node] = ()) -> bytes:
@@ -141,7 +146,7 @@ def first_cib(name: str, configuration: str, schema: Schema, nodes: Sequence[Nod
         listed = document.root.iterfind("configuration/nodes/node")
         spellings = [name for node in listed if node_key(name := node.get("uname", "")) in names]
         ours = " or ".join(f"@uname='{name}'" for name in spellings) or "false()"
-        for former in ("/cib/status/*", f"/cib/configuration/nodes/node[not({ours})]"):
+        for former in ("/cib/status/*", f"/cib/configuration/nodes/node[not({ours})]", OVERRIDDEN):
             if document.root.xpath(former):
                 apply_write(document, Write(request_id="init", operation="delete-all", xpath=former), schema)
     except Refusal as refusal:

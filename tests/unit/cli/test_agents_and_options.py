@@ -133,4 +133,6 @@ def test_the_result_of_slow_checks_is_kept_until_the_files_change(root):
     (kept,) = current_findings(root, None)
     assert kept.what == error.what and kept.checked_at > 0
     logd_cf.unlink()
+    assert [each.code for each in current_findings(root, None)] == ["outdated"]
+    list(examine(root))
     assert current_findings(root, None) == []

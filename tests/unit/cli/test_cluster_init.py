@@ -14,12 +14,14 @@ from click.testing import CliRunner, Result
 from ha.cib.io.files import CibFiles
 from ha.cli.ha.cluster import cluster
 from ha.client.exit_codes import Exit
+from ha.client.secrets import stored_value
 from ha.client.setup import own, plan
 from ha.client.setup.invitation import InvitationError, invite, read_invitation, same_fingerprint
 from ha.client.setup.placing import NewFile, PlacingError, place
 from ha.client.setup.plan import Address, PlanError
 from ha.heartbeat.io.config import load_as_member, load_authkeys
 from ha.heartbeat.model.ha_cf_parser import parse
+from ha.pe.view import view_of
 from ha.root import Root
 
 NODES = ["--node", "a=127.0.0.1:7001", "--node", "b=127.0.0.1:7002"]
@@ -244,3 +246,26 @@ def test_files_are_all_written_or_none(tmp_path: Path) -> None:
         place([NewFile(tmp_path / "new", b"1", 0o600), NewFile(tmp_path / "taken", b"2", 0o600)])
     assert sorted(path.name for path in tmp_path.iterdir()) == ["taken"]
     assert (tmp_path / "taken").read_text() == "mine"
+
+
+def test_the_first_configuration_may_be_yaml(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    path = folder / "cluster.yaml"
+    text = (
+        "options: {cluster-delay: 5s}\ndefaults: {resource: {resource-stickiness: 100}}\n"
+        "resources:\n  r: {agent: Address, params: {ip: {env: WORD}}}\n"
+        "constraints:\n  - location: {resource: r, node: NODE, score: 1}\n"
+    )
+    path.write_text(text.replace("NODE", "c"))
+    assert "cluster.yaml:6" in init(folder, "--cib", path).stderr
+    path.write_text(text.replace("NODE", "b"))
+    assert "WORD" in init(folder, "--cib", path).stderr
+    assert not (folder / "a").exists()
+    monkeypatch.setenv("WORD", "192.0.2.7")
+    done = init(folder, "--cib", path)
+    assert done.exit_code == 0 and "cibsecret sync" in done.stdout, done.output
+    root = Root.choose(folder / "a")
+    data = (root.cib_dir / "cib.xml").read_bytes()
+    first = view_of(data, 0)
+    assert (first.options["cluster-name"], first.resources[0].stickiness) == ("trial", 100)
+    assert data.count(b'name="resource-stickiness"') == 1 and b"192.0.2.7" not in data
+    assert stored_value(root, "r", "ip") == "192.0.2.7"
