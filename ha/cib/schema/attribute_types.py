@@ -38,11 +38,12 @@ _ANY_TEXT = AttributeType()
 
 
 def attribute_type(tag: str, name: str) -> AttributeType:
-    return _types().get((tag, name), _ANY_TEXT)
+    return attribute_types().get((tag, name), _ANY_TEXT)
 
 
 @lru_cache(maxsize=1)
-def _types() -> dict[tuple[str, str], AttributeType]:
+def attribute_types() -> dict[tuple[str, str], AttributeType]:
+    """Return the type of every attribute, by tag and name."""
     whole = grammar("cib.rng")
     defines = {define.get("name", ""): define for define in whole.iterchildren(f"{RNG}define")}
     return {

@@ -107,7 +107,7 @@ CONSTRAINTS = Tagged("constraints", {
     "location": Kind(
         "rsc_location", _ID, _RESOURCE, Attribute("rsc-pattern", "resource-pattern"), _SETS, Attribute("node"),
         _Score("node"), *attributes("role resource-discovery"), child("rule", RULE), _LIFETIME, _Exact(),
-        needs=["resource|resource-pattern|sets"],
+        needs=["resource|resource-pattern|sets", "node|rule"],
     ),
     "colocation": Kind(
         "rsc_colocation", _ID, _RESOURCE, Attribute("rsc-role", "role"), Attribute("rsc-instance", "instance"),

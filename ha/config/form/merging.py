@@ -17,6 +17,7 @@ from ha.cib.language.node_names import node_key
 from ha.cib.language.references import References
 from ha.cib.language.values import interval_ms
 from ha.cib.model.document import attributes_of
+from ha.cib.model.sections import SECTIONS as CIB_SECTIONS
 from ha.config.agents import Catalog
 from ha.config.form.advice import agent_of, complete_agent, complete_operations, needs_metadata
 from ha.config.form.checking import as_cib, check
@@ -101,7 +102,7 @@ def _merge(form: Form, cib: Element, catalog: Catalog | None, *, is_adding: bool
     _raise_any(updater.mistakes)
     configuration = etree.Element("configuration", attributes_of(old))
     configuration.extend([built.pop(each.tag) if each.tag in built else copy.deepcopy(each) for each in old])
-    configuration.extend(section for section in built.values() if len(section))
+    configuration.extend(built[tag] for tag in CIB_SECTIONS if len(built.get(tag, ())))
     _drop_orphaned_moves(configuration, old, updater.origins)
     root = as_cib(configuration)
     _raise_any(list(islice(check(root, cib, updater.origins, form.source), MAX_MISTAKES)))

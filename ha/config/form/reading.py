@@ -15,6 +15,7 @@ from msgspec import Struct
 from ruamel.yaml import YAML, events
 from ruamel.yaml.error import MarkedYAMLError
 from ruamel.yaml.reader import ReaderError
+from ruamel.yaml.scanner import Scanner, ScannerError
 
 from ha.cib.language.characters import NOT_XML, name_of
 from ha.config.form.mistakes import FormError, Mistake, Place, quoted
@@ -28,6 +29,7 @@ MAX_ALIASED_VALUES = 200_000
 """Values that all aliases together may repeat."""
 MAX_ALIASED_CHARACTERS = 4 * MAX_FORM_BYTES
 
+_TOO_DEEP = f"nested deeper than {MAX_FORM_NESTING} levels"
 _MERGE_KEY = "<<"
 _not_xml = re.compile(NOT_XML).search
 
@@ -52,8 +54,10 @@ def read_form(data: bytes, source: str) -> Form:
         text = decoded(data, source, MAX_FORM_BYTES)
     except ConfigError as error:
         raise FormError(Mistake(Place(""), str(error))) from error
+    yaml = YAML(typ="base", pure=True)
+    yaml.Scanner = _Scanner
     try:
-        root = _Composer(YAML(typ="base", pure=True).parse(text), source).document()
+        root = _Composer(yaml.parse(text), source).document()
     except ReaderError as error:
         place = Place(source, text.count("\n", 0, error.position) + 1)
         raise FormError(Mistake(place, f"invalid character {name_of(text[error.position])}")) from error
@@ -107,6 +111,22 @@ def _syntax_mistake(error: MarkedYAMLError, text: str, source: str) -> Mistake:
     return Mistake(Place(source, line), message)
 
 
+class _Scanner(Scanner):
+    def scan_to_next_token(self) -> None:
+        """Also skip tabs before a comment or a line end, as YAML allows, and stop early in deep brackets."""
+        super().scan_to_next_token()
+        while self.reader.peek() == "\t":
+            length = 1
+            while self.reader.peek(length) in " \t":
+                length += 1
+            if self.reader.peek(length) not in "#\n\0":
+                break
+            self.reader.forward(length)
+            super().scan_to_next_token()
+        if self.flow_level > MAX_FORM_NESTING:  # the scanner reads ahead, in quadratic time
+            raise ScannerError(problem=_TOO_DEEP, problem_mark=self.reader.get_mark())
+
+
 class _Anchored(Struct, frozen=True):
     """The value of an anchor, and its size with all aliases in it expanded."""
 
@@ -152,7 +172,7 @@ class _Composer:
 
     def _reach(self, event: Any, depth: int) -> None:
         if depth > MAX_FORM_NESTING:
-            self._fail(event, f"nested deeper than {MAX_FORM_NESTING} levels")
+            self._fail(event, _TOO_DEEP)
         self._deepest = max(self._deepest, depth)
 
     def _alias(self, event: Any, depth: int) -> Node:

@@ -120,7 +120,11 @@ class _Operations(Field):
         ops = [self._read_op(item, "monitor") for item in entries["monitor"].items()] if "monitor" in entries else []
         if listed := entries.get("operations"):
             if isinstance(listed.value, dict):
-                ops += [self._read_op(item, name) for name, each in listed.entries().items() for item in each.items()]
+                ops += [
+                    self._read_op(item, name)
+                    for name, each in listed.entries().items()
+                    for item in each.items() or [each]
+                ]
             else:
                 ops += [self._read_op(item, None) for item in listed.items()]
         if ops:

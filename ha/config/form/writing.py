@@ -11,6 +11,7 @@ from typing import Any
 from ruamel.yaml import YAML, events
 
 _WIDTH = 100
+_TEXT_TAG = "tag:yaml.org,2002:str"
 _NO_FOLDING = 2**31 - 1
 _SAFE_WITHOUT_QUOTES = re.compile(
     r"""(?!(?i:y|n|yes|no|on|off|null)$|(?:True|TRUE|False|FALSE)$)[A-Za-z_/][\w./:@+-]*(?:\ [\w./@+-]+)*(?<!:)
@@ -35,9 +36,10 @@ def to_yaml(data: Mapping[str, Any]) -> str:
 def _events(data: Any, indent: int, column: int) -> Iterator[Any]:
     """Yield the events of a value that would begin at `column` on one line, or else at `indent` on lines of its own."""
     if isinstance(data, str):
-        yield events.ScalarEvent(
-            None, None, (True, True, True), data, style=None if _SAFE_WITHOUT_QUOTES(data) else '"'
-        )
+        event = events.ScalarEvent(None, None, (True, True, True), data)
+        if not _SAFE_WITHOUT_QUOTES(data):
+            event.style, event.tag = '"', _TEXT_TAG  # ruamel.yaml 0.19 fails on empty text without a tag
+        yield event
         return
     is_one_line = column < 0 or not data or (indent > 2 and column + _length(data, 2) <= _WIDTH)
     if isinstance(data, list):

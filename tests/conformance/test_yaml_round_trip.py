@@ -1,0 +1,15 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A sample of the scheduler cases survives the YAML form. `tests.conformance.yaml_round_trip` runs them all."""
+
+import pytest
+
+from tests.conformance.cases import VISIBLE
+from tests.conformance.yaml_round_trip import results
+
+
+@pytest.mark.skipif(not VISIBLE.is_dir(), reason=f"Pacemaker's cases are not here: {VISIBLE}")
+@pytest.mark.parametrize("name", ["scheduler", "random"])
+def test_export_and_apply_keep_the_decision(name: str) -> None:
+    found = dict(results(VISIBLE / name, "1/40"))
+    assert found
+    assert {case: faults for case, faults in found.items() if faults} == {}
