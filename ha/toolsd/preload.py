@@ -17,7 +17,7 @@ MODULES = (
     "ha.pe.explain.trial", "ha.cli.ha.status", "ha.ipc.dialect", "ha.pe.core.graph.causes",
     "ha.cib.language.dates", "ha.cib.language.invalid_values", "ha.pe.model.reasons", "ha.pe.model.small_cib",
     "ha.apphbd.daemon", "ha.rmd.io.configuration", "ha.crm.model.configuration", "ha.lrm.model.units",
-    "ha.lrm.model.limits", "ha.stonith.io.plugins", "subprocess",
+    "ha.lrm.model.limits", "ha.stonith.io.plugins", "subprocess", "ha.client.workers", "ha.client.fencing.requests",
 )  # fmt: skip
 
 
