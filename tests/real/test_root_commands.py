@@ -135,7 +135,7 @@ def test_it_detaches_when_the_workers_are_ready_and_is_stopped_by_command() -> N
     ("name", "text", "mistake"),
     [
         ("rmd.cf", "reset hard\n", "rmd.cf:1: invalid reset"),
-        ("apphbd.cf", "nonsense\n", "apphbd.cf:1: 'nonsense' is no directive"),
+        ("apphbd.cf", "nonsense\n", "apphbd.cf:1: unknown directive 'nonsense'"),
         ("supervisor.d/900-bad.conf", "[program:bad]\n", "does not specify a command in section 'program:bad'"),
         ("supervisor.d/900-bad.conf", "no section\n", "no section headers"),
         ("supervisor.d/900-bad.conf", "[program:bad]\ncommand=a.b:c\nstartsecs=soon\n", "900-bad.conf"),

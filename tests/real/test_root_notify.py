@@ -57,7 +57,7 @@ def test_a_service_is_ready_when_it_says_so_shown_with_its_status_and_replaced_w
         assert node.pid("player") == pid
         os.kill(pid, signal.SIGSTOP)
         node.await_replacement("player", pid)
-        assert f"player (pid {pid}): no WATCHDOG=1 for" in node.log()
+        assert f"player (pid {pid}) is late: no WATCHDOG=1 for" in node.log()
         assert f"player (pid {pid}) is hung: no heartbeat for" in node.log()
 
 

@@ -49,7 +49,7 @@ class Askers:
         elif len(wanted) > MAX_USER_LENGTH or not wanted.isprintable():
             self._refuse(caller, request, f"invalid user name {wanted[:40]!a}", Rc.USAGE)
         elif caller.uid == 0 and wanted in PRIVILEGED_NAMES:
-            self._take(caller, request, User(wanted, privileged=True))
+            self._take(caller, request, User(wanted or "root", privileged=True))
         elif (caller, wanted) in self._known:
             self._take(caller, request, self._known[caller, wanted])
         else:
