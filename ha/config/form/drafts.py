@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 
 from msgspec import Struct, field
 
+from ha.cib.language.characters import unusual_character_note
 from ha.config.form.mistakes import MAX_MISTAKES, FormError, Mistake, Place, quoted, shortened, suggestion
 from ha.config.form.reading import Node
 
@@ -73,7 +74,7 @@ class Item:
         if isinstance(self.value, str):
             return self.value
         if self.value is None:
-            self.complain("the value is missing; write \"\" for empty text, and quote text that begins with '#'")
+            self.complain('the value is missing; write "" for empty text, and quote text that has a comma or #')
         else:
             self.complain(f"expected one value, found {self._found()}; quote text that begins with '[' or '{{'")
         return ""
@@ -91,7 +92,7 @@ class Item:
             if known is None or key in known:
                 entries[key] = item
             else:
-                item.complain(f"unknown key {quoted(key)}{suggestion(key, known)}")
+                item.complain(f"unknown key {quoted(key)}{unusual_character_note(key)}{suggestion(key, known)}")
         return entries
 
     def items(self) -> list[Item]:
@@ -114,5 +115,5 @@ class Item:
 
     def _found(self) -> str:
         if isinstance(self.value, str):
-            return quoted(self.value)
+            return quoted(self.value) + unusual_character_note(self.value)
         return "a list" if isinstance(self.value, list) else "'key: value' pairs"

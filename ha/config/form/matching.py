@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 
+from ha.cib.language.option_sets import BOOTSTRAP_SET
 from ha.cib.language.values import interval_ms
 from ha.cib.model.document import attributes_of
 from ha.config.form.constraints import id_words_of
@@ -32,21 +33,23 @@ def match(drafts: Sequence[Draft], olds: Sequence[Element], given_ids: set[tuple
     """Pair drafts with siblings: by id, else by name, and among several of one name by content and then by position.
 
     `given_ids` has the tag and id of each draft in the file that has an id. No other draft may take those.
+    Nor does a draft inherit an id with a meaning: that of a move or ban, or, in a list of sets, cib-bootstrap-options.
     """
     pairs: dict[Draft, Element] = {}
     by_id: dict[Hashable, deque[Element]] = {}
     by_name: dict[Hashable, list[Element]] = {}
+    is_plain = any(draft.is_id_absolute for draft in drafts)
     for old in olds:
         if (old.tag, old.get("id")) in given_ids:
             by_id.setdefault((old.tag, old.get("id")), deque()).append(old)
-        elif not is_temporary_constraint(old):
+        elif not is_temporary_constraint(old) and (is_plain or old.get("id") != BOOTSTRAP_SET):
             words = id_words_of(old) if old.tag in CONSTRAINT_TAGS else None
-            by_name.setdefault(words or _name(old.tag, attributes_of(old)), []).append(old)
+            by_name.setdefault(words or _name(old.tag, attributes_of(old), old), []).append(old)
     unnamed: dict[Hashable, list[Draft]] = {}
     for draft in drafts:
         if "id" not in draft.attributes:
             words = draft.id_words if draft.tag in CONSTRAINT_TAGS else None
-            unnamed.setdefault(words or _name(draft.tag, draft.attributes), []).append(draft)
+            unnamed.setdefault(words or _name(draft.tag, draft.attributes, draft.children), []).append(draft)
         elif found := by_id.get((draft.tag, draft.attributes["id"])):
             pairs[draft] = found.popleft()
     for name, group in unnamed.items():
@@ -54,9 +57,10 @@ def match(drafts: Sequence[Draft], olds: Sequence[Element], given_ids: set[tuple
     return pairs
 
 
-def _name(tag: str, values: Mapping[str, str]) -> Hashable:
+def _name(tag: str, values: Mapping[str, str], children: Iterable[Draft | Element]) -> Hashable:
+    has_rule = tag in SET_TAGS and any(each.tag == "rule" for each in children)  # keeps temporary state unconditional
     interval = interval_ms(values.get("interval")) if tag == "op" else None
-    return tag, interval, values.get("id-ref"), *map(values.get, _NAMED_BY.get(tag, ()))
+    return tag, has_rule, interval, values.get("id-ref"), *map(values.get, _NAMED_BY.get(tag, ()))
 
 
 def _match_group(drafts: list[Draft], olds: list[Element]) -> Iterable[tuple[Draft, Element]]:

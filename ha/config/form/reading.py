@@ -58,14 +58,14 @@ def read_form(data: bytes, source: str) -> Form:
     yaml.Scanner = _Scanner
     try:
         root = _Composer(yaml.parse(text), source).document()
+    except FormError:
+        raise
     except ReaderError as error:
         place = Place(source, text.count("\n", 0, error.position) + 1)
         raise FormError(Mistake(place, f"invalid character {name_of(text[error.position])}")) from error
     except MarkedYAMLError as error:
         raise FormError(_syntax_mistake(error, text, source)) from error
     except (AssertionError, ValueError, OverflowError) as error:  # from ruamel.yaml, for "%YAML 1.9" or "\UFFFFFFFF"
-        if isinstance(error, FormError):
-            raise
         raise FormError(Mistake(Place(source), f"invalid YAML: {error}")) from error
     return _form(root, source)
 

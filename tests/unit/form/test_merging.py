@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What a file changes in a configuration, what it leaves alone, and how its mistakes are reported."""
 
+import re
+
 import pytest
 
 from ha.config.form.merging import add
 from ha.config.form.mistakes import FormError, Place
 from ha.config.form.reading import form_of
+from tests.documents import REPOSITORY
 from tests.unit.form.helpers import EVERYTHING, applied, cib_of, merged, refusal, xml
 
+EXAMPLES = re.findall(r"(?s)```yaml\n(.*?)```", (REPOSITORY / "docs/reference/yaml.md").read_text(encoding="utf-8"))
 A, B = "a: {agent: 'lsb:a', operations: []}", "b: {agent: 'lsb:b', operations: []}"
 
 
@@ -127,6 +131,20 @@ def test_temporary_state_stays_unless_the_file_sets_it():
     assert (values(cib, "resources"), ids(cib, "constraints/*")) == ({"target-role": "Started"}, ["cli-prefer-a"])
 
 
+def test_a_new_set_with_a_rule_does_not_take_over_an_existing_set():
+    sets = "[{score: 9, rule: {all: [date: {operation: gt, start: 2030}]}, values: {x: 1}}, values: {x: 2}]"
+    cib = applied(f"options: {sets}\nresources: {{a: {{agent: 'lsb:a', meta: {sets}}}}}", applied(OPERATED))
+    assert "x" not in values(cib, "crm_config/*[@id='cib-bootstrap-options']")  # that set would win over the rule
+    assert values(cib, "resources//meta_attributes[rule]") == {"x": "1"}
+    assert values(cib, "resources")["target-role"] == "Stopped"
+
+
+@pytest.mark.parametrize("example", EXAMPLES, ids=range(len(EXAMPLES)))
+def test_the_examples_of_the_reference_can_be_applied(example):
+    before = applied("resources: {web: &a {agent: pg}, db: *a, disk1: *a, disk2: *a}")
+    assert ids(applied(example, before), "constraints/*")
+
+
 def test_a_changed_element_keeps_its_ids():
     cib = cib_of("""<resources><primitive id="a" class="lsb" type="a"><instance_attributes id="s">
         <nvpair id="p" name="x" value="1"/></instance_attributes></primitive></resources>
@@ -184,6 +202,7 @@ def test_adding_appends_and_refuses_an_id_that_exists():
         ("resource: {}", "resource: unknown key 'resource'; did you mean 'resources'?"),
         ("  r: {agnet: pg}", "resources.r.agnet: unknown key 'agnet'; did you mean 'agent'?"),
         ("  r: {params: {}}", "resources.r: missing key 'agent' or 'template'"),
+        ("options: a:\xa0b", "options: expected 'key: value' pairs, found 'a:\xa0b'; it contains U+00A0"),
         ("  r: pg", "resources.r: expected 'key: value' pairs, found 'pg'"),
         ("  r: {agent: 'ocf:'}", "resources.r.agent: invalid agent"),
         ("  r: {agent: pg, monitor: 5 secnds}", "resources.r.monitor: invalid duration '5 secnds'"),
