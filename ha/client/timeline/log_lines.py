@@ -25,7 +25,7 @@ _TEXT = re.compile(
     r"(?P<time>\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z) (?P<node>\S{1,100}) "
     r"(?P<module>[^\s\[]{1,64})\[(?P<pid>\d{1,10})\]: (?P<level>debug|info|notice|warning|error|critical): (?P<text>.*)"
 )
-_FIELDS = msgspec.json.Decoder(dict[str, str | int | float | bool | list[str | int] | None])
+_FIELDS = msgspec.json.Decoder(dict[str, Any])
 
 
 class LogLine(msgspec.Struct, frozen=True):
