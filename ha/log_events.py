@@ -82,14 +82,19 @@ class ViewInDoubt(LogEvent, frozen=True):
     """Not all members of the view reach each other."""
 
     view: int
+    unreachable: tuple[str, ...] = ()
 
 
 class ViewProposed(LogEvent, frozen=True):
     view: int
+    members: tuple[str, ...]
 
 
 class ViewAgreed(LogEvent, frozen=True):
+    """Both sides of a partition may use the same number."""
+
     view: int
+    members: tuple[str, ...]
 
 
 class Evicted(LogEvent, frozen=True):
@@ -141,6 +146,7 @@ class RecoveryResourceFailed(RecoveryPhase, frozen=True):
 
 class RecoveryView(RecoveryPhase, frozen=True):
     view: int
+    members: tuple[str, ...]
 
 
 class RecoveryDecided(RecoveryPhase, frozen=True):

@@ -29,6 +29,8 @@ FOLLOW_S = 0.2
 """How often this node's log is read while it is followed."""
 FOLLOW_MEMBERS_S = 2.0
 """The pause between two rounds of asking the other nodes, each of which runs a process to answer."""
+FOLLOW_RECENT_S = 300
+"""After the first round, the other nodes send only the files that were written within so long."""
 
 
 class Logs(Struct, frozen=True):
@@ -148,9 +150,11 @@ class _PeerLogs:
         self._root = root
         self._seen: dict[str, Counter[LogLine]] = {}
         self._reported: list[str] = []
+        self._since_s: float | None = None
 
     def read(self) -> tuple[list[LogFile], list[str]]:
-        logs, unasked = _of_members(self._root, None)
+        logs, unasked = _of_members(self._root, self._since_s)
+        self._since_s = FOLLOW_RECENT_S
         now: dict[str, Counter[LogLine]] = {}
         for log in logs:
             fresh = []

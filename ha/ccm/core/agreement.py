@@ -180,7 +180,7 @@ class Agreement:
             base=base,
             node_list=self.context.node_list.version,
         )
-        self.context.note("info", f"view {instance} proposed: {', '.join(group)}", ViewProposed(instance))
+        self.context.note("info", f"view {instance} proposed: {', '.join(group)}", ViewProposed(instance, tuple(group)))
         self.progress = True
         self._become_promised(proposal, own=True)
         self.reporter.refresh()
@@ -306,7 +306,7 @@ class Agreement:
             evicted=False,
             last_man=self.context.state.last_man and agreed.quorate and len(agreed.members) == 1,
         )
-        self.context.note("notice", _change(before, view), ViewAgreed(view.id.instance))
+        self.context.note("notice", _change(before, view), ViewAgreed(view.id.instance, tuple(view.names())))
         if before is not None and self.context.told is None:
             # We held it before a restart, and cannot know whether it was told then: joined and lost build on it.
             self.context.tell(_event(before), before)
@@ -336,7 +336,8 @@ class Agreement:
             heard = self.context.lives_of(links.heard())
             gone = [member.node for member in view.members if heard.get(member.node) != member.life]
             cause = f"no contact with {', '.join(gone)}" if gone else "not all members reach each other"
-            self.context.note("notice", f"view {view.id.instance} is in doubt: {cause}", ViewInDoubt(view.id.instance))
+            event = ViewInDoubt(view.id.instance, tuple(gone))
+            self.context.note("notice", f"view {view.id.instance} is in doubt: {cause}", event)
             self.context.tell("NOT_PRIMARY", view)
         elif missing or self.context.told.event != "NOT_PRIMARY":
             return

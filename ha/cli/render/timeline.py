@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import defaultdict
 
 from ha import log_events as logged
 from ha.cli.render import terminal
@@ -12,6 +12,7 @@ from ha.client.timeline.events import Kind
 from ha.client.timeline.incidents import Incident
 from ha.client.timeline.outcome import Outcome, Phases, State
 from ha.client.timeline.reading import Timeline
+from ha.client.timeline.release_0_1 import WorkerReplaced
 from ha.logd.model import stamp
 
 DETAIL_CHARACTERS = 160
@@ -68,13 +69,17 @@ def _print_incident(incident: Incident) -> None:
 
 def _cause(incident: Incident) -> str:
     causes = [f"{', '.join(lost)} lost"] if (lost := incident.lost) else []
-    causes += [f"{each.operation} of {each.resource} failed on {each.node}" for each in incident.failures]
-    if not causes:
-        workers = {(event.node, event.logged) for event in incident.events()}
-        failed = [(node, each) for node, each in workers if isinstance(each, logged.WorkerFailed)]
-        causes = sorted(f"{each.worker} failed on {node}" for node, each in failed if each.pid)
-    counted = (cause if count == 1 else f"{cause} {count} times" for cause, count in Counter(causes).items())
-    return "; ".join(counted) or next(entry.detail for entry in incident.entries if entry.is_trouble)
+    places: dict[str, dict[str, int]] = defaultdict(lambda: defaultdict(int))
+    for failure in incident.failures:
+        places[f"{failure.operation} of {failure.resource}"][failure.node] += 1
+    if not causes and not places:
+        for event in (entry.first for entry in incident.entries):
+            if isinstance(event.logged, logged.WorkerFailed | WorkerReplaced) and event.logged.pid:
+                places[event.logged.worker][event.node] += 1
+    for what, counts in places.items():
+        nodes = (node if count == 1 else f"{node} ({count} times)" for node, count in counts.items())
+        causes.append(f"{what} failed on {', '.join(nodes)}")
+    return "; ".join(causes) or next(entry.detail for entry in incident.entries if entry.is_trouble)
 
 
 def _ending(outcome: Outcome, *, has_recovery: bool) -> str:

@@ -23,7 +23,7 @@ from ha.cli.report.masking import MASK, mask_cib, mask_text, masked_ha_cf, maske
 from ha.client.check import examine
 from ha.client.errors import ClientError
 from ha.client.source.cib import SourceError, connect
-from ha.client.source.report_archive import Evidence as Evidence
+from ha.client.source.report_archive import Evidence
 from ha.client.status.reading import live_status
 from ha.client.timeline.log_lines import own_logs
 from ha.directives import ConfigError, decoded_with_raw_bytes

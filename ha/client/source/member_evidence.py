@@ -43,11 +43,15 @@ def evidence_of_members(
     others = [line for line in answer.nodes if line.kind == "normal" and line.node != own]
     others = [line for line in others if not only or find_node_name(line.node, only)]
     there = [line.node for line in others if line.state in ("up", "active")]
-    found = [_nothing(line.node, f"not asked: it is {line.state}") for line in others if line.node not in there]
+    found = [_nothing(line.node, f"not asked: {_why_absent(line.state)}") for line in others if line.node not in there]
     if there:
         with Connection.open(root, "logd", program="ha") as logd:
             found += _Inquiry(logd, there, seconds, logs_only).answers()
     return sorted(found, key=lambda each: each.node)
+
+
+def _why_absent(state: str) -> str:
+    return {"left": "it has shut down", "init": "it has not been seen yet"}.get(state, f"it is {state}")
 
 
 def _nothing(node: str, why: str) -> Evidence:
@@ -113,7 +117,7 @@ class _Inquiry:
             if now_s - self.began_s > LONGEST_S:
                 self._end(node, _nothing(node, f"it took longer than {LONGEST_S:g} s"))
             elif now_s - asked.heard_s > SILENCE_S:
-                self._end(node, _nothing(node, f"no answer within {SILENCE_S:g} s; is its logd well?"))
+                self._end(node, _nothing(node, f"no answer within {SILENCE_S:g} s; check that its logd runs"))
             elif now_s - max(asked.heard_s, asked.sent_s) > REPEAT_S:
                 asked.sent_s = now_s
                 self.logd.send(asked.request)

@@ -80,11 +80,11 @@ def _edges(events: list[Event]) -> Iterator[tuple[int, int]]:
 
 def _views(events: list[Event]) -> Iterator[tuple[int, int]]:
     """The proposal comes before the view wherever it is told."""
-    agreed: dict[tuple[str, ...], list[int]] = defaultdict(list)
-    proposed: dict[tuple[str, ...], list[int]] = defaultdict(list)
+    agreed: dict[tuple[tuple[str, ...], frozenset[str]], list[int]] = defaultdict(list)
+    proposed: dict[tuple[tuple[str, ...], frozenset[str]], list[int]] = defaultdict(list)
     for number, event in enumerate(events):
         if event.kind in ("proposed", "view-agreed"):
-            (proposed if event.kind == "proposed" else agreed)[event.subject].append(number)
+            (proposed if event.kind == "proposed" else agreed)[event.subject, event.side].append(number)
     for subject, effects in agreed.items():
         # Two proposals of one number: an attempt was given up, and which of them was agreed to is not said.
         if len(proposed[subject]) == 1:

@@ -55,6 +55,16 @@ class Event(Struct, frozen=True):
         return isinstance(self.logged, logged.RecoveryPhase)
 
     @property
+    def side(self) -> frozenset[str]:
+        """Tells apart the reports that two sides of a partition give of a view with the same number."""
+        match self.logged:
+            case logged.ViewProposed() | logged.ViewAgreed() | logged.RecoveryView():
+                return frozenset(self.logged.members)
+            case logged.ViewInDoubt():
+                return frozenset(self.logged.unreachable)
+        return frozenset()
+
+    @property
     def is_retold(self) -> bool:
         """It was seen earlier than it was logged, so `serial` does not order it."""
         return self.kind == "loss-seen"

@@ -117,15 +117,15 @@ def incidents_in(lines: Iterable[LogLine]) -> list[Incident]:
 
 def _merge(events: list[Event]) -> list[Entry]:
     entries: list[Entry] = []
-    latest: dict[tuple[Kind, tuple[str, ...]], Entry] = {}
+    latest: dict[tuple[Kind, tuple[str, ...], frozenset[str]], Entry] = {}
     for event in events:
-        key = (event.kind, event.subject)
+        key = (event.kind, event.subject, event.side)
         entry = latest.get(key)
         if entry is not None and _is_of(event, entry):
             entry.events.append(event)
             continue
         for result in _BEGINS_AGAIN.get(event.kind, ()):
-            latest.pop((result, event.subject), None)
+            latest.pop((result, event.subject, event.side), None)
         latest[key] = Entry([event])
         entries.append(latest[key])
     return entries

@@ -66,9 +66,9 @@ def _leading_phases(events: Sequence[Event]) -> list[Event]:
         done = [event.logged for event in own if isinstance(event.logged, logged.RecoveryDone)]
         lost = {each for event in own for each in _nodes_lost(event)}
         quorum = 0 if not done else 1 if done[-1].quorate else -1
-        is_cut_off = len(lost) > len(by_node.keys() - lost) and lost <= by_node.keys() and not lost & fenced
+        is_minority = len(lost) > len(by_node.keys() - lost) and lost <= by_node.keys() and not lost & fenced
         ends_last = own[-1].at_ms if done else 0
-        return not is_cut_off, quorum, ends_last, node not in fenced, len({e.kind for e in own}), len(own)
+        return not is_minority, quorum, ends_last, node not in fenced, len({e.kind for e in own}), len(own)
 
     return by_node[max(sorted(by_node), key=rank)] if by_node else []
 
@@ -102,10 +102,11 @@ def outcome_of(events: Sequence[Event]) -> Outcome:
     own = _leading_phases(events)
     if not own:
         return Outcome("not-recovered", not_fenced=not_fenced) if not_fenced else _of_workers(events)
-    done = own[-1].logged
+    end = _end(events, own)
+    done = end.logged
     if not isinstance(done, logged.RecoveryDone):
         return Outcome("not-recovered" if not_fenced else "unknown", not_fenced=not_fenced)
-    after_ms = own[-1].at_ms - own[0].at_ms
+    after_ms = max(0, end.at_ms - own[0].at_ms)
     down, count = done.not_running, done.not_running_count
     if count is None:
         down = _not_started_again(events)
@@ -113,6 +114,13 @@ def outcome_of(events: Sequence[Event]) -> Outcome:
         if not count and not (done.quorate and any(event.kind == "started" for event in own)):
             return Outcome("unknown", after_ms, not_fenced=not_fenced)
     return Outcome("not-recovered" if count else "recovered", after_ms, down, count, not_fenced)
+
+
+def _end(events: Sequence[Event], own: Sequence[Event]) -> Event:
+    """Return the last of the leading phases, or the end that another DC has logged after a partition has healed."""
+    last = [event for event in events if event.is_phase][-1]
+    is_taken_over = isinstance(last.logged, logged.RecoveryDone) and last.logged.quorate
+    return last if is_taken_over and own[-1].kind != "done" else own[-1]
 
 
 def _not_started_again(events: Sequence[Event]) -> tuple[str, ...]:

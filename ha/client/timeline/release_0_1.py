@@ -22,6 +22,10 @@ class WorkerReplaced(logged.WorkerReady, frozen=True):
     """A worker is ready with a new pid. Release 0.1.0 logged nothing else when one had crashed."""
 
 
+def _names(text: str) -> tuple[str, ...]:
+    return tuple(text.split(", "))
+
+
 def _operation(match: _Match) -> LogEvent:
     return logged.OperationFinished(match[2], match[1], 0, match[3], int(match[4]), int(match[5]))
 
@@ -31,8 +35,9 @@ _FORMS: tuple[tuple[str, str, Callable[[_Match], LogEvent]], ...] = (
     ("heartbeat", r"node (\S+): (\S+) => dead(?:: (.*))?",
      lambda m: logged.NodeDead(m[1], was_up=m[2] != "init", shut_down="it said goodbye" in (m[3] or ""))),
     ("ccm", rf"view {_NUMBER} is in doubt: .* lost", lambda m: logged.ViewInDoubt(int(m[1]))),
-    ("ccm", rf"view {_NUMBER} proposed: .*", lambda m: logged.ViewProposed(int(m[1]))),
-    ("ccm", rf"(?:no view|view \d+ \(.*?\)) => view {_NUMBER} \(.*", lambda m: logged.ViewAgreed(int(m[1]))),
+    ("ccm", rf"view {_NUMBER} proposed: (.*)", lambda m: logged.ViewProposed(int(m[1]), _names(m[2]))),
+    ("ccm", rf"(?:no view|view \d+ \(.*?\)) => view {_NUMBER} \((.*?)\).*",
+     lambda m: logged.ViewAgreed(int(m[1]), _names(m[2]))),
     ("ccm", r"member => evicted: .*", lambda m: logged.Evicted()),
     ("ccm", r"node (\S+) is down: fencing confirmed", lambda m: logged.NodeFenced(m[1])),
     ("crmd", rf"state \S+ => S_INTEGRATION: DC of view {_NUMBER}", lambda m: logged.DcElected(int(m[1]))),
@@ -55,8 +60,9 @@ _PHASE = re.compile(rf"timeline ([a-z-]{{1,20}}) {_NUMBER}: (.*)")
 _PHASE_FORMS: tuple[tuple[str, str, Callable[[int, _Match], LogEvent]], ...] = (
     ("loss-seen", r"(\S+) (\S+) on (\S+) gave rc .*",
      lambda at, m: logged.RecoveryResourceFailed(at, m[1], m[2], m[3])),
-    ("loss-seen", r"([^(]+?)(?: \(.*)?", lambda at, m: logged.RecoveryNodesLost(at, tuple(m[1].split(", ")))),
-    ("view-agreed", rf"{_NUMBER}: .*", lambda at, m: logged.RecoveryView(at, int(m[1]))),
+    ("loss-seen", r"([^(]+?)(?: \(.*)?", lambda at, m: logged.RecoveryNodesLost(at, _names(m[1]))),
+    ("view-agreed", rf"{_NUMBER}: (.*?)(?: \(no quorum\))?",
+     lambda at, m: logged.RecoveryView(at, int(m[1]), _names(m[2]))),
     ("decided", rf"generation {_NUMBER} .*", lambda at, m: logged.RecoveryDecided(at, int(m[1]), has_work=True)),
     ("fencing", r"(?:off|reboot) (\S+)", lambda at, m: logged.RecoveryFencing(at, m[1])),
     ("fenced", r"\w+ (\S+) .*", lambda at, m: logged.RecoveryFenced(at, m[1])),

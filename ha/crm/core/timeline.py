@@ -99,7 +99,8 @@ class Timeline:
     def on_view(self, view: View) -> None:
         if self._recovery is Recovery.RUNNING:
             detail = f"view {view.id.instance}: {', '.join(view.names())}" + ("" if view.quorate else " (no quorum)")
-            self._add("view-agreed", detail, log_events.RecoveryView(self.context.unix_ms(), view.id.instance))
+            event = log_events.RecoveryView(self.context.unix_ms(), view.id.instance, tuple(view.names()))
+            self._add("view-agreed", detail, event)
 
     def on_decision(self, generation: int, detail: str, *, has_work: bool) -> None:
         """The last run of the scheduler, which finds nothing more to do, is not a phase."""

@@ -16,9 +16,9 @@ from click.testing import CliRunner
 
 from ha.cli.compat.crm_report import main as crm_report
 from ha.cli.ha.report import report
-from ha.cli.report.evidence import Evidence, collect
+from ha.cli.report.evidence import collect
 from ha.cli.report.masking import MASK, mask_cib, mask_text, masked_ha_cf, masked_keys, secrets_of
-from ha.client.source.report_archive import ArchiveError, read_archive, write_archive
+from ha.client.source.report_archive import ArchiveError, Evidence, read_archive, write_archive
 from ha.pe.io.saved_inputs import folder_of
 from ha.root import Root
 from ha.runner import secrets

@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Which resources the DC reports as not running at the end of a recovery."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+
+import pytest
+
+from ha.ccm.msg import Member, View, ViewId
+from ha.crm.core.timeline import Timeline
+from ha.crm.model.configuration import Configuration
+from ha.crm.model.status import NodeRecord, ResourceRecord
+from ha.log_events import RecoveryDone
+from ha.lrm.msg import Resource
+
+VIEW = View(id=ViewId(instance=2, coordinator="c"), quorate=True, members=(Member(node="n1", born_on=1),))
+CONFIGURATION = Configuration(tied={"db": frozenset({"db"})})
+
+
+def node(operation=None, rc=0):
+    entry = {"id": "db_last_0", "operation": operation, "rc-code": str(rc), "call-id": "3", "op-status": "0"}
+    record = ResourceRecord(Resource(id="db", agent_class="ocf", agent_type="Stateful"), {"db_last_0": entry})
+    return NodeRecord("1", known={"db": record} if operation else {})
+
+
+def after_the_loss_of(lost):
+    events = []
+    context = SimpleNamespace(
+        view=VIEW, members=VIEW.names, unix_ms=lambda: 1, note=lambda level, text, event: events.append(event)
+    )
+    timeline = Timeline(context)
+    timeline.on_nodes_lost(["n2"], VIEW)
+    timeline.on_status({"n1": node(), "n2": lost})
+    return timeline, events
+
+
+def ends(events):
+    return [event.not_running for event in events if isinstance(event, RecoveryDone)]
+
+
+@pytest.mark.parametrize(
+    ("lost", "survivor", "down"),
+    [
+        (node("start"), node("start"), ()),
+        (node("start"), node("monitor", 7), ("db",)),
+        (node("stop"), node(), ()),
+        (node("promote"), node("start"), ("db",)),
+        (node("promote"), node("promote"), ()),
+    ],
+)
+def test_what_ran_on_the_lost_node_has_to_run_in_the_same_role(lost, survivor, down):
+    timeline, events = after_the_loss_of(lost)
+    timeline.on_idle("idle", {"n1": survivor, "n2": lost}, CONFIGURATION)
+    assert ends(events) == [down]
+
+
+def test_a_stalled_recovery_ends_once_more_when_its_resource_runs():
+    timeline, events = after_the_loss_of(node("start"))
+    for survivor in (node(), node(), node("start"), node("stop")):
+        timeline.on_idle("idle", {"n1": survivor}, CONFIGURATION)
+    assert ends(events) == [("db",), ()]
+
+
+def test_a_deleted_resource_is_not_missed():
+    timeline, events = after_the_loss_of(node("start"))
+    timeline.on_idle("idle", {"n1": node()}, Configuration())
+    assert ends(events) == [()]
