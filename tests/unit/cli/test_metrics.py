@@ -305,9 +305,10 @@ def test_a_counter_is_described_as_the_reader_of_the_file_expects(short_path, mo
 
 
 def test_a_file_that_cannot_be_is_named(short_path: Path) -> None:
-    result = CliRunner().invoke(main, ["metrics", "--root", str(short_path), "--output-to", "/nonexistent/ha.prom"])
+    target = short_path / "missing" / "ha.prom"
+    result = CliRunner().invoke(main, ["metrics", "--root", str(short_path), "--output-to", str(target)])
     assert result.exit_code == 73
-    assert "/nonexistent/ha.prom: No such file" in result.output
+    assert f"{target}: No such file" in result.output
     (short_path / "folder").mkdir()
     (short_path / "folder" / "ha.prom").mkdir()
     result = CliRunner().invoke(main, ["metrics", "--output-to", str(short_path / "folder" / "ha.prom")])

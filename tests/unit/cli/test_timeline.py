@@ -280,7 +280,7 @@ def test_what_is_long_past_is_left_out(short_path: Path) -> None:
     ("words", "status", "says"),
     [
         ([], 66, "this node has no ha-log"),
-        (["--log", "/nonexistent"], 66, "/nonexistent: No such file"),
+        (["--log", "/nonexistent/ha-log"], 66, "/nonexistent/ha-log: No such file"),
         (["--since", "yesterday", "--log", "/dev/null"], 64, "not a length of time"),
         (["--playground", "/nonexistent"], 66, "no playground"),
         (["--log", "/dev/null"] * 65, 64, "at most 64"),
