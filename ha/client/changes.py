@@ -201,7 +201,7 @@ def _write_patch(root: Root, plan: Plan) -> str:
             if time.monotonic() > deadline:
                 raise PlanError(Exit.TRY_AGAIN, "the cluster is too busy to accept the change; try again")
     if written.rc == Exit.OLD:
-        raise PlanError(Exit.OLD, f"{written.reason}: the cluster has moved on; make a new plan")
+        raise PlanError(Exit.OLD, f"{written.reason}: the cluster has changed since; make a new plan")
     if written.outcome != "committed":
         raise PlanError(written.rc or Exit.ERROR, f"the change was {written.outcome}: {written.reason}")
     version = written.version

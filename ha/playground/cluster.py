@@ -78,7 +78,7 @@ def await_cluster(place: Layout, nodes: tuple[str, ...], timeout_s: float = FORM
     except NotConnected as error:
         raise PlaygroundError(f"{nodes[0]}: {error}") from error
     if not settled or not are_in_one_cluster(place, nodes):
-        raise PlaygroundError(f"it did not happen within {timeout_s:g} s that {what}")
+        raise PlaygroundError(f"timed out after {timeout_s:g} s waiting until {what}")
 
 
 def are_in_one_cluster(place: Layout, nodes: tuple[str, ...]) -> bool:

@@ -64,7 +64,7 @@ def await_condition(condition: Callable[[], object], timeout_s: float, what: str
     deadline = time.monotonic() + timeout_s
     while not condition():
         if time.monotonic() > deadline:
-            raise PlaygroundError(f"it did not happen within {timeout_s:g} s that {what}")
+            raise PlaygroundError(f"timed out after {timeout_s:g} s waiting until {what}")
         time.sleep(every_s)
 
 

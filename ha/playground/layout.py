@@ -98,12 +98,12 @@ def load(folder: Path) -> Layout:
     path = folder.absolute() / "playground.json"
     try:
         if path.stat().st_size > MAX_DESCRIPTION_BYTES:
-            raise PlaygroundError(f"{path} is no description of a playground: it is too large")
+            raise PlaygroundError(f"{path} is too large for the description of a playground")
         return msgspec.json.decode(path.read_bytes(), type=Layout)
     except FileNotFoundError:
         raise PlaygroundError(f"there is no playground in {folder}: begin with 'ha playground up'") from None
     except msgspec.DecodeError as error:
-        raise PlaygroundError(f"{path} is damaged ({error}): remove {folder} and begin anew") from error
+        raise PlaygroundError(f"{path} is damaged ({error}): remove {folder} and start again") from error
     except (OSError, RootError) as error:
         raise PlaygroundError(f"{path}: {error}") from error
 
@@ -128,7 +128,7 @@ def _claim(folder: Path) -> None:
             raise PlaygroundError(f"{folder} belongs to somebody else: choose another --dir")
         entries = sorted(entry.name for entry in folder.iterdir())
         if entries and "playground.json" not in entries:
-            raise PlaygroundError(f"{folder} is not empty and no playground: choose another --dir")
+            raise PlaygroundError(f"{folder} is neither empty nor a playground: choose another --dir")
         for name in entries:
             path = folder / name
             shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink()

@@ -18,7 +18,7 @@ def find_user(request: FindUser) -> User:
     own = _name_of(request.uid)
     privileged = trusted_as_worker(Peer(0, request.uid, request.gid))
     if privileged:
-        return User(own, privileged=True) if request.wanted == own else named_user(request.wanted)
+        return User(own, privileged=True) if request.wanted in ("", own) else named_user(request.wanted)
     return User(own, _groups_of(own, request.gid))
 
 

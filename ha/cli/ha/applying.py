@@ -54,7 +54,7 @@ def wait(root: Root, plan: Plan, mode: Mode) -> None:
         return
     with progress_shown() as on_progress:
         outcome = changes.wait(root, plan, timeout_s=mode.timeout_s, on_progress=on_progress)
-    show_outcome(outcome)
+    show_outcome(plan, outcome)
     if outcome.failures:
         causes = "".join(f"\n  {failure.text}" for failure in outcome.failures)
         raise ClientError(Exit.ERROR, f"the configuration is changed, but:{causes}")

@@ -38,7 +38,7 @@ def history(root: Root, everything: bool, as_json: bool) -> None:
 def _row(revision: stored.Revision) -> list[terminal.Cell]:
     when = f"{datetime.fromisoformat(revision.time).astimezone():%Y-%m-%d %H:%M:%S}" if revision.time else "-"
     who = "@".join(filter(None, (revision.user, revision.node)))
-    who += f" ({revision.program})" if revision.program else ""
+    who += f" ({revision.program})" if revision.program not in ("", who) else ""
     differences = revision.differences or ()
     what = ", ".join(f"{SIGNS[each.action]}{each.kind} {each.name}" for each in differences[:MAX_NAMED])
     what += f" and {len(differences) - MAX_NAMED} more" if len(differences) > MAX_NAMED else ""

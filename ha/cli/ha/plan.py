@@ -145,4 +145,4 @@ def _apply_exactly(root: Root, made: Plan, mode: Mode) -> None:
                 outcome = changes.wait(root, made, timeout_s=mode.timeout_s, on_progress=on_progress)
             for failure in outcome.failures:
                 terminal.warn(failure.text)
-            show_outcome(outcome)
+            show_outcome(made, outcome)

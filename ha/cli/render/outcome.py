@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 
 from ha.cli.render import terminal
 from ha.cli.render.terminal import Styled
-from ha.client.plan.model import Step
+from ha.client.plan.model import Plan, Step
 from ha.client.plan.outcome import Outcome, Progress
 
 MAX_LISTED = 40
@@ -37,8 +37,12 @@ def progress_shown() -> Iterator[Callable[[Progress], None]]:
         yield show
 
 
-def show_outcome(outcome: Outcome) -> None:
-    """Print the resources that stay stopped, and a last line unless there are failures for the caller to report."""
+def show_outcome(plan: Plan, outcome: Outcome) -> None:
+    """Print where resources run that the plan did not place, and those that stay stopped. Failures are not printed."""
+    placed = {step.resource.partition(":")[0] for step in plan.steps if not step.is_minor}
+    added = {each.name for each in plan.differences if each.action == "add"} - placed
+    for name in [name for name in outcome.running if name in added][:MAX_LISTED]:
+        terminal.line(f"started {name} on {', '.join(outcome.running[name])}", indent=2)
     for name in outcome.stopped[:MAX_LISTED]:
         terminal.warn(f"{name} stays stopped; for the reason, run: ha explain {name}")
     if len(outcome.stopped) > MAX_LISTED:

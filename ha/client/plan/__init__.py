@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha plan` and `ha apply`: see what a change would make the cluster do, then have exactly that done.
+"""Plans: a change of the configuration, and the actions that it causes. `ha.client.changes` is the entry point.
 
-model     what a plan is, and its file
-edits     the change: any command, or the operator's editor, at work on a copy of the CIB
-isolation runs that command away from the cluster, with `sandbox` and `pcs`
-foresight the actions it leads to, in order, until the cluster rests
-cluster_player  carries a transition out on a copy, as a cluster does
-commands  the command lines
+model           a plan and its file
+edits           a change made on a copy of the CIB, by a command or an editor
+isolation       runs that command away from the cluster, with `sandbox` and `pcs`
+differences     the change in an operator's words
+deletion        stops deleted resources before they are removed
+foresight       the actions, in order, until the cluster is idle
+cluster_player  plays a transition on a copy, as a cluster does
+outcome         progress and result, read from the status
 """

@@ -107,7 +107,7 @@ def edit_between(before: bytes, after: bytes) -> Edit:
         _with_the_moment_of(old.root, new.root)
         diff = diff_of(old, new)
         if diff is None:
-            raise PlanError(Exit.DATA_ERROR, "no patch can tell the change: give the elements it touches ids")
+            raise PlanError(Exit.DATA_ERROR, "cannot express the change as a patch: give the changed elements ids")
         if diff.find("change") is None:
             return Edit(revision, "", before)
         if any(_is_status(change) for change in diff.iterchildren("change")):

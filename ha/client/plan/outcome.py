@@ -60,7 +60,9 @@ def progress_of(plan: Plan, cib: Element) -> Progress:
     for step in reversed(steps):
         place = (step.resource, step.node)
         last = latest.get(place)
-        if place in superseded:
+        is_promoted = last is not None and last.get("operation") == "promote"  # the agent decides that, not the plan
+        if place in superseded or (step.operation == "start" and is_promoted):
+            superseded.add(place)
             done.append(step)
         elif last is not None and last.get("operation") == step.operation:
             superseded.add(place)

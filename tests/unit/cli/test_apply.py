@@ -7,6 +7,7 @@ import json
 import os
 from pathlib import Path
 
+import msgspec
 import pytest
 from click.testing import CliRunner
 from lxml import etree
@@ -18,10 +19,12 @@ from ha.client import changes, configuration
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan import deletion
+from ha.client.plan.outcome import outcome_of, progress_of
 from ha.client.source.file import CibFile
+from ha.pe.view import view_of
 from ha.root import Root
 from ha.runner import secrets
-from tests.unit.pe.small_cib import NOW, absent, cib, primitive, running
+from tests.unit.pe.small_cib import NOW, absent, cib, operation, primitive, running
 
 A = "  A: {agent: 'ocf:heartbeat:Dummy', operations: []}\n"
 B = A.replace("A", "B")
@@ -245,3 +248,17 @@ def test_deleted_members_of_a_surviving_group_stop_in_order_and_alone():
     ]
     deletion.remove(after, kept)
     assert etree.tostring(after) == etree.tostring(cluster("C"))
+
+
+def test_the_outcome_names_failures_and_what_stays_stopped():
+    ban = '<rsc_location id="l" rsc="C" score="-INFINITY" node="n1"/>'
+    settings = {"nodes": ["n1"], "resources": "".join(map(primitive, "ABC")), "constraints": ban}
+    plan = changes.plan_between(cib(nodes=["n1"]), cib(**settings), NOW)
+    plan = msgspec.structs.replace(plan, made_at=0)
+    failed = {"n1": {"B": operation("B", "start", "n1", rc=1, more='exit-reason="no disk"')}}
+    after = cib(**settings, history=[running("A", "n1"), failed, absent("C", ["n1"])])
+    outcome = outcome_of(plan, view_of(after, NOW), 0)
+    assert (outcome.running, outcome.stopped) == ({"A": ("n1",)}, ("C",))
+    assert [failure.text for failure in outcome.failures] == ["start of B failed on n1: no disk"]
+    progress = progress_of(plan, etree.fromstring(after))
+    assert ([step.resource for step in progress.done], progress.total) == (["A"], 2)
