@@ -20,6 +20,7 @@ from lxml.etree import _Element as Element
 from ha.cib.io import history as files
 from ha.cib.language.parse import parse
 from ha.cib.language.refusal import Refusal
+from ha.cib.model.document import attributes_of
 from ha.cib.model.version import version_of
 from ha.client import changes
 from ha.client.errors import ClientError
@@ -121,7 +122,7 @@ def _carry_over(present: Element, earlier: Element, set_tag: str, names: tuple[s
         for position, pair in enumerate(each):
             if pair.get("name") in names:
                 if each.get("id") not in sets:
-                    sets[each.get("id")] = etree.SubElement(earlier, set_tag, each.attrib)
+                    sets[each.get("id")] = etree.SubElement(earlier, set_tag, attributes_of(each))
                     sets[each.get("id")].extend(map(copy.deepcopy, each.iterchildren("rule")))
                 sets[each.get("id")].insert(position, copy.deepcopy(pair))
 

@@ -39,7 +39,7 @@ def write(root: Root, plan: Plan, mode: Mode, *, approved: bool) -> bool:
         return False
     terminal.line()
     if not approved:
-        _confirm(plan)
+        _confirm(root, plan)
     with terminal.progress("stopping the deleted resources" if plan.stop_first else "writing"):
         applied = configuration.apply(root, plan, timeout_s=mode.timeout_s)
     terminal.line(f"Applied as revision {applied.revision}.")
@@ -60,13 +60,16 @@ def wait(root: Root, plan: Plan, mode: Mode) -> None:
         raise ClientError(Exit.ERROR, f"the configuration is changed, but:{causes}")
 
 
-def _confirm(plan: Plan) -> None:
+def _confirm(root: Root, plan: Plan) -> None:
+    """Ask if the plan deletes anything, or interrupts a service that the cluster would otherwise leave alone."""
+    pending = set(changes.plan_edit(root, lambda _: None).interruptions) if plan.interruptions else set()
+    caused = [step for step in plan.interruptions if step not in pending]
     harm = {
         "deletes": [f"{each.kind} {each.name}" for each in plan.deletions],
         "unsets": [f"{name} of {each.name}" for each in plan.differences for name in each.unsets],
-        "stops": [step.resource for step in plan.interruptions if step.operation == "stop"],
-        "demotes": [step.resource for step in plan.interruptions if step.operation == "demote"],
-        "fences": [step.node for step in plan.interruptions if step.operation == "fence"],
+        "stops": [step.resource for step in caused if step.operation == "stop"],
+        "demotes": [step.resource for step in caused if step.operation == "demote"],
+        "fences": [step.node for step in caused if step.operation == "fence"],
     }
     text = "; it ".join(f"{verb} {_named(names)}" for verb, names in harm.items() if names)
     if not text:
