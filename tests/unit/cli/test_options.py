@@ -119,7 +119,7 @@ def every_part(made: Manual) -> list[Manual]:
 def test_a_paragraph_flows_and_an_example_stays_as_it_is() -> None:
     lines = man_page(manual("ha")).splitlines()
     assert ".br" not in lines
-    assert any(line.startswith("Say it once") and line.endswith("is lost.") for line in lines)
+    assert any(line.startswith("Run it once") and line.endswith("are lost.") for line in lines)
     assert lines[lines.index(".nf", lines.index(".SH HA CLUSTER")) + 1].startswith("On the first node:")
 
 
