@@ -42,5 +42,9 @@ def built() -> Path:
 def deliver(host: Any) -> None:
     """Copy the package into root's home directory, on a host without Heartbeat 3."""
     shutil.copy(built(), host.path("/root"))
+    host.write("/etc/apt/apt.conf.d/90lab", 'APT::Install-Recommends "false";\n')  # hosts reach no archive
+    # Syncing the overlay and indexing man pages would be most of the time.
+    host.write("/etc/dpkg/dpkg.cfg.d/lab", "force-unsafe-io\n")
+    host.path("/var/lib/man-db/auto-update").unlink(missing_ok=True)
     if Path(OLD_DAEMON).exists():
         host.run("dpkg --purge --force-depends heartbeat", timeout=INSTALL_TIMEOUT_S)
