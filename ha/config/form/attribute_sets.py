@@ -54,6 +54,8 @@ class _Conditions(Field):
         self.tags = self._all.tags
 
     def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
+        for item in (entries[key] for key in self.keys if key in entries and not entries[key].value):
+            item.complain("expected at least one condition")
         self._all.read(entries, draft)
         if "any" in entries:
             if "all" in entries:

@@ -64,6 +64,8 @@ class _Score(Attribute):
     def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
         if self._needed_by is None or self._needed_by in entries:
             draft.attributes["score"] = "INFINITY"
+        elif "score" in entries and "rule" in entries:
+            entries["score"].complain("this score needs 'node'; the score of a rule belongs inside 'rule'")
         super().read(entries, draft)
         if self._needed_by is None and draft.attributes["score"] == _NO_SCORE:
             del draft.attributes["score"]

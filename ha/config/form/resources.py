@@ -140,7 +140,7 @@ class _Operations(Field):
         if name is not None:
             op.attributes = {"name": name, **op.attributes}
         if op.attributes.get("name") == "monitor":
-            if "interval" not in op.places:
+            if "interval" not in op.places or (is_short and op.attributes["interval"] == "true"):
                 op.attributes["interval"] = ""  # `advice` fills it in
             elif is_short and boolean(op.attributes["interval"]) is False:
                 op.attributes["interval"] = "0s"
