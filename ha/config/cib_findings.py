@@ -8,8 +8,6 @@ from typing import TYPE_CHECKING
 
 from ha.config.cluster_findings import fences, unknown_options, value_errors
 
-__all__ = ["Findings", "examine", "fences"]
-
 if TYPE_CHECKING:
     from ha.cib.model.document import Document
     from ha.pe.model.cluster import Cluster
