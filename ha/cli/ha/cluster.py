@@ -155,7 +155,8 @@ def _suggest_vm_profile(root: Root, dry_run: bool) -> None:
         remedy = "add --profile vm" if dry_run else f"write 'profile vm' in {root.ha_cf} before other nodes join"
         click.echo(
             f"note: this machine runs on {platform}, which may pause it for several seconds. The default profile "
-            f"fences a node after 1 s of silence. To wait {PROFILES['vm'].deadtime_ms // 1000} s, {remedy}."
+            f"fences a node after 1 s of silence. To wait {PROFILES['vm'].deadtime_ms // 1000} s, {remedy}.",
+            err=True,  # scripts take the fingerprint from the end of standard output
         )
 
 

@@ -47,7 +47,7 @@ def test_platforms(tmp_path, files, platform):
 def test_init_suggests_the_profile_unless_the_times_were_chosen(short_path, vendor, more, is_suggested):
     write(short_path / "a", {DMI + "sys_vendor": vendor})
     done = init(short_path, *more)
-    assert done.exit_code == 0 and ("profile vm" in done.output) == is_suggested
+    assert done.exit_code == 0 and ("profile vm" in done.stderr) == is_suggested
 
 
 def test_the_profile_outlasts_a_pause_and_a_hung_heartbeat_together():
