@@ -205,7 +205,7 @@ def test_the_list_of_another_cluster_is_not_taken_over_and_named_once() -> None:
         if isinstance(effect, Note) and effect.level == "error"
     ]
     assert len(notes) == 1
-    assert "another cluster" in notes[0].text
+    assert "a cluster that it belonged to before" in notes[0].text
     assert counted(world, "a") == "abc"
 
 

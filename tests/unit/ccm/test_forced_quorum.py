@@ -58,8 +58,8 @@ def test_the_last_one_goes_on_alone() -> None:
 
 def test_what_is_refused_names_the_way_out() -> None:
     world, _ = survivors("abcde", "cde")
-    assert "no other node of this cluster: x" in world.go_on("a", without="cdex")
-    assert "no other node of this cluster: a" in world.go_on("a", without="acde")
+    assert "not among the other nodes of this cluster: x" in world.go_on("a", without="cdex")
+    assert "not among the other nodes of this cluster: a" in world.go_on("a", without="acde")
     assert world.go_on("a", without="bcde") == "still running: b"
     assert "also missing: d, e" in world.go_on("a", without="c")
     assert counted(world, "a") == "abcde"

@@ -279,7 +279,7 @@ def test_two_nodes_an_operator_has_the_first_one_go_on_without_the_other() -> No
     world.power_on("b")
     world.run(INITDEAD_MS + 50)
     assert world.members("b") == "b-"
-    assert "no other node" in world.go_on("b", without="b")
+    assert "not among the other nodes" in world.go_on("b", without="b")
     assert world.go_on("b", without="a") == ""
     assert world.run(50, lambda: world.members("b") == "b")
     assert world.go_on("b", without="a") == ""

@@ -43,7 +43,7 @@ def test_of_two_disjoint_sets_one_at_most_is_quorate(given_weights: list[int]) -
 def test_weights_of_strangers_and_of_nobody_are_refused() -> None:
     with pytest.raises(ValueError, match="ghost"):
         votes_of("abc", {"ghost": 2})
-    with pytest.raises(ValueError, match="not all 0"):
+    with pytest.raises(ValueError, match="at least one of them above 0"):
         votes_of("ab", {"a": 0, "b": 0})
 
 
