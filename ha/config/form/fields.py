@@ -8,6 +8,7 @@ read (YAML to draft), export (element to plain data) and describe themselves (JS
 from __future__ import annotations
 
 import re
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
@@ -76,22 +77,24 @@ class Usage(Struct, frozen=True):
         return cls(frozenset(referenced), frozenset(cloned))
 
 
-class Field:
+class Field(ABC):
     """Some keys of a mapping, and the attributes and children of an element that they stand for."""
 
     keys: tuple[str, ...] = ()
     attributes: tuple[str, ...] = ()
     tags: tuple[str, ...] = ()
 
+    @abstractmethod
     def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
-        raise NotImplementedError
+        """Add to `draft` what the keys of this field in `entries` describe."""
 
+    @abstractmethod
     def export(self, element: Element, usage: Usage, data: Data) -> None:
-        raise NotImplementedError
+        """Add the keys of this field to `data`."""
 
+    @abstractmethod
     def describe(self, tag: str, definitions: JsonSchema) -> JsonSchema:
         """Return the JSON Schema of each key. Kinds that are used are added to `definitions`."""
-        raise NotImplementedError
 
 
 class Kind:

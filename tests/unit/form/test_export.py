@@ -17,7 +17,7 @@ from ha.config.form.export import export_data, export_text, resource_data
 from ha.config.form.merging import merge
 from ha.config.form.mistakes import FormError
 from ha.config.form.reading import form_of, read_form
-from tests.unit.form.helpers import EVERYTHING, applied, cib_of, xml
+from tests.unit.form.samples import EVERYTHING, applied, cib_of, xml
 from tests.unit.form.test_reading import read
 
 CIB = applied(EVERYTHING)

@@ -9,7 +9,7 @@ from ha.config.form.merging import add
 from ha.config.form.mistakes import FormError, Place
 from ha.config.form.reading import form_of
 from tests.documents import REPOSITORY
-from tests.unit.form.helpers import EVERYTHING, applied, cib_of, merged, refusal, xml
+from tests.unit.form.samples import EVERYTHING, applied, cib_of, merged, refusal, xml
 
 EXAMPLES = re.findall(r"(?s)```yaml\n(.*?)```", (REPOSITORY / "docs/reference/yaml.md").read_text(encoding="utf-8"))
 A, B = "a: {agent: 'lsb:a', operations: []}", "b: {agent: 'lsb:b', operations: []}"

@@ -10,7 +10,7 @@ from ha.config.form.merging import merge
 from ha.config.form.mistakes import FormError
 from ha.config.form.reading import MAX_FORM_BYTES, read_form
 from ha.config.form.writing import to_yaml
-from tests.unit.form.helpers import EVERYTHING, applied, cib_of, refusal, xml
+from tests.unit.form.samples import EVERYTHING, applied, cib_of, refusal, xml
 
 
 def plain(node):
