@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parents[1]
-DOCUMENTS = [REPOSITORY / "README.md", *sorted((REPOSITORY / "docs").rglob("*.md"))]
+DOCUMENTS = [REPOSITORY / "README.md", REPOSITORY / "CONTRIBUTING.md", *sorted((REPOSITORY / "docs").rglob("*.md"))]
 COMMENT = re.compile(r"\s*<!-- (not run|file): (.+) -->")
 FENCE = re.compile(r"(\s*)```(\S*)\s*$")
 PROMPT = re.compile(r"\s*[$#] (.*)")

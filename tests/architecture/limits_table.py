@@ -9,46 +9,43 @@ from pathlib import Path
 DOCUMENT = Path(__file__).resolve().parents[2] / "docs" / "reference" / "limits.md"
 HEAD = """# Limits
 
-How much is taken of what comes from outside, and what happens beyond. None of them can be configured. Each stands as a
-constant beside the code that it bounds; this page is made from those by `python -m tests.architecture.limits_table`.
-Who can reach each entrance: [Security](security.md).
+These limits on input are fixed. `python -m tests.architecture.limits_table` generates this page from the constants.
 """
 
-DROPPED, CLOSED, REFUSED = "the packet is dropped", "the connection is closed", "refused, with the reason"
-BROKEN_OFF = "the association with that node is broken off, and begun anew"
-NAMED = "the file is refused, by name"
+DROPPED, CLOSED, REFUSED = "dropped", "disconnected", "refused"
+BROKEN_OFF = "reconnected"
 
 # constant below `ha`, unit, what it bounds, what happens beyond
 LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
     "Packets": (
         ("heartbeat.model.wire.fields.MAX_PACKET_BYTES", "bytes", "a packet", DROPPED),
         ("heartbeat.model.wire.line.MAX_LINE_PACKET_BYTES", "bytes", "a packet on a serial line", DROPPED),
-        ("heartbeat.model.wire.fields.MAX_UNCOMPRESSED_BYTES", "bytes", "what is decompressed", "no more is unpacked"),
+        ("heartbeat.model.wire.fields.MAX_UNCOMPRESSED_BYTES", "bytes", "a packet, decompressed", "dropped"),
         ("heartbeat.model.wire.fields.MAX_FIELDS", "fields", "a message", DROPPED),
         ("heartbeat.model.wire.fields.MAX_NESTING", "levels", "messages in messages", DROPPED),
-        ("heartbeat.core.incoming.MAX_CHUNKS_AHEAD", "chunks", "what is kept beyond a gap", "dropped, and sent again"),
+        ("heartbeat.core.incoming.MAX_CHUNKS_AHEAD", "chunks", "out-of-order data", "resent"),
         ("heartbeat.core.incoming.MAX_FRAME_BYTES", "bytes", "a message between two nodes", BROKEN_OFF),
         ("heartbeat.core.incoming.MAX_WAITING_BYTES", "bytes", "unfinished messages of one node", BROKEN_OFF),
-        ("heartbeat.core.outgoing.MAX_QUEUED_BYTES", "bytes", "what a node has not taken yet", BROKEN_OFF),
+        ("heartbeat.core.outgoing.MAX_QUEUED_BYTES", "bytes", "data queued for a node", BROKEN_OFF),
     ),
     "The workers' sockets": (
         ("ipc.limits.MAX_HELLO_BYTES", "bytes", "the first message", CLOSED),
-        ("ipc.limits.HELLO_TIMEOUT_MS", "ms", "the wait for it", CLOSED),
+        ("ipc.limits.HELLO_TIMEOUT_MS", "ms", "the wait for the first message", CLOSED),
         ("ipc.limits.MAX_FRAME_BYTES", "bytes", "a message of a worker, or to the cib", CLOSED),
         ("ipc.limits.MAX_PROGRAM_FRAME_BYTES", "bytes", "a program's message to another worker", CLOSED),
-        ("ipc.limits.MAX_LINKS", "connections", "one worker", "a new one is closed"),
-        ("ipc.limits.MAX_PROGRAM_LINKS", "connections", "those of programs among them", "a new one is refused"),
-        ("ipc.limits.MAX_QUEUED_BYTES", "bytes", "what a worker has not read", CLOSED),
-        ("ipc.limits.MAX_PROGRAM_QUEUED_BYTES", "bytes", "what a program has not read", CLOSED),
+        ("ipc.limits.MAX_LINKS", "connections", "one worker", REFUSED),
+        ("ipc.limits.MAX_PROGRAM_LINKS", "connections", "programs on one worker", "a new one is refused"),
+        ("ipc.limits.MAX_QUEUED_BYTES", "bytes", "data queued for a worker", CLOSED),
+        ("ipc.limits.MAX_PROGRAM_QUEUED_BYTES", "bytes", "data queued for a program", CLOSED),
         ("ipc.limits.MAX_DATAGRAM_BYTES", "bytes", "a beat or a record for the log", "cut by its sender, else dropped"),
         ("logd.model.MAX_LINE_CHARACTERS", "characters", "a line of the log", "cut; its length is told"),
-        ("logd.core.logd.MAX_QUEUED_LINES", "lines", "what waits for a log's disk", "lines are dropped, and counted"),
+        ("logd.core.logd.MAX_QUEUED_LINES", "lines", "lines queued for the log", "lines are dropped, and counted"),
         ("logd.core.evidence.MAX_ARCHIVES", "requests", "reports that a node makes at once", REFUSED),
-        ("heartbeat.model.api.MAX_API_CLIENTS", "connections", "Heartbeat's own API", "a new one is closed"),
-        ("heartbeat.model.api.MAX_API_MESSAGE_BYTES", "bytes", "a message there", CLOSED),
-        ("heartbeat.model.api.MAX_API_QUEUED_BYTES", "bytes", "what a client has not read there", CLOSED),
-        ("toolsd.desk.MAX_CALLS", "commands", "toolsd at once", "the command works by itself"),
-        ("toolsd.desk.MAX_SILENT", "connections", "those there that have said nothing", "the oldest is closed"),
+        ("heartbeat.model.api.MAX_API_CLIENTS", "connections", "Heartbeat's own API", REFUSED),
+        ("heartbeat.model.api.MAX_API_MESSAGE_BYTES", "bytes", "an API message", CLOSED),
+        ("heartbeat.model.api.MAX_API_QUEUED_BYTES", "bytes", "data queued for an API client", CLOSED),
+        ("toolsd.desk.MAX_CALLS", "commands", "toolsd at once", "runs without toolsd"),
+        ("toolsd.desk.MAX_SILENT", "connections", "idle connections to toolsd", "the oldest is closed"),
         ("toolsd.request.MAX_REQUEST_BYTES", "bytes", "a command's arguments and environment", "toolsd refuses it"),
         ("rmd.io.loop.MAX_REQUEST_BYTES", "bytes", "a request of supervisorctl", CLOSED),
         ("lrm.io.systemd.bus.MAX_BUFFERED_BYTES", "bytes", "a message of the system bus", "the operation fails"),
@@ -56,9 +53,9 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
     "Applications that are watched": (
         ("apphbd.core.applications.MAX_APPLICATIONS", "applications", "a node", "refused with ENOSPC"),
         ("apphbd.core.applications.MAX_PER_USER", "applications", "a user other than root", "refused with ENOSPC"),
-        ("apphbd.io.applications.MAX_CONNECTIONS", "connections", "the classic socket", "a new one is closed"),
-        ("apphbd.io.applications.MAX_CONNECTIONS_PER_USER", "connections", "such a user", "a new one is closed"),
-        ("apphbd.io.applications.MAX_REQUESTS_PER_PERIOD", "requests", "such a user in 50 ms", "the rest waits"),
+        ("apphbd.io.applications.MAX_CONNECTIONS", "connections", "the classic socket", REFUSED),
+        ("apphbd.io.applications.MAX_CONNECTIONS_PER_USER", "connections", "one user", REFUSED),
+        ("apphbd.io.applications.MAX_REQUESTS_PER_PERIOD", "requests", "one user in 50 ms", "the rest waits"),
         ("apphbd.model.applications.MAX_REQUEST_BYTES", "bytes", "a request", CLOSED),
         ("apphbd.model.notices.MAX_NOTICE_BYTES", "bytes", "a datagram to NOTIFY_SOCKET", "it is dropped"),
     ),
@@ -68,25 +65,25 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("cib.language.limits.MAX_NESTING", "levels", "elements within a section", REFUSED),
         ("cib.model.query.MAX_XPATH_LENGTH", "characters", "an XPath", REFUSED),
         ("cib.model.query.MAX_XPATH_STEPS", "steps", "its tests, axes and unions", REFUSED),
-        ("cib.model.query.MAX_XPATH_HITS", "elements", "what that of a request finds", REFUSED),
-        ("cib.model.acl_xpath.MAX_LEGS", "legs", "that of an ACL, cut at `//`, `..` and unions", REFUSED),
-        ("cib.core.callers.MAX_WAITING", "writes", "what waits on one node", 'refused: "try again"'),
+        ("cib.model.query.MAX_XPATH_HITS", "elements", "an XPath's matches", REFUSED),
+        ("cib.model.acl_xpath.MAX_LEGS", "legs", "an ACL's XPath", REFUSED),
+        ("cib.core.callers.MAX_WAITING", "writes", "writes queued on a node", 'refused: "try again"'),
         ("cib.core.readers.MAX_SUBSCRIBERS", "subscribers", "one node", "a new one is told nothing; logged"),
-        ("lrm.core.slots.MAX_RESOURCES", "resources", "what lrmd knows", "operations of another are refused"),
+        ("lrm.core.slots.MAX_RESOURCES", "resources", "resources on a node", "operations of another are refused"),
     ),
     "Files": (
-        ("heartbeat.model.ha_cf.MAX_HA_CF_BYTES", "bytes", "ha.cf", NAMED),
-        ("heartbeat.model.ha_cf.MAX_NODES", "nodes", "ha.cf", NAMED),
-        ("heartbeat.model.ha_cf.MAX_MEDIA", "media", "ha.cf", NAMED),
-        ("heartbeat.model.directives.MAX_STONITH_PARAMETERS_BYTES", "bytes", "parameters of `stonith_host`", NAMED),
-        ("heartbeat.model.authkeys.MAX_AUTHKEYS_BYTES", "bytes", "authkeys", NAMED),
-        ("haresources.model.haresources.MAX_HARESOURCES_BYTES", "bytes", "haresources", NAMED),
-        ("haresources.model.haresources.MAX_GROUPS", "groups", "haresources", NAMED),
-        ("directives.MAX_CONFIG_BYTES", "bytes", "rmd.cf, apphbd.cf and their like", NAMED),
+        ("heartbeat.model.ha_cf.MAX_HA_CF_BYTES", "bytes", "ha.cf", REFUSED),
+        ("heartbeat.model.ha_cf.MAX_NODES", "nodes", "ha.cf", REFUSED),
+        ("heartbeat.model.ha_cf.MAX_MEDIA", "media", "ha.cf", REFUSED),
+        ("heartbeat.model.directives.MAX_STONITH_PARAMETERS_BYTES", "bytes", "parameters of `stonith_host`", REFUSED),
+        ("heartbeat.model.authkeys.MAX_AUTHKEYS_BYTES", "bytes", "authkeys", REFUSED),
+        ("haresources.model.haresources.MAX_HARESOURCES_BYTES", "bytes", "haresources", REFUSED),
+        ("haresources.model.haresources.MAX_GROUPS", "groups", "haresources", REFUSED),
+        ("directives.MAX_CONFIG_BYTES", "bytes", "rmd.cf, apphbd.cf and their like", REFUSED),
         ("runner.secrets.MAX_SECRET_BYTES", "bytes", "a secret of cibsecret", REFUSED),
         ("ipc.limits.MAX_PERSISTED_BYTES", "bytes", "a file of a worker's state", "the worker does not start"),
         ("cib.io.files.MAX_JOURNAL_FILE_BYTES", "bytes", "the CIB's journal", "the node has no CIB, and says why"),
-        ("config.convert.corosync_conf.MAX_COROSYNC_CONF_BYTES", "bytes", "corosync.conf", NAMED),
+        ("config.convert.corosync_conf.MAX_COROSYNC_CONF_BYTES", "bytes", "corosync.conf", REFUSED),
         ("client.setup.invitation.MAX_TEXT_BYTES", "bytes", "an invitation", REFUSED),
         ("client.setup.invitation.MAX_CONTENT_BYTES", "bytes", "an invitation, unpacked", REFUSED),
         ("cli.report.archive.MAX_MEMBERS", "files", "a report that is read", REFUSED),
@@ -94,13 +91,13 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
     ),
     "Agents": (
         ("runner.model.MAX_JOB_BYTES", "bytes", "an agent's arguments, environment and input", "the operation fails"),
-        ("runner.model.MAX_OUTPUT_BYTES", "bytes", "its output, and its errors", "the excess is read and dropped"),
-        ("lrm.model.classes.MAX_OUTPUT_LENGTH", "characters", "what a result carries of both", "cut"),
-        ("lrm.model.classes.MAX_EXIT_REASON_LENGTH", "characters", "a resource agent's exit reason", "cut"),
-        ("lrm.io.agents.MAX_METADATA_BYTES", "bytes", "a resource agent's meta-data", "the excess is read and dropped"),
-        ("stonith.io.agents.MAX_METADATA_BYTES", "bytes", "a fence agent's metadata", "the excess is read and dropped"),
-        ("stonith.io.agents.MAX_REASON_LENGTH", "characters", "a fence agent's reason", "cut"),
-        ("lrm.io.alerts.MAX_OUTPUT_BYTES", "bytes", "an alert agent's output", "the excess is read and dropped"),
+        ("runner.model.MAX_OUTPUT_BYTES", "bytes", "its output, and its errors", "truncated"),
+        ("lrm.model.classes.MAX_OUTPUT_LENGTH", "characters", "output in a result", "truncated"),
+        ("lrm.model.classes.MAX_EXIT_REASON_LENGTH", "characters", "a resource agent's exit reason", "truncated"),
+        ("lrm.io.agents.MAX_METADATA_BYTES", "bytes", "a resource agent's meta-data", "truncated"),
+        ("stonith.io.agents.MAX_METADATA_BYTES", "bytes", "a fence agent's metadata", "truncated"),
+        ("stonith.io.agents.MAX_REASON_LENGTH", "characters", "a fence agent's reason", "truncated"),
+        ("lrm.io.alerts.MAX_OUTPUT_BYTES", "bytes", "an alert agent's output", "truncated"),
     ),
 }
 
@@ -115,11 +112,11 @@ def amount(value: int, unit: str) -> str:
 def document() -> str:
     lines = [HEAD]
     for title, limits in LIMITS.items():
-        lines.append(f"\n## {title}\n\n| Of | At most | Beyond | Constant in `ha` |\n|---|---|---|---|\n")
+        lines.append(f"\n## {title}\n\n| Input | Limit | Beyond it |\n|---|---|---|\n")
         for constant, unit, what, beyond in limits:
             module, _, name = constant.rpartition(".")
             value = getattr(import_module(f"ha.{module}"), name)
-            lines.append(f"| {what} | {amount(value, unit)} | {beyond} | `{constant}` |\n")
+            lines.append(f"| {what} | {amount(value, unit)} | {beyond} |\n")
     return "".join(lines)
 
 

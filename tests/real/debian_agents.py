@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Debian's OCF agents, as they are, in a cluster: started, monitored, broken, moved and stopped.
 
-    python -m tests.real.debian_agents [--only NAME ...] [--table docs/reference/agents.md]
+    python -m tests.real.debian_agents [--only NAME ...] [--table FILE]
 
 As root. Two nodes of a playground, in namespaces of their own (network, mounts, processes), with one CIB that holds
 every agent for which `agent_recipes` says how; each step is done to all of them at once, and what came of it is read

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Every fence agent of this machine under a real stonithd.
 
-`python -m tests.real.fence_agents` prints the table at the end of docs/reference/fence-agents.md.
+`python -m tests.real.fence_agents` prints a table of the results.
 All are configured as devices at once, and tried by one drill: its meta-data must be read, and the drill must end with
 a reason for each that cannot work here. Those that can act on one machine without hardware then fence a node.
 """

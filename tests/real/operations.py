@@ -176,10 +176,10 @@ class Works:
         fenced = self.lab.shared / "fence-done-n3"
         wait_for(fenced.exists, "the dead machine is fenced", PATIENCE_S)  # else the new one would be
         self.new_machine("n3")
-        self.follow("A machine is replaced")
+        self.follow("Replacing a machine")
 
     def change_an_address(self) -> None:
-        self.follow("An address changes")
+        self.follow("Changing an address")
 
     def move_to_another_network(self) -> None:
         for host in self.lab:
@@ -189,7 +189,7 @@ class Works:
                 f"link set {port} master br0\nlink set {port} up"
             )
             host.run(f"ip address add 10.88.0.{host.number}/24 dev eth1 && ip link set eth1 up")
-        self.follow("The cluster moves to another network", self.look_at_links)
+        self.follow("Moving to another network", self.look_at_links)
 
     def look_at_links(self, command: str, node: str) -> None:
         """Before the old network goes, and after."""
@@ -207,7 +207,7 @@ class Works:
         """One node is off all the while, and gets them when it is back."""
         former = self.lab["n3"].read(KEYS)
         self.keys = {host.name: (host.read(KEYS), _notes_of_keys(host)) for host in self.lab}
-        self.follow("The keys are changed", self.await_keys)
+        self.follow("Changing the keys", self.await_keys)
         self.type("systemctl stop heartbeat", "n3")
         self.lab["n3"].write(KEYS, former, 0o600)
         self.type("systemctl start heartbeat", "n3")
@@ -223,13 +223,13 @@ class Works:
                 self.keys[host.name] = host.read(KEYS), _notes_of_keys(host)
 
     def update(self) -> None:
-        self.follow("Heartbeat is updated")
+        self.follow("Upgrading")
 
     def stop_all(self) -> None:
-        self.follow("The whole cluster is stopped")
+        self.follow("Stopping the whole cluster")
 
     def begin_with_a_copy(self) -> None:
-        self.follow("The configuration is saved, and needed", self.lose_all)
+        self.follow("Backup and restore", self.lose_all)
 
     def lose_all(self, command: str, node: str) -> None:
         if command.startswith("cibadmin --query"):
@@ -239,7 +239,7 @@ class Works:
             self.lab[node].write("/root/saved.xml", saved)
 
     def rename_a_node(self) -> None:
-        self.follow("A node gets another name")
+        self.follow("Renaming a node")
 
 
 @contextlib.contextmanager

@@ -25,13 +25,13 @@ from tests.real.waiting import wait_for
 from tests.real.writer import PATIENCE_S, WRITTEN, Client, kill
 
 PAGE = "web-and-files.md"
-PROGRAMS = ("apache2", "vsftpd", "crm", "curl", "mkfs.ext4")
+PROGRAMS = ("apache2", "vsftpd", "curl", "mkfs.ext4")
 URLS = {"web": "http://10.77.0.120/", "files": "ftp://10.77.0.130/file"}
 IN_THE_LAB = {
-    "device=/dev/drbd0": "device=/lab/files.img options=loop",
+    "device: /dev/drbd0": "device: /lab/files.img, options: loop",
     "fence_ipmilan": "fence_lab",
-    " ip=192.0.2.11 username=admin password=secret": "",
-    " ip=192.0.2.12 username=admin password=secret": "",
+    ", ip: 192.0.2.11, username: admin, password: secret": "",
+    ", ip: 192.0.2.12, username: admin, password: secret": "",
 }
 """The hosts share a file and a power switch."""
 
@@ -56,14 +56,13 @@ class Services:
         )
         for host in self.lab:
             self._prepare(host)
-        text = shown("crm", PAGE)
+        text = shown("yaml", PAGE)
         for theirs, ours in IN_THE_LAB.items():
             assert theirs in text
             text = text.replace(theirs, ours)
-        cluster.run(first.name, "cibadmin", "--delete", "--xpath", "//primitive[@id='power-switch']")
-        first.write("/root/web-and-files.crm", text)
-        done = LabHost(cluster).run("crm", "configure", "load", "update", "/root/web-and-files.crm")
-        assert done.returncode == 0 and "ERROR" not in done.stderr, done.stderr
+        first.write("/root/web-and-files.yaml", text)
+        done = LabHost(cluster).run("ha", "apply", "--yes", "--no-wait", "/root/web-and-files.yaml")
+        assert done.returncode == 0, done.stderr
         self.clients = {name: Client(self.lab, _fetching(url)) for name, url in URLS.items()}
 
     def _prepare(self, host: Any) -> None:
