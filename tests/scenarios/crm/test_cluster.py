@@ -178,7 +178,7 @@ def test_a_node_leaves_only_when_its_lrm_says_so_too() -> None:
     world.nodes["n3"].lrm["A"] = {("start", 0): replace(started, user_data="9:9:0:x", call_id=9)}
     leave_cluster(world, "n3")
     world.run(20_000)
-    assert "all resources are gone from here, but A is active" in world.story()
+    assert "allows: A is still active" in world.story()
     assert ("n3", "A_stop_0") in world.ran
     assert world.nodes["n3"].left and world.nodes["n3"].nothing_runs and active_on(world, "A") == ["n1"]
 
@@ -209,7 +209,7 @@ def test_a_node_that_was_told_to_leave_needs_no_fence_though_its_goodbye_is_lost
     world.run(5)
     world.settle()
     assert world.fences == [] and world.state("n3")["in_ccm"] == "false"
-    assert "n3 has left in good order" in world.story()
+    assert "n3 has shut down cleanly" in world.story()
 
 
 def test_a_lost_node_that_shows_up_without_a_crmd_is_not_taken_for_one_that_left() -> None:

@@ -169,7 +169,7 @@ def test_an_attrd_that_does_not_answer_holds_nothing_up_for_ever() -> None:
     world.result("n1", monitor, 7)
     took = world.run_until(lambda: ("n1", "A_start_0") in world.ran)
     assert 2_000 <= took < 2_200
-    assert "scheduling goes on without the newest failure counts" in world.story()
+    assert "scheduling without the latest fail counts" in world.story()
 
 
 def test_a_policy_engine_that_starts_anew_is_asked_again() -> None:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import importlib
 import re
 import shlex
 from pathlib import Path
@@ -14,17 +15,19 @@ from ha.cib.model.judge import apply_write
 from ha.cib.msg import Write
 from ha.cib.schema import load as load_schema
 from ha.cli.manuals.content import DAEMON_METADATA, Manual, commands, manual
+from ha.config.form.merging import merge
+from ha.config.form.reading import read_form
 from ha.heartbeat.model.authkeys import parse as parse_authkeys
 from ha.heartbeat.model.ha_cf_parser import parse as parse_ha_cf
-from tests.documents import DOCUMENTS, all_blocks, inline_commands
+from tests.documents import DOCUMENTS, REPOSITORY, all_blocks, inline_commands
 
 BLOCKS = all_blocks()
 SERVERS_OWN = {
-    "crm", "galera.cnf", "libvirtd.conf", "machine.xml", "my.cnf", "paf.conf", "pg_hba.conf", "postgresql.conf",
+    "galera.cnf", "libvirtd.conf", "machine.xml", "my.cnf", "paf.conf", "pg_hba.conf", "postgresql.conf",
     "redis.conf", "sql", "vsftpd.conf",
 }  # fmt: skip
 """Written to hosts of the lab by tests/real/test_replicated.py, test_virtual.py and test_web_and_files.py."""
-KINDS = {"console", "xml", "ha.cf", "authkeys", *SERVERS_OWN}
+KINDS = {"console", "python", "xml", "yaml", "ha.cf", "authkeys", *SERVERS_OWN}
 SPOKEN = re.compile(r"^[A-Z][A-Z_.]*$")
 """A word in capitals stands for what the reader puts there."""
 
@@ -34,15 +37,20 @@ def test_every_block_is_of_a_kind_that_is_tested() -> None:
     for block in BLOCKS:
         if block.kind == "console":
             assert block.commands
+        elif block.kind == "python":
+            assert block.file, f"{block}: a program is saved and run"
         else:
             assert not block.reason, f"{block}: only commands are not run"
 
 
-@pytest.mark.parametrize("block", [b for b in BLOCKS if b.kind not in {"console", *SERVERS_OWN}], ids=str)
+@pytest.mark.parametrize("block", [b for b in BLOCKS if b.kind not in {"console", "python", *SERVERS_OWN}], ids=str)
 def test_configuration_that_is_shown_is_valid(block: object) -> None:
     assert isinstance(block, type(BLOCKS[0]))
     if block.kind == "ha.cf":
         assert parse_ha_cf(block.text, str(block)).nodes
+    elif block.kind == "yaml":
+        merged = merge(read_form(block.text.encode(), str(block)), Document.empty().root)
+        assert merged.configuration.find("*/*") is not None
     elif block.kind == "authkeys":
         parse_authkeys(block.text.replace("64-hexadecimal-digits", "5e" * 32), str(block))
     else:
@@ -50,6 +58,32 @@ def test_configuration_that_is_shown_is_valid(block: object) -> None:
         write = Write(request_id="1", operation="modify", xml=xml, allow_create=True)
         apply_write(document, write, load_schema())
         assert len(document.root.findall("configuration/*")) > len(Document.empty().root.findall("configuration/*")) - 1
+
+
+def anchors(page: Path) -> set[str]:
+    headings = re.findall(r"(?m)^#+ (.+)", page.read_text())
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+@pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
+def test_every_link_leads_somewhere(document: Path) -> None:
+    for path, anchor in re.findall(r"\]\((?!http)([^)#]*)#?([^)]*)\)", document.read_text()):
+        target = document.parent / path if path else document
+        assert target.exists() and (not anchor or anchor in anchors(target)), f"{path}#{anchor}"
+
+
+def test_the_table_of_contents_has_every_page() -> None:
+    contents = REPOSITORY / "docs" / "guide.md"
+    pages = {str(page.relative_to(contents.parent)) for page in contents.parent.rglob("*.md") if page != contents}
+    assert pages == set(re.findall(r"\]\(([^)]+)\)", contents.read_text()))
+
+
+def test_the_python_api_has_the_documented_names() -> None:
+    rows = re.findall(r"(?m)^\| `(ha[\w.]+)` \| (.+) \|$", (REPOSITORY / "docs/reference/python.md").read_text())
+    assert rows
+    for module, names in rows:
+        for name in re.findall(r"\w+", names):
+            assert getattr(importlib.import_module(module), name).__doc__, f"{module}.{name} has no docstring"
 
 
 def named() -> list[tuple[Path, int, str]]:
