@@ -25,6 +25,14 @@ module of the same name:
     every worker ──► logd, apphbd (datagrams)      lrmd ──► rmd stonithd      heartbeat ──► logd
     programs ──► the module they ask
 
+Around the workers:
+
+    cli         the commands: `ha`, and Pacemaker's and Heartbeat's tools
+    client      the Python API that they call
+    config      the YAML form, validation and conversion
+    playground  real nodes on one machine
+    sim         whole clusters under virtual time
+
 The same five words in every module's folder (a file, or a folder when it grows):
 
     model   knows: typed values, parsing and printing                            pure
@@ -38,7 +46,7 @@ Imports point down only:
     toolsd > cli > playground > client > config > sim
         > crm > pe | te | lrm | stonith | attrd > cib > ccm > heartbeat | logd
         > shell > rmd > apphbd > ipc > every module's msg > whole_file > sbd
-        > directives | machine | root > escaping | saved_text | system_calls
+        > directives | machine | root > escaping | log_events | saved_text | system_calls
 """
 
 __version__ = "0.1.0"
