@@ -73,7 +73,7 @@ class Pair:
         return self.command(name, "cl_status", "rscstatus").stdout.strip()
 
     def command(self, name: str, module: str, *arguments: str) -> subprocess.CompletedProcess[str]:
-        code = f"import sys; from ha.cli.{module} import main; sys.exit(main())"
+        code = f"import sys; from ha.cli.compat.{module} import main; sys.exit(main())"
         words = [sys.executable, "-c", code, *arguments]
         environment = {**self.nodes[name].environment, "HA_ROOT": self.nodes[name].root.prefix}
         return subprocess.run(words, env=environment, capture_output=True, text=True, check=False, timeout=60)

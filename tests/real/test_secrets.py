@@ -115,6 +115,6 @@ def test_the_password_is_in_no_title_log_or_file_that_others_can_read(seen: Seen
 
 def test_a_fence_agent_inherits_no_variable_and_no_descriptor(seen: Seen) -> None:
     node = seen.environment["HA_CURHOST"]
-    assert seen.environment.keys() == agent_environment(seen.cluster.layout.root(node), node).keys()
+    assert seen.environment.keys() == {*agent_environment(seen.cluster.layout.root(node), node), "PCMK_service"}
     beyond_the_standard = {place for number, place in seen.descriptors.items() if int(number) > 2}
     assert {Path(place).name for place in beyond_the_standard} <= {AGENT.name}, "the shell holds its script"
