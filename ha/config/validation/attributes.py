@@ -9,6 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from msgspec.structs import replace
+
 from ha.cib.language import value_types as types
 from ha.cib.language.element import Element, within
 from ha.cib.language.invalid_values import InvalidValue, invalid_configuration_values
@@ -81,7 +83,15 @@ def _meta_value_findings(holder: Element, pair: Pair) -> Iterator[Finding]:
 
 def _invalid(invalid: InvalidValue, words: Collection[str]) -> Finding:
     suggestion = nearest(invalid.value, words)
-    return Finding("error", "value", invalid.element, invalid.name, str(invalid), suggestion, value=invalid.value)
+    finding = Finding("error", "value", invalid.element, invalid.name, str(invalid), suggestion, value=invalid.value)
+    return replace(finding, severity="warning") if _is_valid_in_pacemaker(invalid) else finding
+
+
+def _is_valid_in_pacemaker(invalid: InvalidValue) -> bool:
+    """Return True for a rule's operand, which is truncated or compared as text, and for the deprecated poweroff."""
+    if invalid.place.startswith("expression "):
+        return True
+    return invalid.name in ("fencing-action", "stonith-action") and invalid.value == "poweroff"
 
 
 def _unknown(kind: Kind, holder: Element, pair: Pair, text: str, known: Collection[str]) -> Finding:
