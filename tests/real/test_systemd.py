@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A node as README.md has it installed, under a real systemd: pid 1 of a machine of its own, with a real bus."""
+"""A node after `make install`, under a real systemd: pid 1 of a machine of its own, with a real bus."""
 
 from __future__ import annotations
 
@@ -60,6 +60,7 @@ install -m 644 {folder}/toy $units/toy.service
 cd {repository}
 say begun
 PIP_NO_INDEX=1 PIP_FIND_LINKS={folder}/wheels make install || give_up "it cannot be installed"
+ha commands switch || give_up "the command names cannot be switched"
 say installed
 ha cluster init one --node alpha=127.0.0.1 || give_up "there is no configuration"
 echo 'pair_deadline_ms 8000' >/etc/ha.d/rmd.cf
