@@ -43,8 +43,16 @@ def test_a_misspelt_agent_of_a_disabled_resource(c):
 
 
 def test_a_pause_of_most_of_the_deadtime(c):
+    for node in c.layout.nodes:  # a long deadtime, so that a slow machine does not turn the pause into a loss
+        with c.layout.root(node).ha_cf.open("a") as ha_cf:
+            ha_cf.write("deadtime 5\n")
+        former = c.pid_of(node, "heartbeat")
+        c.run(node, "rmd", "--reload")
+        wait_for(lambda node=node, former=former: c.pid_of(node, "heartbeat") not in (0, former), "it has reloaded")
+        c.settle()
     c.order("freeze n2")
-    time.sleep(0.6)
+    end = time.monotonic() + 3
+    wait_for(lambda: time.monotonic() > end, "the pause is over")
     c.order("thaw n2")
     (problem,) = wait_for(lambda: problems(c, "n2 was silent for"), "the silence is reported")
     assert problem["severity"] == "warning" and "profile vm" in problem["remedy"]

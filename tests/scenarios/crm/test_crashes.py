@@ -181,7 +181,7 @@ def test_a_dc_of_an_older_view_is_refused() -> None:
     effects = crmd.step(Received(Remote("n1", "crmd"), stale), world.now)
     orders += [e.message for e in effects if isinstance(e, Send) and isinstance(e.message, crm.Order)]
     assert not crmd.shutdown.has_left and orders == []
-    assert any("refused" in str(e) for e in effects)
+    assert any("rejected action" in str(e) for e in effects)
 
 
 def test_two_parts_that_merge_agree_on_one_dc() -> None:

@@ -32,8 +32,8 @@ def test_a_resource_that_is_said_to_fail_is_recovered() -> None:
     ("request_", "rc", "word"),
     [
         (crm.FailResource(request_id="1", resource_id="Z", node="n1"), 105, "no history"),
-        (crm.Cleanup(request_id="1", resource_id="A", node="n9"), 105, "no node"),
-        (crm.RemoveNode(request_id="1", node="n9"), 105, "no node"),
+        (crm.Cleanup(request_id="1", resource_id="A", node="n9"), 105, "unknown node"),
+        (crm.RemoveNode(request_id="1", node="n9"), 105, "unknown node"),
         (crm.RemoveNode(request_id="1", node="n3"), 1, "stop it first"),
     ],
 )
