@@ -67,7 +67,7 @@ class Proposal(Struct, frozen=True):
     @property
     def is_empty(self) -> bool:
         """True if everything is as proposed already."""
-        return not self.plan.patch and not self.transient
+        return self.plan.is_empty and not self.transient
 
 
 class Placement(Struct, frozen=True):
@@ -140,7 +140,7 @@ def commit(
     former = _placements(read_cluster(root)) if wait else {}
     if before is not None:
         before()
-    changes.write(root, proposal.plan)
+    changes.write(root, proposal.plan, timeout_s=timeout_s)
     for value in proposal.transient:
         if changes.is_live():
             set_transient(root, value.node, value.name, value.value)

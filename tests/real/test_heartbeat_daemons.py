@@ -357,7 +357,7 @@ def test_a_medium_that_cannot_be_opened_is_tried_again(short_path: Path) -> None
     squatter = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     squatter.bind(("127.0.0.1", port))
     with running(nodes), squatter:
-        wait_for(lambda: "medium ucast lo cannot be opened" in nodes[0].said(), "n1 says that the port is busy")
+        wait_for(lambda: "cannot open medium ucast lo" in nodes[0].said(), "n1 says that the port is busy")
         squatter.close()
         all_active(nodes)
 
@@ -365,7 +365,7 @@ def test_a_medium_that_cannot_be_opened_is_tried_again(short_path: Path) -> None
 @pytest.mark.parametrize(
     ("name", "text", "says"),
     [
-        ("ha.cf", "node n1 n2\nbcast lo\nkeepalive 1s\n", "ha.cf:3: keepalive: '1s' is no time"),
+        ("ha.cf", "node n1 n2\nbcast lo\nkeepalive 1s\n", "ha.cf:3: keepalive: invalid time '1s'"),
         ("ha.cf", "node other\nbcast lo\n", "'n1', is not in any node line"),
         ("authkeys", "auth 1\n", "auth names key 1"),
     ],

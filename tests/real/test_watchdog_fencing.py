@@ -50,7 +50,7 @@ def test_a_node_that_is_gone_is_fenced_by_its_watchdog_and_one_that_is_there_is_
     (lost,) = wait_for(lambda: c.where(SERVICE), "the service runs")
     other = next(node for node in c.layout.nodes if node != lost)
     status = c.run(other, "ha", "fencing", "status")
-    assert status.stdout.count("its watchdog is in force") == 3, status.stdout
+    assert status.stdout.count("its watchdog is active") == 3, status.stdout
     assert "have-watchdog" in c.run(other, "cibadmin", "--query", "--scope", "crm_config").stdout
     before, began = len(c.events()), time.time()
     c.order(f"off {lost}")

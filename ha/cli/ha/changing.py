@@ -5,11 +5,12 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 
 from ha.cli.ha.conventions import Mode
+from ha.cli.render import plan as plan_text
 from ha.cli.render import terminal
-from ha.cli.render.plan import MAX_LISTED, describe
+from ha.cli.render.plan import MAX_LISTED
 from ha.cli.render.terminal import Styled
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
@@ -57,22 +58,22 @@ def show_plan(proposal: Proposal) -> None:
     if proposal.transient and not proposal.plan.patch:
         show_actions(proposal.plan)
     else:
-        _print(describe(proposal.plan))
+        plan_text.show_plan(proposal.plan)
 
 
 def show_actions(plan: Plan) -> None:
     """Print only the actions of a plan that does not change the configuration."""
-    _print(list(describe(plan))[2:])
+    for line in list(plan_text.describe(plan))[2:]:  # after the heading, which says that nothing changes
+        terminal.line(line.lstrip(), indent=len(line) - len(line.lstrip()))
 
 
 def deleted(proposal: Proposal) -> str:
     """Return the sentence that names all that a proposal deletes."""
-    return f"deleted {enumerate_names(f'{each.kind} {each.name}' for each in proposal.plan.deletions)}"
-
-
-def _print(lines: Iterable[str]) -> None:
-    for line in lines:
-        terminal.line(line.lstrip(), indent=len(line) - len(line.lstrip()))
+    by_kind: dict[str, list[str]] = {}
+    for each in proposal.plan.deletions:
+        by_kind.setdefault(each.kind, []).append(each.name)
+    parts = (f"{kind}{'s' * (len(names) > 1)} {enumerate_names(names)}" for kind, names in by_kind.items())
+    return f"deleted {'; '.join(parts)}"
 
 
 @contextlib.contextmanager

@@ -1,144 +1,290 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The command line of `ha fencing`."""
+"""`ha fencing`."""
 
 from __future__ import annotations
 
 import sys
 import time
-from typing import NoReturn, TypeVar
+from typing import Literal
 
 import click
 
 from ha import __version__
+from ha.cli.ha.changing import carry_out, deleted, show_result, waiting
+from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, key_values, output_option, root_option
 from ha.cli.render import fencing as report
+from ha.cli.render import terminal
+from ha.cli.render.terminal import Style, Styled
+from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
-from ha.client.fencing import arming
-from ha.client.source.cib import SourceError, connect
+from ha.client.fencing import arming, by_hand, devices, requests
+from ha.client.proposals import Proposer, commit, enumerate_names
+from ha.client.source.cib import connect
 from ha.client.source.durations import DurationError, parse_duration
-from ha.ipc.client import Connection, NotConnected, TimedOut
-from ha.root import Root, RootError
-from ha.stonith.msg import DrillDevices, DrillsBegun, FencingStatus, GetFencingStatus
+from ha.root import Root
+from ha.stonith.msg import FenceEvent, FencingStatus
 
 PROGRAM = "ha fencing"
-ASK_TIMEOUT_MS = 10_000
-POLL_S = 0.2
-"""Between two looks at whether a drill is over; its agents take longer than that."""
 MAX_DISARM_S = 86_400
-FORMS = ("text", "xml", "json")
+MAX_LEVEL = 9
+_STATE_STYLES: dict[str, Style] = {"success": "good", "pending": "warning", "failed": "bad"}
 
-T = TypeVar("T")
-
-root_option = click.option(
-    "--root", "prefix", help="The node's root directory (default: HA_ROOT, else this machine's own)."
-)
-form_option = click.option("--output-as", "form", type=click.Choice(FORMS), default="text", show_default=True)
+_form = click.option("--output-as", "form", type=click.Choice(["text", "xml", "json"]), default="text",
+                     help="Print text for people, or XML or JSON for programs.")  # fmt: skip
 
 
-@click.group()
+@click.group(cls=Verbs, epilog=examples("ha fencing status", "ha fencing fence n2"))
 @click.version_option(__version__, prog_name=PROGRAM)
 def fencing() -> None:
-    """Which device would shoot which node, proved before it is needed; and fencing switched off for a while.
+    """Configure and test fence devices, and fence nodes by hand.
 
-    Exit status: 0 all is well, 1 something would hinder a fence (status, drill), 64 usage, 102 the cluster does not
-    run here, 105 no such device, 124 no answer in time; a refused change of the configuration has the code of the
-    refusal.
+    Exit status: 0 all is well, 1 something would hinder fencing (status, drill), 64 usage, 102 the cluster does not
+    run here, 105 no such device or node, 124 no answer in time. A refused change has the code of the refusal.
     """
 
 
-@fencing.command()
+@fencing.command(epilog=examples("ha fencing status"))
+@_form
 @root_option
-@form_option
-def status(prefix: str | None, form: str) -> None:
-    """For each node: the devices that would shoot it, level by level, and when that was last proved.
+def status(form: str, root: Root) -> None:
+    """Show the devices that would fence each node, and their last tests.
 
-    Then what would hinder a fence, each with its remedy. Exit status 1 if there is anything. Every node knows the
-    results of all.
+    Problems that would hinder fencing follow, each with its remedy. The exit status is 1 if there are any.
     """
-    _finish(_ask(prefix, FencingStatus, lambda number: GetFencingStatus(request_id=number)), form)
+    _finish(requests.status(root), form)
 
 
-@fencing.command()
+@fencing.command(epilog=examples(
+    "ha fencing add ipmi-n1 fence_ipmilan pcmk_host_list=n1 ip=192.0.2.111"
+))  # fmt: skip
+@click.argument("name")
+@click.argument("agent")
+@click.argument("parameters", metavar="[KEY=VALUE]...", nargs=-1)
+@click.option("--monitor", metavar="TIME", help="The monitor's interval.")
+@click.option("--meta", metavar="KEY=VALUE", multiple=True, help="Set a meta attribute. May be repeated.")
+@change_options
+@root_option
+def add(
+    name: str, agent: str, parameters: tuple[str, ...], monitor: str | None, meta: tuple[str, ...], mode: Mode,
+    root: Root,
+) -> None:  # fmt: skip
+    """Add a fence device.
+
+    pcmk_host_list names the nodes that it can fence, and `ha agent describe AGENT` shows the other parameters. A device
+    is a resource: `ha resource set` changes it.
+    """
+    proposal = devices.add(root, name, agent, key_values(parameters), monitor=monitor, meta=key_values(meta))
+    carry_out(root, proposal, mode, f"added fence device {name}; to test it, run: ha fencing drill {name}")
+
+
+@fencing.command(epilog=examples("ha fencing delete ipmi-n1"))
+@click.argument("names", metavar="NAME...", nargs=-1, required=True)
+@change_options
+@root_option
+def delete(names: tuple[str, ...], mode: Mode, root: Root) -> None:
+    """Delete fence devices, with the levels that use them."""
+    proposal = devices.delete(root, names)
+    carry_out(root, proposal, mode, deleted(proposal))
+
+
+@fencing.command(epilog=examples(
+    "ha fencing level n1 1 ipmi-n1", "ha fencing level n1 2 pdu-a pdu-b", "ha fencing level n1 2 --delete",
+    "ha fencing level",
+))  # fmt: skip
+@click.argument("node", required=False)
+@click.argument("index", metavar="[LEVEL]", type=click.IntRange(1, MAX_LEVEL), required=False)
+@click.argument("names", metavar="[DEVICE]...", nargs=-1)
+@click.option("--delete", "is_deletion", is_flag=True, help="Delete this level of NODE, or all its levels.")
+@output_option
+@change_options
+@root_option
+def level(
+    node: str | None, index: int | None, names: tuple[str, ...], is_deletion: bool, as_json: bool, mode: Mode,
+    root: Root,
+) -> None:  # fmt: skip
+    """Set, delete or list fencing levels.
+
+    A node's levels are tried from 1 to 9 until one works. All devices of a level must succeed. Without DEVICE, the
+    levels are listed.
+    """
+    if is_deletion:
+        if node is None or names:
+            raise click.UsageError("--delete takes NODE and optionally LEVEL")
+        proposal = devices.delete_levels(root, node, index)
+        carry_out(root, proposal, mode, deleted(proposal))
+    elif node is not None and index is not None and names:
+        used = [name for each in names for name in each.split(",")]
+        done = f"level {index} of {node} is {' + '.join(used)}"
+        carry_out(root, devices.set_level(root, node, index, used), mode, done)
+    else:
+        found = devices.levels(root, node, index)
+        if as_json:
+            terminal.print_json({"levels": found})
+        elif found:
+            rows = ((each.target, str(each.index), " + ".join(each.devices)) for each in found)
+            terminal.table(("NODE", "LEVEL", "DEVICES"), rows)
+        else:
+            terminal.line("no such levels are configured; without levels, any device that can fence a node is used")
+
+
+@fencing.command(epilog=examples("ha fencing drill", "ha fencing drill ipmi-n1"))
 @click.argument("device", default="")
 @click.option("--timeout", default="2min", show_default=True, metavar="TIME", help="How long to wait for the results.")
+@_form
 @root_option
-@form_option
-def drill(device: str, timeout: str, prefix: str | None, form: str) -> None:
-    """Try DEVICE (all devices) now, from every node that may use it, and show the result as `status` does.
+def drill(device: str, timeout: str, form: str, root: Root) -> None:
+    """Test DEVICE, or all devices, without switching anything.
 
-    Harmless: agents are asked for monitor, list and status, never to switch. A device in use by a fence waits for it.
+    Every node that may use a device runs its monitor, list and status actions. The result is shown as by `status`.
     """
-    deadline = time.monotonic() + _seconds(timeout, "--timeout")
-    begun = _ask(prefix, DrillsBegun, lambda number: DrillDevices(request_id=number, device=device))
-    if not begun.expected:
-        _fail(f"there is no fence device {device}" if device else "no fence device is configured", Exit.NO_SUCH_OBJECT)
-    while True:
-        answer = _ask(prefix, FencingStatus, lambda number: GetFencingStatus(request_id=number))
-        over = {(name, node) for order, name, node in answer.orders if order == begun.order}
-        missing = [pair for pair in begun.expected if pair not in over]
-        if not missing:
-            return _finish(answer, form, device)
-        if time.monotonic() > deadline:
-            late = ", ".join(f"{name} from {node}" for name, node in missing)
-            _fail(f"not over within {timeout}: {late}", Exit.TIMEOUT)
-        time.sleep(POLL_S)
+    timeout_s = _seconds(timeout, "--timeout")
+    with terminal.progress(f"testing {device or 'all fence devices'}"):
+        answer = requests.drill(root, device, timeout_s=timeout_s)
+    _finish(answer, form, device)
 
 
-@fencing.command()
-@click.option("--for", "duration", required=True, metavar="TIME", help="How long, e.g. 30min; at most a day.")
+@fencing.command(epilog=examples("ha fencing fence n2", "ha fencing fence n2 --action off"))
+@click.argument("node")
+@click.option("--action", type=click.Choice(["reboot", "off"]),
+              help="What the device does (default: the option stonith-action).")  # fmt: skip
+@change_options
 @root_option
-def disarm(duration: str, prefix: str | None) -> None:
-    """The cluster fences nobody for TIME, on all nodes; then fencing is armed again by itself.
+def fence(node: str, action: Literal["reboot", "off"] | None, mode: Mode, root: Root) -> None:
+    """Fence NODE now: it loses its power without a shutdown.
 
-    No second copy of a resource can come of it: a node that is lost meanwhile keeps its resources, they are started
-    nowhere else. So this is downtime, if anything happens. Fencing by hand (stonith_admin) works on.
+    The command waits until the node's resources are recovered. --no-wait still waits for the device's confirmation.
+    """
+    target = by_hand.target(root, node)
+    action = action or target.action
+    if mode.dry_run:
+        if not target.levels:
+            raise ClientError(Exit.NO_SUCH_OBJECT, f"no device can fence {target.node}; see ha fencing add")
+        used = ", else ".join(" + ".join(each) for each in target.levels)
+        terminal.line(f"{target.node} would be fenced ({action}) by {used}.")
+        _show_recovery(target)
+        return
+
+    def act() -> None:
+        done = requests.fence(root, target.node, action, timeout_s=mode.timeout_s)
+        terminal.line(f"{target.node} is fenced ({action}) by {done.device}")
+
+    with waiting(f"fencing {target.node}") as on_progress:
+        result = commit(
+            root,
+            Proposer(root).propose(),
+            wait=mode.wait,
+            timeout_s=mode.timeout_s,
+            on_progress=on_progress,
+            action=act,
+        )
+    show_result(result)
+
+
+@fencing.command(epilog=examples("ha fencing confirm n2"))
+@click.argument("node")
+@change_options
+@root_option
+def confirm(node: str, mode: Mode, root: Root) -> None:
+    """Tell the cluster that NODE is powered off.
+
+    The cluster then recovers its resources without fencing it. Check the machine first: if it still runs, its
+    resources run twice, which can destroy shared data. A node that is still a member is refused.
+    """
+    target = by_hand.target(root, node, must_be_lost=True)
+    if mode.dry_run:
+        terminal.line(f"{target.node} would count as powered off.")
+        _show_recovery(target)
+        return
+
+    def act() -> None:
+        requests.confirm(root, target.node)
+        terminal.line(f"{target.node} is confirmed as powered off")
+
+    with waiting() as on_progress:
+        result = commit(
+            root,
+            Proposer(root).propose(),
+            wait=mode.wait,
+            timeout_s=mode.timeout_s,
+            on_progress=on_progress,
+            action=act,
+        )
+    show_result(result)
+
+
+def _show_recovery(target: by_hand.Target) -> None:
+    names = enumerate_names(target.resources)
+    terminal.line(f"The cluster would then recover {names}." if names else "No resource is active there.")
+
+
+@fencing.command(epilog=examples("ha fencing history", "ha fencing history n2 --output-as json"))
+@click.argument("node", default="")
+@output_option
+@root_option
+def history(node: str, as_json: bool, root: Root) -> None:
+    """Show the fencing of NODE, or of all nodes, oldest first."""
+    events = by_hand.history(root, node)
+    if as_json:
+        terminal.print_json({"events": events})
+    elif events:
+        terminal.table(("TIME", "NODE", "ACTION", "RESULT", "DETAILS"), map(_history_row, events))
+    else:
+        terminal.line(f"{node} has not been fenced" if node else "no node has been fenced")
+
+
+def _history_row(event: FenceEvent) -> tuple[str | Styled, ...]:
+    cause = event.cause or f"asked by {event.client} on {event.origin}"
+    details = (event.reason, event.device and f"device {event.device}", cause)
+    state = Styled(event.state, _STATE_STYLES[event.state])
+    return report.moment(event.at_s), event.target, event.action, state, "; ".join(filter(None, details))
+
+
+@fencing.command(epilog=examples("ha fencing disarm --for 30min"))
+@click.option("--for", "duration", required=True, metavar="TIME", help="How long, such as 30min; at most a day.")
+@change_options
+@root_option
+def disarm(duration: str, mode: Mode, root: Root) -> None:
+    """Suspend automatic fencing on all nodes for some time.
+
+    The resources of a node that is lost meanwhile are not recovered, so they never run twice, but they are down until
+    fencing is armed again. `ha fencing fence` still works.
     """
     seconds = int(_seconds(duration, "--for"))
     if not 1 <= seconds <= MAX_DISARM_S:
-        _fail(f"--for {duration}: between a second and a day", Exit.USAGE)
+        raise ClientError(Exit.USAGE, f"invalid --for {duration}: expected between a second and a day")
     until_s = int(time.time()) + seconds
-    _change(prefix, until_s)
-    click.echo(f"fencing is DISARMED until {report.moment(until_s)}: resources of a lost node are started nowhere else")
-    click.echo("end it earlier with: ha fencing arm")
+    verb = "would be" if mode.dry_run else "is"
+    _set_arming(root, until_s, mode)
+    terminal.line(f"fencing {verb} DISARMED until {report.moment(until_s)}: resources of a lost node are not recovered")
+    if not mode.dry_run:
+        terminal.line("end it earlier with: ha fencing arm")
 
 
-@fencing.command()
+@fencing.command(epilog=examples("ha fencing arm"))
+@change_options
 @root_option
-def arm(prefix: str | None) -> None:
-    """End a disarming now. Nodes that were lost meanwhile are fenced within a minute."""
-    _change(prefix, None)
-    click.echo("fencing is armed")
+def arm(mode: Mode, root: Root) -> None:
+    """Resume automatic fencing.
+
+    Nodes that were lost meanwhile are fenced within a minute.
+    """
+    _set_arming(root, None, mode)
+    terminal.line("fencing would be armed, and lost nodes fenced" if mode.dry_run else "fencing is armed")
 
 
-def _change(prefix: str | None, until_s: int | None) -> None:
-    try:
-        arming.write(connect(_root(prefix), PROGRAM), until_s)
-    except SourceError as error:
-        _fail(str(error), error.code)
+def _set_arming(root: Root, until_s: int | None, mode: Mode) -> None:
+    if mode.dry_run:
+        return
+    arming.write(connect(root, PROGRAM), until_s)
+    if mode.wait:
+        requests.await_arming(root, until_s or 0, mode.timeout_s)
 
 
 def _seconds(text: str, option: str) -> float:
     try:
         return parse_duration(text)
     except DurationError as error:
-        _fail(f"{option} {text}: {error}", Exit.USAGE)
-
-
-def _root(prefix: str | None) -> Root:
-    try:
-        return Root.choose(prefix)
-    except RootError as error:
-        _fail(str(error), Exit.USAGE)
-
-
-def _ask(prefix: str | None, kind: type[T], question: arming.Question) -> T:
-    try:
-        with Connection.open(_root(prefix), "stonithd", program="ha") as stonithd:
-            answer = stonithd.ask(question(stonithd.new_request_id()), ASK_TIMEOUT_MS)
-    except NotConnected as error:
-        _fail(str(error), Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED)
-    if not isinstance(answer, kind):
-        _fail(f"stonithd answered {type(answer).__name__}: is it another version?", Exit.PROTOCOL)
-    return answer
+        raise ClientError(Exit.USAGE, f"{option} {text}: {error}") from error
 
 
 def _finish(answer: FencingStatus, form: str, device: str = "") -> None:
@@ -149,11 +295,5 @@ def _finish(answer: FencingStatus, form: str, device: str = "") -> None:
     elif form == "xml":
         click.echo(report.result_as_xml(shown, [PROGRAM, *sys.argv[2:]], code, words(code)), nl=False)
     else:
-        for line in report.as_text(shown, time.time()):
-            click.echo(line)
-    raise SystemExit(code)
-
-
-def _fail(text: str, code: int) -> NoReturn:
-    click.echo(f"{PROGRAM}: {text}", err=True)
+        report.show(shown, time.time())
     raise SystemExit(code)

@@ -13,11 +13,13 @@ class LazyGroup(click.Group):
     """Imports a command only when it is called, which keeps `ha --help` quick."""
 
     COMMANDS = {
+        "agent": ("ha.cli.ha.agent", "agent", "List the installed agents, and describe their parameters."),
         "apphb": ("ha.cli.ha.apphb", "apphb", "Watch applications on this node, and show their state."),
         "apply": ("ha.cli.ha.plan", "apply", "Make a YAML file or a saved plan the configuration."),
         "cluster": ("ha.cli.ha.cluster", "cluster", "Create, join, start and stop a cluster."),
         "commands": ("ha.cli.ha.commands", "commands", "Switch crm_mon and the other names to Heartbeat, or back."),
         "config": ("ha.cli.ha.config", "config", "Check, export, edit and restore the configuration."),
+        "constraint": ("ha.cli.ha.constraint", "constraint", "Control where resources run, and in which order."),
         "docs": ("ha.cli.ha.docs", "docs", "Write man pages and shell completion."),
         "explain": ("ha.cli.ha.explain", "explain", "Explain why a resource runs where it does, or not at all."),
         "fencing": ("ha.cli.ha.fencing", "fencing", "Configure and test fence devices, and fence by hand."),
@@ -26,9 +28,11 @@ class LazyGroup(click.Group):
         "membership": ("ha.cli.ha.membership", "membership", "Show why a node was declared dead, or go on without it."),
         "metrics": ("ha.cli.ha.metrics", "metrics", "Print metrics for a monitoring system."),
         "node": ("ha.cli.ha.node", "node", "Put nodes into standby or maintenance; add and delete them."),
+        "option": ("ha.cli.ha.option", "option", "Show and set cluster options."),
         "plan": ("ha.cli.ha.plan", "plan", "Show what a change would do, without making it."),
         "playground": ("ha.cli.ha.playground", "playground", "Run a whole cluster on this machine."),
         "report": ("ha.cli.ha.report", "report", "Collect the evidence of an incident, without secrets."),
+        "resource": ("ha.cli.ha.resource", "resource", "Create, list, start, stop, move and delete resources."),
         "status": ("ha.cli.ha.status_command", "status", "Show what runs where, what is wrong, and the remedy."),
         "timeline": ("ha.cli.ha.timeline", "timeline", "Show what happened in an incident, on all nodes."),
     }

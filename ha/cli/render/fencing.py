@@ -10,15 +10,16 @@ from collections.abc import Iterator, Sequence
 import msgspec
 from msgspec.structs import replace
 
+from ha.cli.render import terminal
+from ha.cli.render.terminal import Styled
 from ha.stonith.msg import DeviceDrill, FencingStatus, NodeFencing
 
 WATCHDOG = "watchdog"
-"""The device that stands for a node's own watchdog. It is in force by the node's word; there is nothing to try."""
-COLUMNS = "{:<16} {:<6} {:<20} {:<28} {}"
+"""The device that stands for a node's own watchdog. The node reports it as active; there is nothing to test."""
 
 
 def narrowed(answer: FencingStatus, device: str) -> FencingStatus:
-    """What concerns one device (all when "")."""
+    """Return the part of the status that concerns one device, or all of it for ""."""
     if not device:
         return answer
     return replace(
@@ -33,33 +34,39 @@ def moment(at_s: int) -> str:
     return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at_s))
 
 
-def as_text(answer: FencingStatus, now_s: float) -> Iterator[str]:
+def show(answer: FencingStatus, now_s: float) -> None:
+    """Print the status for people."""
     if answer.disarmed_until_s:
-        yield f"*** Fencing is DISARMED until {moment(answer.disarmed_until_s)} ***"
-        yield ""
-    yield COLUMNS.format("Node", "Level", "Devices", "Last proved", "Takes").rstrip()
+        terminal.line(Styled(f"*** Fencing is DISARMED until {moment(answer.disarmed_until_s)} ***", "bad"))
+        terminal.line()
+    terminal.table(("NODE", "LEVEL", "DEVICES", "LAST GOOD TEST", "TAKES"), _rows(answer, now_s))
+    terminal.line()
+    for target in answer.held:
+        terminal.line(
+            f"fencing-mass-limit holds back the fencing of {target}; to fence it now: ha fencing fence {target}"
+        )
+    if not answer.findings:
+        terminal.line(Styled("Every node can be fenced, as far as a test without switching can show.", "good"))
+        return
+    terminal.heading("Problems:")
+    for finding in answer.findings:
+        terminal.line(Styled(f"- {finding.what}", "bad"), indent=2)
+        terminal.line(finding.remedy, indent=6, hang=0)
+
+
+def _rows(answer: FencingStatus, now_s: float) -> Iterator[tuple[str | Styled, ...]]:
     for node in answer.nodes:
         for number, level in enumerate(node.levels, 1):
-            name = node.node if number == 1 else ""
             drills = [drill for drill in answer.drills if drill.device in level]
             proved, takes = _proved(level, drills, node.node, now_s), _takes(node, level, drills)
             if level == [WATCHDOG]:
-                proved, takes = "its watchdog is in force", f"{answer.watchdogs.get(node.node, 0) / 1000:.0f} s"
+                proved, takes = "its watchdog is active", f"{answer.watchdogs.get(node.node, 0) / 1000:.0f} s"
             if _lacks_sbd(answer, node.node, level):
                 proved = "FAILED: no sbd daemon"
-            yield COLUMNS.format(name, number, " + ".join(level), proved, takes).rstrip()
+            tested = Styled(proved, "bad" if proved.startswith(("FAILED", "never")) else "plain")
+            yield node.node if number == 1 else "", str(number), " + ".join(level), tested, takes
         if not node.levels:
-            yield COLUMNS.format(node.node, "-", "none", "never", "").rstrip()
-    yield ""
-    for target in answer.held:
-        yield f"Held back by the brake (fencing-mass-limit): {target}; now: stonith_admin --reboot {target}"
-    if not answer.findings:
-        yield "Every node can be fenced, as far as can be proved without doing it."
-        return
-    yield "To look at:"
-    for finding in answer.findings:
-        yield f"  - {finding.what}"
-        yield f"      {finding.remedy}"
+            yield node.node, "-", Styled("none", "bad"), "never", ""
 
 
 def _lacks_sbd(answer: FencingStatus, node: str, level: Sequence[str]) -> bool:
@@ -67,7 +74,7 @@ def _lacks_sbd(answer: FencingStatus, node: str, level: Sequence[str]) -> bool:
 
 
 def proved_s(level: Sequence[str], drills: Sequence[DeviceDrill], target: str) -> int:
-    """When it was last proved that somebody else can use all devices of a level; 0 when it never was, or is not now."""
+    """Return when another node last tested all devices of a level successfully; 0 if never, or if one fails now."""
     moments = []
     for device in level:
         well = [d.proved_at_s for d in drills if d.device == device and d.ok and d.node != target]
@@ -91,7 +98,7 @@ def _ago(seconds: float) -> str:
 
 
 def _takes(node: NodeFencing, level: Sequence[str], drills: Sequence[DeviceDrill]) -> str:
-    """What the last real fence took; the drills' longest try beside it."""
+    """Return how long the last real fencing and the slowest test took."""
     longest = max((drill.exec_ms for drill in drills), default=0)
     words = [f"drill {longest / 1000:.1f} s"] if drills else []
     last = node.last_fence

@@ -31,6 +31,9 @@ _GAP = "  "
 _MIN_COLUMN_WIDTH = 8
 """A table that would need narrower columns is printed as one block for each row."""
 
+_spinning: list[Console] = []
+"""The consoles of running spinners. A line must go through the same console, which erases the spinner first."""
+
 
 class Styled(msgspec.Struct, frozen=True):
     """Text with a meaning that a terminal shows as a colour."""
@@ -110,8 +113,12 @@ def progress(text: str) -> Iterator[Callable[[str], None]]:
     from rich.spinner import Spinner
 
     spinner = Spinner("line", _rich_text(text))
-    with Live(spinner, console=_console(sys.stderr), transient=True, redirect_stdout=sys.stdout.isatty()):
-        yield lambda new_text: spinner.update(text=_rich_text(new_text))
+    _spinning.append(console := _console(sys.stderr))
+    try:
+        with Live(spinner, console=console, transient=True, redirect_stdout=False, redirect_stderr=False):
+            yield lambda new_text: spinner.update(text=_rich_text(new_text))
+    finally:
+        _spinning.pop()
 
 
 def _table_on_terminal(cells: list[list[Cell]], widths: list[int], indent: int, *, has_header: bool) -> None:
@@ -156,7 +163,7 @@ def _fit(widths: list[int], available: int) -> list[int] | None:
 def _console(stream: TextIO) -> Console:
     from rich.console import Console
 
-    return Console(file=stream, markup=False, highlight=False, emoji=False)
+    return _spinning[-1] if _spinning else Console(file=stream, markup=False, highlight=False, emoji=False)
 
 
 def _parts(cell: Cell) -> Sequence[Part]:
@@ -181,6 +188,3 @@ def text_width(text: str) -> int:
     if text.isascii():
         return len(text)
     return sum(0 if unicodedata.combining(c) else 2 if unicodedata.east_asian_width(c) in "WF" else 1 for c in text)
-
-
-_width = text_width

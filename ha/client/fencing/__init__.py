@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha fencing`: whether the cluster could fence each node if it had to, proved beforehand.
+"""Fencing.
 
-command   the command line     report  what is printed, as text, XML and JSON     arming  the option in the CIB
-history   what was fenced, as crm_mon and stonith_admin show it
+devices   fence devices and levels in the configuration
+requests  fence, confirm, history, status and tests, asked of stonithd
+by_hand   the checks before an operator fences a node
+arming    the cluster option that suspends fencing
+history   the history as crm_mon and stonith_admin show it
 """

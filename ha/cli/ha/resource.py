@@ -1,0 +1,277 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`ha resource`."""
+
+from __future__ import annotations
+
+import click
+
+from ha.cib.language.node_names import node_key
+from ha.cli.ha.changing import carry_out, deleted, show_plan, show_result, waiting
+from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, key_values, output_option, root_option
+from ha.cli.render import terminal
+from ha.cli.render.plan import MAX_LISTED
+from ha.cli.render.terminal import Style, Styled
+from ha.cli.signals import unwound_by_signals
+from ha.client import resources
+from ha.client.status.model import ResourceStatus
+from ha.config.form.writing import to_yaml
+from ha.root import Root
+
+_name = click.argument("name")
+_names = click.argument("names", metavar="NAME...", nargs=-1, required=True)
+_words = click.argument("words", metavar="[KEY=VALUE]...", nargs=-1)
+_node = click.argument("node", required=False)
+_meta = click.option("--meta", metavar="KEY=VALUE", multiple=True, help="Set a meta attribute. May be repeated.")
+_for = click.option("--for", "lifetime", metavar="TIME", help="End by itself after this time, such as 30min or 2h.")
+
+
+@click.group(cls=Verbs, epilog=examples("ha resource create vip IPaddr2 ip=192.0.2.100", "ha resource move vip n2"))
+def resource() -> None:
+    """Create, list, start, stop, move and delete resources."""
+
+
+@resource.command(epilog=examples(
+    "ha resource create vip IPaddr2 ip=192.0.2.100 cidr_netmask=24 --group web",
+    "ha resource create nginx systemd:nginx --group web --monitor 5s",
+))  # fmt: skip
+@_name
+@click.argument("agent")
+@_words
+@click.option("--group", metavar="GROUP", help="Append it to this group, which is created if needed.")
+@click.option("--clone", is_flag=True, help="Run an instance on every node.")
+@click.option("--promotable", is_flag=True, help="Like --clone, with one instance promoted.")
+@click.option("--monitor", metavar="TIME", help="The monitor's interval (default: as the agent advises).")
+@_meta
+@change_options
+@root_option
+def create(
+    name: str, agent: str, words: tuple[str, ...], group: str | None, clone: bool, promotable: bool,
+    monitor: str | None, meta: tuple[str, ...], mode: Mode, root: Root,
+) -> None:  # fmt: skip
+    """Create a resource and start it.
+
+    `ha agent list` shows the agents, and `ha agent describe AGENT` their parameters.
+    """
+    proposal = resources.create(
+        root, name, agent, key_values(words), group=group, clone=clone, promotable=promotable, monitor=monitor,
+        meta=key_values(meta),
+    )  # fmt: skip
+    carry_out(root, proposal, mode, f"created {name}" + (f" in group {group}" if group else ""))
+
+
+@resource.command(name="list", epilog=examples("ha resource list", "ha resource list --node n1 --output-as json"))
+@click.option("--node", metavar="NODE", help="List only the resources that are active on this node.")
+@output_option
+@root_option
+def list_resources(node: str | None, as_json: bool, root: Root) -> None:
+    """List the resources, and where they run."""
+    found = resources.statuses(root, node=node)
+    if as_json:
+        terminal.print_json({"resources": found})
+    elif found:
+        _table(found)
+    else:
+        terminal.line(f"no resource is active on {node}" if node else "there are no resources; see ha resource create")
+
+
+def _table(found: list[ResourceStatus]) -> None:
+    rows = [
+        (each.id, _state(each), ", ".join(n + " (promoted)" * (n in each.promoted) for n in each.nodes), each.agent,
+         each.parent or "")
+        for each in found
+    ]  # fmt: skip
+    columns = 5 if any(each.parent for each in found) else 4
+    terminal.table(("RESOURCE", "STATE", "NODES", "AGENT", "PART OF")[:columns], (row[:columns] for row in rows))
+
+
+def _state(status: ResourceStatus) -> Styled:
+    text = "disabled" if status.state == "stopped" and not status.wanted else status.state
+    style: Style = "dim" if text == "disabled" else "good" if text == "started" and not status.is_missing else "bad"
+    return Styled(text, style) if status.managed else Styled(f"{text}, unmanaged", "warning")
+
+
+@resource.command(epilog=examples("ha resource show vip"))
+@_name
+@output_option
+@root_option
+def show(name: str, as_json: bool, root: Root) -> None:
+    """Show a resource's definition, state, constraints and failures."""
+    details = resources.details(root, name)
+    if as_json:
+        terminal.print_json(details)
+        return
+    for line in to_yaml(dict(details.definition)).splitlines():
+        terminal.line(line.lstrip(), indent=len(line) - len(line.lstrip()))
+    terminal.line()
+    _table(details.resources)
+    if details.constraints:
+        terminal.line()
+        terminal.table(("CONSTRAINT", "MEANING"), ((each.id, each.text) for each in details.constraints))
+    if details.failures:
+        terminal.line()
+        _failures(details.failures)
+
+
+def _failures(found: list[resources.FailedOperation]) -> None:
+    rows = ((f"{each.operation} of {each.resource}", each.node, Styled(each.reason, "bad")) for each in found)
+    terminal.table(("FAILED OPERATION", "NODE", "REASON"), rows)
+
+
+@resource.command(name="set", epilog=examples(
+    "ha resource set vip ip=192.0.2.101", "ha resource set web --meta migration-threshold=3",
+    "ha resource set vip --unset nic",
+))  # fmt: skip
+@_name
+@_words
+@_meta
+@click.option("--unset", metavar="KEY", multiple=True, help="Remove a parameter.")
+@click.option("--unset-meta", metavar="KEY", multiple=True, help="Remove a meta attribute.")
+@change_options
+@root_option
+def set_values(
+    name: str, words: tuple[str, ...], meta: tuple[str, ...], unset: tuple[str, ...], unset_meta: tuple[str, ...],
+    mode: Mode, root: Root,
+) -> None:  # fmt: skip
+    """Change parameters or meta attributes.
+
+    A changed parameter usually restarts the resource; --dry-run shows whether it does.
+    """
+    parameters = {**dict.fromkeys(unset), **key_values(words)}
+    attributes = {**dict.fromkeys(unset_meta), **key_values(meta)}
+    if not parameters and not attributes:
+        raise click.UsageError("give KEY=VALUE, --meta, --unset or --unset-meta")
+    done = f"changed {', '.join([*parameters, *attributes])} of {name}"
+    carry_out(root, resources.set_values(root, name, parameters, attributes), mode, done, unchanged="nothing to change")
+
+
+@resource.command(epilog=examples("ha resource start web"))
+@_names
+@change_options
+@root_option
+def start(names: tuple[str, ...], mode: Mode, root: Root) -> None:
+    """Start resources that `ha resource stop` has stopped."""
+    named = ", ".join(names)
+    carry_out(root, resources.start(root, names), mode, f"enabled {named}", unchanged=f"already enabled: {named}")
+
+
+@resource.command(epilog=examples("ha resource stop web", "ha resource stop db --dry-run"))
+@_names
+@change_options
+@root_option
+def stop(names: tuple[str, ...], mode: Mode, root: Root) -> None:
+    """Stop resources, and keep them stopped.
+
+    Resources that depend on them stop too.
+    """
+    named = ", ".join(names)
+    carry_out(root, resources.stop(root, names), mode, f"disabled {named}", unchanged=f"already disabled: {named}")
+
+
+@resource.command(epilog=examples("ha resource restart nginx", "ha resource restart db n2"))
+@_name
+@_node
+@change_options
+@root_option
+def restart(name: str, node: str | None, mode: Mode, root: Root) -> None:
+    """Stop a resource and start it again.
+
+    Resources that depend on it restart too. With NODE, only a clone's instance there is restarted. --no-wait still
+    waits for the stop.
+    """
+    if mode.dry_run:
+        show_plan(resources.propose_restart(root, name, node))
+        terminal.line("Then that change would be undone, and the stopped resources would start again.")
+        return
+    with unwound_by_signals(), terminal.progress(f"restarting {name}"):
+        resources.restart(root, name, node, wait=mode.wait, timeout_s=mode.timeout_s)
+    terminal.line(f"restarted {name}" if mode.wait else f"stopped {name}; the cluster is starting it again")
+
+
+@resource.command(epilog=examples("ha resource move web n2", "ha resource move web --for 1h"))
+@_name
+@_node
+@_for
+@change_options
+@root_option
+def move(name: str, node: str | None, lifetime: str | None, mode: Mode, root: Root) -> None:
+    """Move a resource to NODE, or away from its node.
+
+    The move is a constraint, which stays until `ha resource clear`. Without NODE it bans the present node, even if
+    that is later the only one left. Of a promotable resource, the promoted role moves.
+    """
+    what = f"{name} now prefers {node_key(node)}" if node else f"{name} is now banned from its node"
+    carry_out(root, resources.move(root, name, node, lifetime=lifetime), mode, f"{what}, {_until(name, lifetime)}")
+
+
+@resource.command(epilog=examples("ha resource ban web n1", "ha resource ban db n1 --promoted --for 30min"))
+@_name
+@_node
+@_for
+@click.option("--promoted", is_flag=True, help="Ban only the promoted role.")
+@change_options
+@root_option
+def ban(name: str, node: str | None, lifetime: str | None, promoted: bool, mode: Mode, root: Root) -> None:
+    """Keep a resource off NODE, or off its present node.
+
+    The ban holds even if the resource can run nowhere else, until `ha resource clear`.
+    """
+    proposal = resources.ban(root, name, node, lifetime=lifetime, promoted=promoted)
+    where = node_key(node) if node else "its node"
+    carry_out(root, proposal, mode, f"{name} is now banned from {where}, {_until(name, lifetime)}")
+
+
+def _until(name: str, lifetime: str | None) -> str:
+    return f"for {lifetime}" if lifetime else f"until: ha resource clear {name}"
+
+
+@resource.command(epilog=examples("ha resource clear web"))
+@_name
+@_node
+@change_options
+@root_option
+def clear(name: str, node: str | None, mode: Mode, root: Root) -> None:
+    """Remove a resource's moves and bans.
+
+    With NODE, remove only those for that node. Unless it has a resource-stickiness, the resource may move back.
+    """
+    proposal = resources.clear(root, name, node)
+    removed = ", ".join(each.name for each in proposal.plan.deletions)
+    unchanged = f"{name} has no move or ban" + (f" for {node}" if node else "")
+    carry_out(root, proposal, mode, f"removed {removed}", unchanged=unchanged)
+
+
+@resource.command(epilog=examples("ha resource cleanup web", "ha resource cleanup --node n1"))
+@click.argument("name", required=False)
+@click.option("--node", metavar="NODE", help="Forget only the failures on this node.")
+@change_options
+@root_option
+def cleanup(name: str | None, node: str | None, mode: Mode, root: Root) -> None:
+    """Forget failures, so that the cluster tries again.
+
+    This covers the whole group or clone of NAME, or without NAME all resources. Fix the cause first.
+    """
+    what = (name or "all resources") + (f" on {node_key(node)}" if node else "")
+    if mode.dry_run:
+        found = resources.failed_operations(root, name, node)
+        terminal.line(f"The fail counts of {what} would be reset, and failed resources probed and started again.")
+        if found:
+            _failures(found[:MAX_LISTED])
+        terminal.line(f"Failures that would be forgotten: {len(found)}")
+        return
+    with waiting() as on_progress:
+        result = resources.cleanup(root, name, node, wait=mode.wait, timeout_s=mode.timeout_s, on_progress=on_progress)
+    terminal.line(f"cleaned up {what}")
+    show_result(result)
+
+
+@resource.command(epilog=examples("ha resource delete nginx", "ha resource delete web --dry-run"))
+@_names
+@change_options
+@root_option
+def delete(names: tuple[str, ...], mode: Mode, root: Root) -> None:
+    """Stop resources and delete them.
+
+    Their constraints and all other references to them are deleted too. A group is deleted with its members.
+    """
+    proposal = resources.delete(root, names)
+    carry_out(root, proposal, mode, deleted(proposal))

@@ -1,0 +1,149 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""List, add and delete constraints. Functions that return a Proposal change nothing: see `ha.client.proposals`.
+
+All functions raise ClientError.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Sequence
+
+from lxml.etree import _Element as Element
+from msgspec import Struct
+
+from ha.client import changes
+from ha.client.definitions import given, require_unused, with_added
+from ha.client.editing import references
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.names import unknown_name
+from ha.client.proposals import Proposal, Proposer
+from ha.root import Root
+
+_RESOURCE_ATTRIBUTES = ("rsc", "with-rsc", "first", "then")
+_TOLD_IN_THE_TEXT = ("id", "rsc", "rsc-pattern", "with-rsc", "first", "then", "node", "ticket")
+
+
+class Constraint(Struct, frozen=True):
+    """One constraint. `ha config export` shows the rules and sets that `text` only summarizes."""
+
+    id: str
+    kind: str
+    """location, colocation, order or ticket."""
+    resources: tuple[str, ...]
+    text: str
+    attributes: dict[str, str]
+    """As in the CIB."""
+
+
+def configured(root: Root, resource: str | None = None) -> list[Constraint]:
+    """Return all constraints, or those that name a resource or the group or clone around it."""
+    proposer = Proposer(root)
+    found = [_constraint(each) for each in proposer.before.iterfind("configuration/constraints/*")]
+    if resource is None:
+        return found
+    names, outer = set(), proposer.editor.resource(resource)
+    for each in (outer, outer.parent, outer.outermost):
+        names |= {each.xml_id} if each is not None else set()
+    return [each for each in found if not names.isdisjoint(each.resources)]
+
+
+def location(
+    root: Root, resource: str, node: str, *, score: str = "INFINITY", role: str | None = None, id: str | None = None
+) -> Proposal:
+    """Make a resource prefer a node, or with a negative score avoid it."""
+    proposer = Proposer(root)
+    known = proposer.editor.cluster.node(node)
+    name = known.name if known is not None else proposer.editor.node(node) if changes.is_live() else node
+    return _add(proposer, "location", [resource], given(id=id, resource=resource, node=name, score=score, role=role))
+
+
+def colocation(
+    root: Root, resource: str, other: str, *, score: str = "INFINITY", role: str | None = None,
+    with_role: str | None = None, id: str | None = None,
+) -> Proposal:  # fmt: skip
+    """Place a resource where `other` runs, or with a negative score elsewhere."""
+    keys = given(id=id, resource=resource, with_=other, score=score, role=role, with_role=with_role)
+    return _add(Proposer(root), "colocation", [resource, other], keys)
+
+
+def order(
+    root: Root, first: str, then: str, *, first_action: str | None = None, then_action: str | None = None,
+    kind: str | None = None, id: str | None = None,
+) -> Proposal:  # fmt: skip
+    """Start `first` before `then`, and stop them in reverse."""
+    keys = given(id=id, first=first, then=then, first_action=first_action, then_action=then_action, kind=kind)
+    return _add(Proposer(root), "order", [first, then], keys)
+
+
+def _add(proposer: Proposer, kind: str, resources: Sequence[str], keys: dict[str, object]) -> Proposal:
+    """Propose a new constraint. One that differs only in its id or score from an existing one is refused (108)."""
+    cib = proposer.before
+    others = {each.get("id") for path in ("tags/tag", "resources/template") for each in cib.iterfind(f"*/{path}")}
+    for name in resources:
+        if name not in others:
+            proposer.editor.whole_resource(name)
+    if len(set(resources)) < len(resources):
+        raise ClientError(Exit.USAGE, f"a constraint between {resources[0]} and itself has no meaning")
+    if "id" in keys:
+        require_unused(cib, str(keys["id"]))
+    configuration = with_added(cib, {"constraints": [{kind: keys}]}, proposer.catalog)
+    *existing, new = configuration.iterfind("constraints/*")
+    for each in existing:
+        if _subject(each) == _subject(new) and not str(each.get("id")).startswith("cli-"):
+            text = f"there is such a constraint already: {_constraint(each).text}"
+            raise ClientError(Exit.EXISTS, f"{text}. To replace it, first run: ha constraint delete {each.get('id')}")
+    return proposer.propose(configuration=configuration, check=True)
+
+
+def _subject(constraint: Element) -> tuple[object, ...]:
+    return constraint.tag, len(constraint), {k: v for k, v in constraint.items() if k not in ("id", "score")}
+
+
+def delete(root: Root, ids: Sequence[str]) -> Proposal:
+    """Delete constraints by their ids."""
+    proposer = Proposer(root)
+    known = [str(each.get("id")) for each in proposer.before.iterfind("configuration/constraints/*")]
+    for name in ids:
+        if name not in known:
+            raise unknown_name("constraint", name, known)
+    configuration = copy.deepcopy(proposer.before.find("configuration"))
+    assert configuration is not None, "a constraint was found in it"
+    references.delete_with_references(configuration, "constraints", ids)
+    return proposer.propose(configuration=configuration)
+
+
+def _constraint(element: Element) -> Constraint:
+    attributes = {str(key): str(value) for key, value in element.items()}
+    kind = str(element.tag).removeprefix("rsc_")
+    named = [attributes[key] for key in _RESOURCE_ATTRIBUTES if key in attributes]
+    sets = [[str(each.get("id")) for each in one.iterfind("resource_ref")] for one in element.iterfind("resource_set")]
+    parts = [f"({' '.join(each)})" for each in sets] or named or [f"/{attributes.get('rsc-pattern', '')}/"]
+    is_negative = attributes.get("score", "").startswith("-")
+    if kind == "order":
+        text = " then ".join(parts)
+    elif kind == "colocation":
+        text = (" apart from " if is_negative else " with ").join(parts)
+    elif kind == "ticket":
+        text = f"{' '.join(parts)} needs ticket {attributes.get('ticket')}"
+    elif "node" in attributes:
+        text = f"{' '.join(parts)} {'avoids' if is_negative else 'prefers'} {attributes['node']}"
+    else:
+        text = f"{' '.join(parts)} by rule: {'; '.join(map(_rule, element.iterfind('rule')))}"
+    details = ", ".join(f"{key} {value}" for key, value in attributes.items() if key not in _TOLD_IN_THE_TEXT)
+    resources = (*named, *(name for each in sets for name in each))
+    return Constraint(attributes.get("id", ""), kind, resources, f"{text} ({details})" if details else text, attributes)
+
+
+def _rule(rule: Element) -> str:
+    terms = []
+    for term in rule.iterchildren("*"):
+        keys = ("attribute", "operation", "value", "start", "end")
+        words = " ".join(value for key in keys if (value := term.get(key)))
+        terms.append(
+            f"({_rule(term)})" if term.tag == "rule" else words if term.tag == "expression" else f"date {words}"
+        )
+    score = rule.get("score") or rule.get("score-attribute")
+    text = f" {rule.get('boolean-op', 'and')} ".join(terms) or str(rule.get("id-ref"))
+    return f"score {score} if {text}" if score else text

@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Additions to the configuration. They go through the YAML form, so they get its elements, ids and default monitors."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from lxml.etree import _Element as Element
+
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.config.agents import Catalog
+from ha.config.form.merging import add
+from ha.config.form.mistakes import FormError
+from ha.config.form.reading import form_of
+
+
+def with_added(cib: Element, data: Mapping[str, object], catalog: Catalog) -> Element:
+    """Return a new <configuration> with what `data`, a part of the YAML form, defines. Raises ClientError (78)."""
+    try:
+        return add(form_of(dict(data)), cib, catalog).configuration
+    except FormError as error:
+        raise ClientError(Exit.CONFIGURATION, str(error)) from error
+
+
+def require_unused(cib: Element, name: str) -> None:
+    """Raise ClientError (108) if an element of the configuration has this id."""
+    for element in cib.iterfind("configuration//*[@id]"):
+        if element.get("id") == name and element.tag not in ("node", "resource_ref", "obj_ref"):
+            raise ClientError(Exit.EXISTS, f"the name {name!r} is already used by a {element.tag}")
+
+
+def given(**keys: object) -> dict[str, object]:
+    """Return the keys that have a value, spelled as in the YAML form."""
+    return {key.rstrip("_").replace("_", "-"): value for key, value in keys.items() if value not in (None, "", {})}

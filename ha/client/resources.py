@@ -1,0 +1,311 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Operate resources. Functions that return a Proposal change nothing: see `ha.client.proposals`.
+
+All functions raise ClientError.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable, Iterable, Mapping, Sequence
+
+from lxml.etree import _Element as Element
+from msgspec import Struct
+
+from ha.client import changes
+from ha.client.constraints import Constraint, configured
+from ha.client.definitions import given, require_unused, with_added
+from ha.client.editing import failures, moves, references
+from ha.client.editing import restart as restarting
+from ha.client.editing.editor import Editor
+from ha.client.editing.values import META, PARAMETERS, Values, find_pair
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.names import unknown_name
+from ha.client.plan.outcome import Progress
+from ha.client.proposals import Goal, Proposal, Proposer, Result, commit
+from ha.client.source.cib import open_cib
+from ha.client.source.durations import DurationError
+from ha.client.status.model import ResourceStatus
+from ha.client.status.resources import resource_statuses
+from ha.client.workers import require_running_cluster
+from ha.config.form.export import resource_data
+from ha.pe import view
+from ha.pe.model.resource import Resource
+from ha.root import Root
+
+SECRET_MARK = "lrm://"
+
+
+class FailedOperation(Struct, frozen=True):
+    """A failure that the cluster remembers until a cleanup."""
+
+    resource: str
+    node: str
+    operation: str
+    reason: str
+
+
+class Details(Struct, frozen=True):
+    """Everything about one resource."""
+
+    id: str
+    definition: Mapping[str, object]
+    """As under `resources` in the YAML form."""
+    resources: list[ResourceStatus]
+    """The state of the resource, or of the primitives in it."""
+    constraints: list[Constraint]
+    failures: list[FailedOperation]
+
+
+def statuses(root: Root, *, node: str | None = None) -> list[ResourceStatus]:
+    """Return each primitive once, with its state; with `node`, only those that are active there."""
+    editor = Proposer(root).editor
+    name = editor.node(node) if node else None
+    return [each for each in resource_statuses(editor.cluster) if name is None or name in each.nodes]
+
+
+def details(root: Root, name: str) -> Details:
+    """Return the definition, the state, the constraints and the failures of a resource."""
+    proposer = Proposer(root)
+    resource = proposer.editor.whole_resource(name)
+    if resource.removed:
+        raise ClientError(Exit.NO_SUCH_OBJECT, f"{name} is deleted; only its history is left")
+    parts = {each.xml_id for each in view.primitives([resource])}
+    states = [each for each in resource_statuses(proposer.editor.cluster) if each.id in parts]
+    failed = [each for each in _failed_operations(proposer.editor, name, None) if each.resource in parts]
+    return Details(name, resource_data(proposer.before, name), states, configured(root, name), failed)
+
+
+def create(
+    root: Root, name: str, agent: str, parameters: Mapping[str, str] | None = None, *, group: str | None = None,
+    clone: bool = False, promotable: bool = False, monitor: str | None = None, meta: Mapping[str, str] | None = None,
+) -> Proposal:  # fmt: skip
+    """Add a resource. With a new `group`, `clone` and `promotable` apply to the group."""
+    proposer = Proposer(root)
+    cib = proposer.before
+    require_unused(cib, name)
+    primitive = given(agent=agent, params=dict(parameters or {}), meta=dict(meta or {}), monitor=monitor)
+    wrapper: dict[str, object] = {"promotable": {}} if promotable else {"clone": {}} if clone else {}
+    if group is None:
+        configuration = with_added(cib, {"resources": {name: primitive | wrapper}}, proposer.catalog)
+    elif _group(cib.find("configuration"), group) is None:
+        require_unused(cib, group)
+        configuration = with_added(
+            cib, {"resources": {group: {"group": {name: primitive}} | wrapper}}, proposer.catalog
+        )
+    elif wrapper:
+        raise ClientError(Exit.USAGE, f"a member of a group cannot be cloned, and the group {group} exists already")
+    else:
+        configuration = with_added(cib, {"resources": {name: primitive}}, proposer.catalog)
+        parent = _group(configuration, group)
+        assert parent is not None, "nothing was deleted"
+        parent.extend(each for each in configuration.findall("resources/primitive") if each.get("id") == name)
+    return proposer.propose(configuration=configuration, check=True)
+
+
+def _group(configuration: Element | None, name: str) -> Element | None:
+    groups = () if configuration is None else configuration.iterfind("resources//group")
+    return next((each for each in groups if each.get("id") == name), None)
+
+
+def start(root: Root, names: Sequence[str]) -> Proposal:
+    """Let resources run. A stopped group or clone around one of them is started too."""
+    proposer = Proposer(root)
+    meta = Values(proposer.editor, META)
+    resources = [proposer.editor.whole_resource(name) for name in names]
+    for resource in resources:
+        outer: Resource | None = resource
+        while outer is not None:
+            if outer is resource or find_pair(outer.orig_xml, META, "target-role") is not None:
+                for element in meta.holders(outer, "target-role") if outer is resource else [outer.orig_xml]:
+                    pair = find_pair(element, META, "target-role")
+                    is_stopped = pair is not None and str(pair.get("value")).lower() == "stopped"
+                    if is_stopped or (pair is None and outer is resource and view.disabled(resource)):
+                        meta.set(element, "target-role", "Started")
+            outer = outer.parent
+    return proposer.propose(*(Goal("running", each.id) for each in resources))
+
+
+def stop(root: Root, names: Sequence[str]) -> Proposal:
+    """Stop resources and keep them stopped, by the meta attribute target-role."""
+    proposer = Proposer(root)
+    meta = Values(proposer.editor, META)
+    resources = [proposer.editor.whole_resource(name) for name in names]
+    for resource in resources:
+        for element in meta.holders(resource, "target-role"):
+            meta.set(element, "target-role", "Stopped")
+    return proposer.propose(*(Goal("stopped", each.id) for each in resources))
+
+
+def set_values(
+    root: Root, name: str, parameters: Mapping[str, str | None], meta: Mapping[str, str | None] | None = None
+) -> Proposal:
+    """Set parameters and meta attributes of a resource. The value None removes one."""
+    proposer = Proposer(root)
+    editor = proposer.editor
+    for tag, wanted in ((PARAMETERS, parameters), (META, meta or {})):
+        values = Values(editor, tag)
+        for key, value in wanted.items():
+            resource = editor.reload().whole_resource(name)
+            holders = values.holders(resource, key)
+            pairs = [pair for each in holders if (pair := find_pair(each, tag, key)) is not None]
+            if any(pair.get("value") == SECRET_MARK for pair in pairs):
+                verb = "delete" if value is None else "set"
+                raise ClientError(Exit.UNSAFE, f"{key} of {name} is a secret; run: cibsecret {verb} {name} {key}")
+            if value is None and not pairs:
+                known = (str(each.get("name")) for each in resource.orig_xml.iterfind(f"{tag}/nvpair"))
+                raise unknown_name("meta attribute" if tag == META else "parameter", key, known)
+            for element in holders:
+                if value is None:
+                    values.delete(element, key)
+                else:
+                    values.set(element, key, value)
+    return proposer.propose(check=True)
+
+
+def move(root: Root, name: str, node: str | None = None, *, lifetime: str | None = None) -> Proposal:
+    """Move a resource to `node`, or else away from its node, until `clear` or for `lifetime` (such as "1h").
+
+    Of a promotable resource the promoted role moves. A move that the cluster would not carry out is refused (113).
+    """
+    proposer = Proposer(root)
+    editor = proposer.editor
+    resource, end = editor.whole_resource(name), _end(lifetime)
+    promoted, subject = resource.top.promotable, _subject(resource, name)
+    here = moves.current_nodes(resource, promoted=promoted)
+    if node is None:
+        if len(here) != 1:
+            state = f"runs on {len(here)} nodes" if here else "is not promoted" if promoted else "is not running"
+            raise ClientError(Exit.USAGE, f"{name} {state}: name the node to move it to")
+        moves.ban(editor, subject, here[0], promoted=promoted, end=end)
+        target = ""
+    else:
+        target = editor.node(node)
+        moves.prefer(editor, subject, target, promoted=promoted, end=end)
+    if not here or not changes.is_live():
+        return proposer.propose()
+    proposal = proposer.propose(Goal("promoted" if promoted else "running", resource.id, target))
+    parts = {each.xml_id for each in view.primitives([resource])}
+    arrivals = ("promote",) if promoted else ("start", "migrate_from")
+    steps = [step for step in proposal.plan.steps if step.resource.partition(":")[0] in parts]
+    if target not in here and not any(step.operation in arrivals and target in ("", step.node) for step in steps):
+        raise ClientError(Exit.UNSATISFIED, _why_no_move(editor, name, target))
+    return proposal
+
+
+def _why_no_move(editor: Editor, name: str, target: str) -> str:
+    node = editor.cluster.node(target) if target else None
+    if node is None:
+        return f"no other node can take {name}; nothing was changed. For the reason, run: ha explain {name}"
+    if not view.is_there(node):
+        return f"cannot move {name} to {target}: the node is offline"
+    if node.standby or node.maintenance:
+        state = "standby" if node.standby else "maintenance"
+        return f"cannot move {name} to {target}: the node is in {state}. To end that, run: ha node online {target}"
+    return f"cannot move {name} to {target}; for the reason, run: ha explain {name} --node {target}"
+
+
+def ban(
+    root: Root, name: str, node: str | None = None, *, lifetime: str | None = None, promoted: bool = False
+) -> Proposal:
+    """Keep a resource, or only its `promoted` role, off `node` (default: its node), until `clear` or for `lifetime`."""
+    proposer = Proposer(root)
+    editor = proposer.editor
+    resource = editor.whole_resource(name)
+    if promoted and not moves.can_be_promoted(resource):
+        raise ClientError(Exit.USAGE, f"{name} is not promotable")
+    target = editor.node(node) if node else moves.only_node(resource, name, "Name the node to ban it from")
+    moves.ban(editor, _subject(resource, name), target, promoted=promoted, end=_end(lifetime))
+    return proposer.propose(Goal("not promoted" if promoted else "stopped", resource.id, target))
+
+
+def clear(root: Root, name: str, node: str | None = None) -> Proposal:
+    """Remove the moves and bans of a resource, or only those that concern `node`."""
+    proposer = Proposer(root)
+    editor = proposer.editor
+    resource = editor.whole_resource(name)
+    for subject in dict.fromkeys((name, _subject(resource, name))):
+        for identity in moves.moves_and_bans(editor, subject, editor.node(node) if node else None):
+            moves.delete(editor, identity)
+    return proposer.propose()
+
+
+def _subject(resource: Resource, name: str) -> str:
+    """Return the resource that a constraint must name: the scheduler ignores one on the inside of a clone."""
+    return resource.outermost.id if resource.outermost.is_clone or resource.outermost.is_bundle else name
+
+
+def _end(lifetime: str | None) -> str | None:
+    try:
+        return None if lifetime is None else moves.end_of_lifetime(lifetime)
+    except DurationError as error:
+        raise ClientError(Exit.USAGE, f"invalid duration {lifetime!r}: {error}") from error
+
+
+def delete(root: Root, names: Iterable[str]) -> Proposal:
+    """Delete resources with everything that refers to them. Committing stops them first."""
+    proposer = Proposer(root)
+    names = list(names)
+    for name in names:
+        proposer.editor.whole_resource(name)
+    configuration = copy.deepcopy(proposer.before.find("configuration"))
+    assert configuration is not None, "a resource was found in it"
+    references.delete_with_references(configuration, "resources", names)
+    return proposer.propose(configuration=configuration)
+
+
+def propose_restart(root: Root, name: str, node: str | None = None) -> Proposal:
+    """Return the plan of a restart's first half, the stop. It is for display: `restart` does the work."""
+    proposer = Proposer(root)
+    with restarting.kept_stopped(proposer.editor, name, proposer.editor.node(node) if node else None):
+        return proposer.propose()
+
+
+def restart(
+    root: Root, name: str, node: str | None = None, *, wait: bool = True, timeout_s: float = changes.DEFAULT_TIMEOUT_S
+) -> None:
+    """Stop a resource and what depends on it, then start them again; with `node`, only a clone's instance there.
+
+    Without `wait`, only the stop is awaited. `timeout_s` applies to the stop and to the start.
+    """
+    require_running_cluster("a restart")
+    nothing = Proposer(root).propose().plan
+    editor = Editor(open_cib(root, changes.PROGRAM))
+    restarting.restart(editor, name, node, lambda: changes.wait(root, nothing, timeout_s=timeout_s), wait=wait)
+
+
+def failed_operations(root: Root, name: str | None = None, node: str | None = None) -> list[FailedOperation]:
+    """Return the failures that `cleanup` would forget."""
+    return _failed_operations(Proposer(root).editor, name, node)
+
+
+def _failed_operations(editor: Editor, name: str | None, node: str | None) -> list[FailedOperation]:
+    covered = failures.affected(editor, name) if name else None
+    node = editor.node(node) if node else None
+    found = []
+    for failure in editor.cluster.failed:
+        resource = editor.cluster.find(failure.resource_id)
+        identity = failure.resource_id if resource is None else resource.xml_id
+        if (covered is None or identity in covered) and node in (None, failure.node.name):
+            operation = str(failure.element.get("operation"))
+            found.append(FailedOperation(identity, failure.node.name, operation, view.reason_of(failure)))
+    return found
+
+
+def cleanup(
+    root: Root, name: str | None = None, node: str | None = None, *, wait: bool = True,
+    timeout_s: float = changes.DEFAULT_TIMEOUT_S, on_progress: Callable[[Progress], None] | None = None,
+) -> Result:  # fmt: skip
+    """Forget the failures of a resource's whole group or clone (None: of all), so that the cluster tries again.
+
+    The result has a failure for each of these resources that fails again and does not run.
+    """
+    require_running_cluster("a cleanup")
+    proposer = Proposer(root)
+    failed = dict.fromkeys(each.resource for each in _failed_operations(proposer.editor, name, node))
+    proposal = proposer.propose(*(Goal("running", each) for each in failed))
+    return commit(
+        root, proposal, wait=wait, timeout_s=timeout_s, on_progress=on_progress,
+        action=lambda: failures.forget(root, proposer.editor, name, node),
+    )  # fmt: skip
