@@ -33,7 +33,7 @@ from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
 from ha.cib.model.version import counters, version_of
 from ha.client.exit_codes import Exit
-from ha.client.idle import await_idle
+from ha.client.idle import Stalled, await_idle
 from ha.client.plan import deletion, edits
 from ha.client.plan.differences import differences
 from ha.client.plan.foresight import foresee
@@ -170,7 +170,10 @@ def _add_to_history(file: Path, cib: Element) -> None:
 def _remove_stopped(root: Root, ids: tuple[str, ...], deadline: float) -> str:
     """Wait for the deleted resources to stop, and remove their definitions."""
     while True:
-        is_idle = not is_live() or _await_idle(root, deadline)
+        try:
+            is_idle = not is_live() or _await_idle(root, deadline)
+        except Stalled:
+            is_idle = True  # nothing more will stop; what still runs is reported below
         before = current_cib(root)
         after = copy.deepcopy(before)
         deletion.remove(after, ids)
@@ -257,7 +260,8 @@ def wait(
 ) -> Outcome:
     """Wait until the cluster is idle, and return what became of the resources that the written plan concerns.
 
-    `wanted` names resources that count as failed unless they run. Fails with code 124 after `timeout_s`. For a file
+    `wanted` names resources that count as failed unless they run. Fails with code 124 after `timeout_s`, and with 1
+    and the cause as soon as the DC only retries a transition that keeps failing. For a file
     there is nothing to wait for, and the outcome is empty.
     """
     if not is_live():
@@ -270,7 +274,12 @@ def wait(
             on_progress(progress_of(plan, current_cib(root)))
             next_report = now + max(PROGRESS_EVERY_S, 10 * (time.monotonic() - now))  # a large CIB is slow to read
 
-    if not _await_idle(root, began + timeout_s, report):
+    try:
+        is_idle = _await_idle(root, began + timeout_s, report)
+    except Stalled as stalled:
+        failures = outcome_of(plan, view_of(read_cib(root, PROGRAM), int(time.time())), 0).failures
+        raise Stalled(stalled.code, "\n".join([*(each.text for each in failures), str(stalled)])) from stalled
+    if not is_idle:
         text = f"the change is written, but the cluster was still busy after {timeout_s:g} s; see 'ha status'"
         raise PlanError(Exit.TIMEOUT, text)
     seconds = time.monotonic() - began
@@ -283,7 +292,7 @@ def wait(
 
 def _await_idle(root: Root, deadline: float, while_busy: Callable[[], None] | None = None) -> bool:
     try:
-        return await_idle(root, deadline, while_busy)
+        return await_idle(root, deadline, while_busy, unless_stalled=True)
     except NotConnected as error:
         raise PlanError(Exit.NOT_CONNECTED, str(error)) from error
 

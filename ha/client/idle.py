@@ -6,6 +6,8 @@ from __future__ import annotations
 import contextlib
 import time
 
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
 from ha.ipc.client import NotConnected, TimedOut
 from ha.ipc.plain import connect, plain
 
@@ -26,17 +28,26 @@ EVERY_S = 0.01
 ASK_TIMEOUT_MS = 5_000
 BUSY_TIMEOUT_S = 60
 """How long a worker may be busy with one step on a large CIB."""
+STALLED_AFTER_S = 2.0
+"""A shorter back-off is normal: the record of a failure ends it, and the next transition recovers the resource."""
 
 
-def await_idle(root: Root, deadline: float, while_busy: Callable[[], None] | None = None) -> bool:
+class Stalled(ClientError):
+    """The DC only retries a transition that keeps failing. The text has the cause."""
+
+
+def await_idle(
+    root: Root, deadline: float, while_busy: Callable[[], None] | None = None, *, unless_stalled: bool = False
+) -> bool:
     """Return True once the DC is idle and has seen the present CIB, or False at `deadline` (time.monotonic()).
 
     What the cluster did until then is in this node's copy of the CIB. Raises NotConnected when the cluster does not run
-    on this node.
+    on this node and, with `unless_stalled`, Stalled when waiting would not help.
     """
     timeout_ms = max(ASK_TIMEOUT_MS, int(min(deadline - time.monotonic(), BUSY_TIMEOUT_S) * 1000))
     with connect(root, "cib", PROGRAM, timeout_ms) as cib, connect(root, "crmd", PROGRAM, timeout_ms) as crmd:
         wanted = _version_here(cib, timeout_ms)
+        active_at = time.monotonic()
         while time.monotonic() < deadline:
             with contextlib.suppress(TimedOut):  # the DC's node was just lost, say
                 state = crmd.ask_patiently(GetState(request_id=crmd.new_request_id(), node="dc"), ASK_TIMEOUT_MS)
@@ -44,6 +55,10 @@ def await_idle(root: Root, deadline: float, while_busy: Callable[[], None] | Non
                     decided = _number(state.version)
                     if wanted <= decided <= _version_here(cib, timeout_ms):
                         return True
+                if not getattr(state, "is_backing_off", False):  # a crmd of release 0.1.0 does not send the field
+                    active_at = time.monotonic()
+                elif unless_stalled and isinstance(state, State) and time.monotonic() - active_at > STALLED_AFTER_S:
+                    raise Stalled(Exit.ERROR, f"the cluster cannot finish: {'; '.join(state.waits)}. See ha status")
             if while_busy is not None:
                 while_busy()
             time.sleep(EVERY_S)

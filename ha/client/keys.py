@@ -37,7 +37,7 @@ def add(root: Root, method: Method, *, dry_run: bool = False) -> int:
     known = _load(root)
     newest = max(key.number for key in known.keys)
     numbers = (*range(newest + 1, MAX_KEYS), *range(1, newest))  # reuse a removed key's number as late as possible
-    free = next((number for number in numbers if known.key(number) is None), None)
+    free: int | None = next((number for number in numbers if known.key(number) is None), None)
     if free is None:
         raise ClientError(
             Exit.EXISTS, f"{root.authkeys}: all {MAX_KEYS - 1} numbers are taken: remove an old key first"

@@ -19,7 +19,7 @@ from ha.client.editing.editor import Editor
 from ha.client.editing.transient import set_transient
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.idle import await_idle
+from ha.client.idle import Stalled, await_idle
 from ha.client.plan.outcome import Progress
 from ha.client.proposals import Goal, Proposal, Proposer, Result, TransientValue, commit, read_cluster
 from ha.client.remote_shell import run_on
@@ -117,9 +117,11 @@ def await_online(root: Root, names: Iterable[str], timeout_s: float) -> bool:
                     return view.quorate
                 online = {node_key(each.name) for each in read_cluster(root).nodes if is_there(each)}
                 missing = (wanted & view.votes.keys()) - online
-                if not missing and await_idle(root, deadline):
+                if not missing and await_idle(root, deadline, unless_stalled=True):
                     return True
             state = f"{', '.join(sorted(missing))} did not join" if missing else "the cluster is still busy"
+        except Stalled:
+            raise
         except (ClientError, NotConnected) as error:  # the workers are still starting
             state = str(error)
         if time.monotonic() > deadline:

@@ -53,6 +53,8 @@ class State(Message, frozen=True, kw_only=True):
     version: Version | None = None
     waits: tuple[str, ...] = ()
     restart_loops: tuple[RestartLoop, ...] = ()
+    is_backing_off: bool = False
+    """Transitions have failed several times in a row, and the DC pauses before the next try."""
 
 
 class Cleanup(Message, frozen=True, kw_only=True):

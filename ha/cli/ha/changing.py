@@ -14,7 +14,7 @@ from ha.cli.render.plan import MAX_LISTED
 from ha.cli.render.terminal import Styled
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.client.idle import await_idle
+from ha.client.idle import Stalled, await_idle
 from ha.client.plan.model import Plan
 from ha.client.plan.outcome import Progress
 from ha.client.proposals import Placement, Proposal, Result, commit, enumerate_names
@@ -44,8 +44,10 @@ def await_recovery(root: Root, mode: Mode) -> None:
     """Wait until the cluster is idle. A busy cluster is only a warning: the command's own work is done."""
     try:
         with waiting():
-            if not await_idle(root, time.monotonic() + mode.timeout_s):
+            if not await_idle(root, time.monotonic() + mode.timeout_s, unless_stalled=True):
                 terminal.warn(f"the cluster is still busy after {mode.timeout_s:g} s; see ha status")
+    except Stalled as stalled:
+        terminal.warn(str(stalled))
     except NotConnected as error:
         terminal.warn(f"cannot wait for the recovery: {error}")
 

@@ -151,6 +151,7 @@ class Requests:
             version=self.crmd.ground.version,
             waits=waits(self.crmd),
             restart_loops=self.crmd.restarts.loops(self.context.now),
+            is_backing_off=self.crmd.scheduling.resting,
         )
 
     def _clean_up(self, request: Cleanup) -> Done:
