@@ -145,10 +145,10 @@ class Candidates:
             elif of in self.ids and id == f"cli-prefer-{of}":
                 prefers.append((of, element))
         for of, element in bans:
-            command = f"crm_resource --clear --resource {quote(of)} --node {quote(self.node.name)}"
+            command = f"ha resource clear {quote(of)} {quote(self.node.name)}"
             yield Change(f"drop the ban {element.get('id')}", command, _remover([path_of(element)]))
         for of, element in prefers:
-            command = f"crm_resource --clear --resource {quote(of)}"
+            command = f"ha resource clear {quote(of)}"
             yield Change(f"drop the earlier move {element.get('id')}", command, _remover([path_of(element)]))
 
     def _failures(self) -> Iterator[Change]:
@@ -169,18 +169,18 @@ class Candidates:
             if base_name(str(entry.get("id"))) in names and failed:
                 paths.append(path_of(entry))
         if paths:
-            command = f"crm_resource --cleanup --resource {quote(self.definition)} --node {quote(self.node.name)}"
+            command = f"ha resource cleanup {quote(self.definition)} --node {quote(self.node.name)}"
             words = f"fix the cause, then clear the failures of {self.definition} on {self.node.name}"
             yield Change(words, command, _remover(paths))
 
     def _node(self) -> Iterator[Change]:
         name = self.node.name
-        for element, lifetime in self._node_attributes():
+        for element in self._node_attributes():
             if element.get("name") == "standby" and is_true(element.get("value")):
-                command = f"crm_standby --node {quote(name)} --lifetime {lifetime} --delete"
+                command = f"ha node online {quote(name)}"
                 yield Change(f"take {name} out of standby", command, _remover([path_of(element)]))
             if element.get("name") == "maintenance" and is_true(element.get("value")):
-                command = f"crm_attribute --node {quote(name)} --name maintenance --lifetime {lifetime} --delete"
+                command = f"ha node maintenance {quote(name)} --off"
                 yield Change(f"end the maintenance of {name}", command, _remover([path_of(element)]))
         if not self.node.online and not self.node.unclean and not self.node.is_remote_kind:
 
@@ -194,17 +194,18 @@ class Candidates:
     def _switches(self) -> Iterator[Change]:
         for id, meta in self._meta_attributes(self.ids | self._needed()):
             name, value = meta.get("name"), str(meta.get("value"))
-            set_it = f"crm_resource --resource {quote(id)} --meta --set-parameter {name} --parameter-value"
+            set_it = f"ha resource set {quote(id)} --meta {name}"
             if name == "target-role" and value.lower() == "stopped":
-                yield Change(f"let {id} run (target-role)", f"{set_it} Started", _valuer(path_of(meta), "Started"))
+                start = f"ha resource start {quote(id)}"
+                yield Change(f"let {id} run (target-role)", start, _valuer(path_of(meta), "Started"))
             if name == "maintenance" and is_true(value):
-                yield Change(f"end the maintenance of {id}", f"{set_it} false", _valuer(path_of(meta), "false"))
+                yield Change(f"end the maintenance of {id}", f"{set_it}=false", _valuer(path_of(meta), "false"))
             if name == "is-managed" and not is_true(value):
-                yield Change(f"let the cluster manage {id}", f"{set_it} true", _valuer(path_of(meta), "true"))
+                yield Change(f"let the cluster manage {id}", f"{set_it}=true", _valuer(path_of(meta), "true"))
         for pair in self.root.iterfind("configuration/crm_config/cluster_property_set/nvpair"):
             name = str(pair.get("name"))
             if name in ("stop-all-resources", "maintenance-mode") and is_true(pair.get("value")):
-                command = f"crm_attribute --name {name} --update false"
+                command = f"ha option set {name}=false"
                 yield Change(f"switch {name} off", command, _valuer(path_of(pair), "false"))
 
         for pair in self.root.iterfind("configuration/rsc_defaults/meta_attributes/nvpair"):
@@ -246,8 +247,7 @@ class Candidates:
         for id, meta in self._meta_attributes(self.ids):
             value = scores.parse(meta.get("value"))
             if meta.get("name") == "resource-stickiness" and value:
-                command = f"crm_resource --resource {quote(id)} --meta --set-parameter resource-stickiness"
-                command += " --parameter-value {}"
+                command = f"ha resource set {quote(id)} --meta resource-stickiness={{}}"
                 yield Number(path_of(meta), "value", f"resource-stickiness of {id}", value, command)
         for pair in self.root.iterfind("configuration/rsc_defaults/meta_attributes/nvpair"):
             value = scores.parse(pair.get("value"))
@@ -258,7 +258,7 @@ class Candidates:
     # Harder means ----------------------------------------------------------------------------------------------
 
     def move(self) -> Change:
-        """What crm_resource --move does: lifts a ban of the node, prefers it by INFINITY instead of an earlier one."""
+        """What `ha resource move` does: lifts a ban of the node, prefers it by INFINITY instead of an earlier one."""
         id, name = self.definition, self.node.name
         old = [
             path_of(element)
@@ -276,7 +276,7 @@ class Candidates:
             attributes = {"id": f"cli-prefer-{id}", "rsc": id, "node": name, "score": "INFINITY"}
             etree.SubElement(section, "rsc_location", attributes)
 
-        command = f"crm_resource --move --resource {quote(id)} --node {quote(name)}"
+        command = f"ha resource move {quote(id)} {quote(name)}"
         return Change(f"move {id} to {name}", command, apply)
 
     def harsh(self) -> Iterator[Change]:
@@ -285,7 +285,7 @@ class Candidates:
             id = str(element.get("id"))
             if element.tag in ("rsc_location", "rsc_colocation") and not id.startswith(("cli-ban-", "cli-prefer-")):
                 kind = str(element.tag).removeprefix("rsc_")
-                command = f"cibadmin --delete --scope constraints --xml-text '<{element.tag} id=\"{id}\"/>'"
+                command = f"ha constraint delete {quote(id)}"
                 yield Change(f"remove {kind} {id}", command, _remover([path_of(element)]))
         if not self.judged.cluster.quorate:
             yield Change(
@@ -329,15 +329,13 @@ class Candidates:
                 return state
         return None
 
-    def _node_attributes(self) -> Iterator[tuple[Element, str]]:
+    def _node_attributes(self) -> Iterator[Element]:
         for node in self.root.iterfind("configuration/nodes/node"):
             if is_same_node(node.get("uname"), self.node.name):
-                for pair in node.iterfind("instance_attributes/nvpair"):
-                    yield pair, "forever"
+                yield from node.iterfind("instance_attributes/nvpair")
         state = self._state()
         if state is not None:
-            for pair in state.iterfind("transient_attributes/instance_attributes/nvpair"):
-                yield pair, "reboot"
+            yield from state.iterfind("transient_attributes/instance_attributes/nvpair")
 
     def _meta_attributes(self, ids: set[str]) -> Iterator[tuple[str, Element]]:
         for element in self.root.iterfind("configuration/resources//*"):

@@ -13,7 +13,7 @@ from click.testing import CliRunner
 from lxml import etree
 
 from ha.cib.language import scores
-from ha.cli.compat import cibadmin, crm_attribute, crm_resource, crm_standby
+from ha.cli.compat import cibadmin, crm_attribute, crm_resource
 from ha.cli.ha.root_group import main as ha
 from ha.cli.render.explanation import explanation_lines
 from ha.cli.render.screen import Screen
@@ -26,8 +26,7 @@ from tests.unit.pe.small_cib import NOW, absent, cib, operation, primitive, runn
 TOOLS: dict[str, Callable[[list[str]], int]] = {
     "cibadmin": cibadmin.main,
     "crm_attribute": crm_attribute.main,
-    "crm_resource": crm_resource.main,
-    "crm_standby": crm_standby.main,
+    "ha": lambda arguments: CliRunner().invoke(ha, arguments).exit_code,
 }
 STICKY = primitive("a", meta={"resource-stickiness": "7"})
 ON_N1 = [running("a", "n1"), absent("a", ["n2"])]
