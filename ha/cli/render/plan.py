@@ -44,11 +44,11 @@ def describe(plan: Plan, *, everything: bool = False) -> Iterator[str]:
         yield from (f"  {line}" for line in plan.summary)
     yield ""
     at_once = [step for step in plan.steps if step.transition == 1]
-    yield from _listed(at_once, "The cluster would do, in this order, or at the same time where it can:", everything)
+    yield from _listed(at_once, "Actions, in order (independent ones run in parallel):", everything)
     if not at_once:
         yield "The cluster would do nothing."
     later = [step for step in plan.steps if step.transition > 1 and (everything or not step.is_minor)]
-    yield from _listed(later, "And when it looks again (an event, or cluster-recheck-interval):", everything)
+    yield from _listed(later, "Actions of the next scheduler run (after an event, or cluster-recheck-interval):", everything)
     if not plan.rests:
         yield "The cluster would not become idle after this: see 'crm_simulate -SL' and 'ha explain'."
 

@@ -15,11 +15,13 @@ from ha.cib.model.judge import apply_write
 from ha.cib.msg import Write
 from ha.cib.schema import load as load_schema
 from ha.cli.manuals.content import DAEMON_METADATA, Manual, commands, manual
+from ha.config.agents import Catalog
 from ha.config.form.merging import merge
 from ha.config.form.reading import read_form
 from ha.heartbeat.model.authkeys import parse as parse_authkeys
 from ha.heartbeat.model.ha_cf_parser import parse as parse_ha_cf
 from tests.documents import DOCUMENTS, REPOSITORY, all_blocks, inline_commands
+from tests.unit.cli.test_validation import FakeAgents
 
 BLOCKS = all_blocks()
 SERVERS_OWN = {
@@ -49,7 +51,7 @@ def test_configuration_that_is_shown_is_valid(block: object) -> None:
     if block.kind == "ha.cf":
         assert parse_ha_cf(block.text, str(block)).nodes
     elif block.kind == "yaml":
-        merged = merge(read_form(block.text.encode(), str(block)), Document.empty().root)
+        merged = merge(read_form(block.text.encode(), str(block)), Document.empty().root, Catalog(FakeAgents()))
         assert merged.configuration.find("*/*") is not None
     elif block.kind == "authkeys":
         parse_authkeys(block.text.replace("64-hexadecimal-digits", "5e" * 32), str(block))
