@@ -48,7 +48,7 @@ def describe(plan: Plan, *, everything: bool = False) -> Iterator[str]:
     if not at_once:
         yield "The cluster would do nothing."
     later = [step for step in plan.steps if step.transition > 1 and (everything or not step.is_minor)]
-    yield from _listed(later, "Actions of the next scheduler run (after an event, or cluster-recheck-interval):", everything)
+    yield from _listed(later, "Later actions (after an event, or cluster-recheck-interval):", everything)
     if not plan.rests:
         yield "The cluster would not become idle after this: see 'crm_simulate -SL' and 'ha explain'."
 
