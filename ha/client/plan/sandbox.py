@@ -128,7 +128,11 @@ def _restrict_files(files: Files) -> None:
     writable = [path for path in files.writable if not os.statvfs(path).f_flag & os.ST_RDONLY]
     _mount("none", "/", "", MS_REC | MS_PRIVATE)
     for path in sorted({*writable, *files.protected, *devices}):  # a mount of its own has attributes of its own
-        _mount(path, path, "", MS_BIND | MS_REC)
+        try:
+            _mount(path, path, "", MS_BIND | MS_REC)
+        except OSError:
+            if os.path.exists(path):  # the folder of another node may have been removed since it was listed
+                raise
     for path, replacement in files.replaced.items():
         _mount(replacement, path, "", MS_BIND)
     _set_attributes("/", AT_RECURSIVE, add=MOUNT_ATTR_RDONLY | MOUNT_ATTR_NODEV)
