@@ -49,4 +49,4 @@ Imports point down only:
         > directives | machine | root > escaping | log_events | saved_text | system_calls
 """
 
-__version__ = "0.1.0"
+__version__ = "0.2.0"
