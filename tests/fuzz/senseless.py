@@ -107,6 +107,8 @@ def _value(chance: Random, kind: inspect.Type, field: str, depth: int) -> Any:
             return chance.random() < 0.5
         case inspect.LiteralType(values=values):
             return chance.choice(values)
+        case inspect.AnyType():
+            return part(inspect.type_info(chance.choice((str, bytes, int, None, list[int], dict[int, str]))))
         case inspect.NoneType():
             return None
         case inspect.DictType(key_type=keys, value_type=values):

@@ -59,7 +59,7 @@ WHY_NOT = {
     "fence_scsi": RESERVATIONS,
     "fence_vbox": "needs a VirtualBox host",
     "fence_vmware": "needs VMware's Perl toolkit and a server",
-    "fence_watchdog": "**yes**, without being called: stonithd waits for the target's own watchdog (guide.md)",
+    "fence_watchdog": "**yes**, without being called: stonithd waits for the target's own watchdog",
     "fence_xenapi": "needs a XenServer",
     "fence_zvmip": "needs z/VM at an address",
 }

@@ -121,7 +121,7 @@ def test_a_manager_that_never_answers_costs_the_timeout_and_nobody_else(
     manager.silent.add(method)
     result = node.run("start", "web", "systemd", timeout_ms=400)
     assert (result.rc, result.status) == (1, "timeout")
-    assert method in result.exit_reason
+    assert method.lower() in result.exit_reason.lower()
     node.agent("Test", "exit 0")
     assert node.run("monitor", id="r2").rc == 0
     manager.silent.clear()

@@ -112,7 +112,7 @@ def test_a_frozen_rmd_is_not_waited_for_until_its_deadline() -> None:
         assert rmd is not None
         os.kill(rmd, signal.SIGSTOP)
         await_new_rmd(node, rmd)
-        found = wait_for(lambda: re.search(r"former one: no heartbeat for (\d+) ms", node.log()), "it says why")
+        found = wait_for(lambda: re.search(r"previous one: no heartbeat for (\d+) ms", node.log()), "it says why")
         assert 2_000 <= int(found[1]) < 6_000
 
 

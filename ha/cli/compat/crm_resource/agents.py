@@ -8,9 +8,7 @@ from pathlib import Path
 
 from ha.cli.compat.crm_resource.session import OrderError, Session
 from ha.client.exit_codes import Exit
-from ha.config.agent_files import CLASSES, AgentFiles
-from ha.config.agent_metadata import Agent, AgentError
-from ha.runner.places import AgentPlaces, list_providers
+from ha.runner.places import AgentPlaces, find, list_providers
 
 STANDARDS = ("lsb", "ocf", "service", "stonith", "systemd")
 """Pacemaker's classes. The class heartbeat works too but is not listed: pcs looks for a short name such as IPaddr in
@@ -35,8 +33,8 @@ def list_alternatives(session: Session) -> int:
 
 def alternatives(session: Session) -> list[str]:
     """Return the providers that have the agent of --list-ocf-alternatives."""
-    wanted, files = session.options.list_ocf_alternatives, AgentFiles(session.root)
-    found = [provider for provider in ocf_providers(session) if files.has(Agent("ocf", provider, wanted))]
+    wanted, ocf = session.options.list_ocf_alternatives, AgentPlaces.choose(session.root).ocf
+    found = [provider for provider in list_providers(ocf) if find(ocf, wanted, provider)]
     if not found:
         raise OrderError(Exit.NO_SUCH_OBJECT, f"no provider has an agent {wanted!r}")
     return found
@@ -48,6 +46,8 @@ def list_of_class(session: Session) -> int:
 
 def of_class(session: Session) -> list[str]:
     """Return the agents of --list-agents CLASS[:PROVIDER]."""
+    from ha.config.agent_files import CLASSES, AgentFiles  # loads lxml, which the other lists do without
+
     agent_class, _, provider = session.options.list_agents.partition(":")
     if agent_class not in CLASSES:
         raise OrderError(Exit.ERROR, f"unknown class {agent_class!r}; see --list-standards")
@@ -65,6 +65,9 @@ def show_metadata(session: Session) -> int:
 
 def metadata(session: Session) -> str:
     """Return the metadata of --show-metadata CLASS[:PROVIDER]:TYPE."""
+    from ha.config.agent_files import AgentFiles  # as in of_class
+    from ha.config.agent_metadata import Agent, AgentError
+
     parts = session.options.show_metadata.split(":")
     if len(parts) not in (2, 3):
         raise OrderError(Exit.NO_SUCH_OBJECT, "name the agent as CLASS:TYPE or CLASS:PROVIDER:TYPE")
@@ -79,6 +82,9 @@ def agent_path(
     session: Session, agent_class: str, provider: str, agent_type: str, *, code: int = Exit.NOT_INSTALLED
 ) -> Path:
     """Return the agent's executable. Raises OrderError with `code` if this node has none."""
+    from ha.config.agent_files import AgentFiles  # as in of_class
+    from ha.config.agent_metadata import Agent
+
     agent = Agent(agent_class, provider, agent_type)
     path = AgentFiles(session.root).path(agent)
     if path is None:
