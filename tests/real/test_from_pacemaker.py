@@ -147,7 +147,7 @@ def test_a_running_cluster_is_moved_and_back_and_nothing_stops() -> None:
         before, happened = move.state(), len(lab.events())
         assert before["address"] == before["page"] == before["promoted"] != []
         said = move.follow("The steps")
-        assert "database" not in said.partition("Actions, in order")[2], "the plan leaves it alone"
+        assert "database" not in said.partition("The cluster would do")[2], "the plan leaves it alone"
         move.ours.wait_idle()
         assert "maintenance" not in lab[ALPHA].run("ha status").stdout
         assert (move.state(), lab.events()[happened:]) == (before, [])

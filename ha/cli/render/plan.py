@@ -44,7 +44,9 @@ def describe(plan: Plan, *, everything: bool = False) -> Iterator[str]:
         yield from (f"  {line}" for line in plan.summary)
     yield ""
     at_once = [step for step in plan.steps if step.transition == 1]
-    yield from _listed(at_once, "Actions, in order (independent ones run in parallel):", everything)
+    yield from _listed(
+        at_once, "The cluster would do this, in order (independent actions run in parallel):", everything
+    )
     if not at_once:
         yield "The cluster would do nothing."
     later = [step for step in plan.steps if step.transition > 1 and (everything or not step.is_minor)]
