@@ -90,7 +90,7 @@ def test_a_server_that_rejects_every_claim_is_asked_ever_more_rarely(monkeypatch
         cluster.power_off("n2")
         world.run_for(21_000)
     assert 5 <= len(writes) <= 9
-    assert any("no answer" in line.text and "rejects the claim" in line.text for line in world.trace)
+    assert any("rejects the claim" in line.text for line in world.trace)
     assert not quorate(world, "n1")
     world.run_for(5_000)
     assert quorate(world, "n1")

@@ -87,15 +87,16 @@ def status(findings: list[Finding]) -> FencingStatus:
     )  # fmt: skip
 
 
-def test_readiness_as_text() -> None:
-    lines = list(report.as_text(status([Finding("what", "remedy")]), 1_060))
+def test_readiness_as_text(capsys: pytest.CaptureFixture[str]) -> None:
+    report.show(status([Finding("what", "remedy")]), 1_060)
+    lines = capsys.readouterr().out.splitlines()
     assert "DISARMED" in lines[0]
     n1 = next(line for line in lines if line.startswith("n1 "))
     assert "FAILED" in n1, "only n1 itself could use it; nobody could shoot n1"
     n2 = next(line for line in lines if line.startswith("n2 "))
     assert "(1 min)" in n2 and "drill 1.5 s" in n2
     assert any(line.split()[:3] == ["2", "scsi", "never"] for line in lines)
-    assert any("stonith_admin --reboot n2" in line for line in lines)
+    assert any("ha fencing fence n2" in line for line in lines)
     assert lines[-2:] == ["  - what", "      remedy"]
 
 

@@ -57,7 +57,7 @@ def test_an_impossible_number_of_nodes_is_refused(short_path: Path, count: int) 
 
 def test_a_directory_of_somebody_elses_things_is_left_alone(short_path: Path) -> None:
     (short_path / "letters").write_text("dear")
-    with pytest.raises(PlaygroundError, match="not empty"):
+    with pytest.raises(PlaygroundError, match="neither empty nor a playground"):
         layout.create(short_path, 1, "default")
     assert (short_path / "letters").read_text() == "dear"
 

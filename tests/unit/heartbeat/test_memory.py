@@ -37,7 +37,8 @@ def test_a_day_of_work_leaves_no_cycles() -> None:
         world.run(2_000)
 
     work()
-    gc.collect()
+    while gc.collect():  # finalizers of what earlier tests left can release more
+        pass
     gc.disable()
     try:
         work()
