@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # make demo   a three-node cluster on this machine, without root
-# make test   everything that proves the program, in about a quarter of an hour
+# make test   everything that proves the program, in about half an hour
 # make help   the rest
 
 PYTHON ?= python3
@@ -39,7 +39,7 @@ lint: setup ## ruff on all code, mypy on ha/, and the import contracts
 	$(BIN)/mypy
 	$(BIN)/lint-imports --no-cache
 
-check: lint ## the fast loop: lint, unit tests, scenarios (about two minutes)
+check: lint ## the fast loop: lint, unit tests, scenarios (about three minutes)
 	$(PARALLEL) tests/architecture tests/unit tests/scenarios
 
 test: setup ## all tests, with a swarm of 300 seeds
