@@ -15,11 +15,12 @@ from ha.cib.language.refusal import Rc, Refusal
 _BLANKS = " \t\r\n"
 _NAME = r"[^\W\d][\w.:-]*+"
 _REFERENCE = r"&(?:amp|lt|gt|quot|apos|#[0-9]+|#x[0-9a-fA-F]+);"
-_VALUE = rf"""(?:"(?:[^"<&]++|{_REFERENCE})*+"|'(?:[^'<&]++|{_REFERENCE})*+')"""
+# Groups repeat as (?>(?:...)*): in Python 3.11.2 a possessive (?:...)*+ keeps what its failed last round has matched.
+_VALUE = rf"""(?:"(?>(?:[^"<&]++|{_REFERENCE})*)"|'(?>(?:[^'<&]++|{_REFERENCE})*)')"""
 _EQUALS = rf"[{_BLANKS}]*+=[{_BLANKS}]*+"
-_ATTRIBUTES = rf"(?:[{_BLANKS}]++{_NAME}{_EQUALS}{_VALUE})*+"
+_ATTRIBUTES = rf"(?>(?:[{_BLANKS}]++{_NAME}{_EQUALS}{_VALUE})*)"
 _OPEN_TAG = rf"</?({_NAME}){_ATTRIBUTES}([{_BLANKS}]*+)"
-_MARKUP = rf"(?s)(?:[{_BLANKS}]++|<!--.*?-->|<\?.*?\?>|</?{_NAME}{_ATTRIBUTES}[{_BLANKS}]*+/?>)*+"
+_MARKUP = rf"(?s)(?>(?:[{_BLANKS}]++|<!--.*?-->|<\?.*?\?>|</?{_NAME}{_ATTRIBUTES}[{_BLANKS}]*+/?>)*)"
 """Well-formed tags, comments and the blanks between them."""
 _SHOWN_CHARACTERS = 40
 
@@ -85,7 +86,7 @@ def _tag_fault(text: str, at: int, tag: str, *, follows_blank: bool) -> tuple[in
         return _unexpected(text, after_name, f"'=' after {name!r} in <{tag}>")
     if not text.startswith(('"', "'"), quote):
         return _unexpected(text, quote, f"the quote (\" or ') that opens the value of {name!r} in <{tag}>")
-    end = _end_of(rf"(?:[^<&{text[quote]}]++|{_REFERENCE})*+", text, quote + 1)
+    end = _end_of(rf"(?>(?:[^<&{text[quote]}]++|{_REFERENCE})*)", text, quote + 1)
     if text.startswith("&", end):
         return end, f"the value of {name!r} in <{tag}> contains '&': write it as &amp;"
     fault = f"the value of {name!r} in <{tag}> has no closing quote, or contains '<' (write &lt;)"

@@ -102,7 +102,7 @@ def read_archive(source: BinaryIO) -> list[Evidence]:
 
 def _manifest(text: str) -> Any:
     """Deep nesting would end the process: the scheduler raises the limit of recursion beyond the stack of `json`."""
-    marks = re.finditer(r'"(?:[^"\\]|\\.)*+"?|([][{}])', text, re.DOTALL)
+    marks = re.finditer(r'"(?>(?:[^"\\]|\\.)*)"?|([][{}])', text, re.DOTALL)
     if MAX_MANIFEST_DEPTH + 1 in accumulate(1 if mark[1] in "[{" else -1 for mark in marks if mark[1]):
         raise ArchiveError(f"the manifest is nested deeper than {MAX_MANIFEST_DEPTH}")
     return json.loads(text)

@@ -78,7 +78,9 @@ class Search:
         """What comes of a change, None if the resource would not get to the node."""
         if self.clock() > self.ends:
             raise OutOfTime
-        gc.collect()  # the previous trial is full of cycles, and holds a copy of the CIB
+        # The previous trial is full of cycles, and holds a copy of the CIB. With the collector paused it is still
+        # young, and a full collection would cost as much as the calling program is large.
+        gc.collect(1)
         root = copy.deepcopy(self.root)
         change.apply(root)
         after = schedule(root, self.now_s).cluster
