@@ -153,7 +153,11 @@ def plan_form(root: Root, form: Form) -> Proposal:
         warnings += _missing_secrets(root, compiled)
 
     def replace(copy: Element) -> None:
-        copy[:] = [compiled.configuration, *(each for each in copy if each.tag != "configuration")]
+        present = copy.find("configuration")
+        if present is None:
+            copy.insert(0, compiled.configuration)
+        else:  # in its place: after a comment, moving it would count as a change
+            copy.replace(present, compiled.configuration)
 
     plan = changes.plan_edit(root, replace, cib=cib)
     differences = (*plan.differences, *(_secret_difference(root, each) for each in new))

@@ -262,3 +262,12 @@ def test_the_outcome_names_failures_and_what_stays_stopped():
     assert [failure.text for failure in outcome.failures] == ["start of B failed on n1: no disk"]
     progress = progress_of(plan, etree.fromstring(after))
     assert ([step.resource for step in progress.done], progress.total) == (["A"], 2)
+
+
+def test_applying_the_export_changes_nothing_in_a_cib_that_begins_with_a_comment(file):
+    file.write_bytes(file.read_bytes().replace(b"<configuration>", b"<!-- note --><configuration>"))
+    before = file.read_bytes()
+    assert b"note" in before
+    Path("export.yaml").write_text(CliRunner().invoke(main, ["config", "export"]).stdout)
+    ha("apply", "export.yaml")
+    assert file.read_bytes() == before
