@@ -21,8 +21,12 @@ from ha.cib.language.parse import parse
 from ha.cli.ha.root_group import main as ha
 from tests.conformance.cases import call, case_folders, load_judge, part_of
 
-INVALID = {"colocation-influence": "influence: invalid value 'invalid'", "intervals": "timeout: invalid duration 'bad'"}
-"""Cases that have an invalid value on purpose, and the message with which it is refused where it would be new."""
+INVALID = {
+    "colocation-influence": "influence: invalid value 'invalid'",
+    "intervals": "timeout: invalid duration 'bad'",
+    "resource-discovery": "is not allowed in <status>",
+}
+"""Cases that crm_verify rejects, and the message with which applying them to an emptied copy is refused."""
 
 
 def run(cib: Path, *words: str) -> Result:
