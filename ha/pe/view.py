@@ -6,6 +6,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Iterator
 
+from ha.cib.language.history import NOT_INSTALLED
 from ha.cib.language.values import integer, is_true
 from ha.pe.model.roles import Role
 
@@ -15,7 +16,6 @@ if TYPE_CHECKING:
     from ha.pe.model.node import Node
     from ha.pe.model.resource import Resource
 
-NOT_INSTALLED = 5
 RC_WORDS = {
     0: "ok", 1: "error", 2: "invalid parameter", 3: "unimplemented feature", 4: "insufficient privileges",
     5: "not installed", 6: "not configured", 7: "not running", 8: "promoted", 9: "promoted (failed)",

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ha.cib.language.history import Execution
+from ha.cib.language.history import NOT_INSTALLED, Execution
 from ha.cib.language.scores import INFINITY
 from ha.pe.core.placement.node_scores import NODE_STATE
 from ha.pe.explain.account import cause_in_words, constraint_named
@@ -23,7 +23,7 @@ from ha.pe.model.node import Node, available
 from ha.pe.model.reasons import counting
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
-from ha.pe.view import NOT_INSTALLED, agent_name, is_in_maintenance, is_there, primitives, reason_of
+from ha.pe.view import agent_name, is_in_maintenance, is_there, primitives, reason_of
 
 MAX_NAMED_DEPENDENCIES = 5
 _BLOCKING = UNRUNNABLE_FIRST_BLOCKS | MIN_RUNNABLE | ASYMMETRIC

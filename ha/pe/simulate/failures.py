@@ -7,17 +7,16 @@ import time
 
 from lxml.etree import _Element as Element
 
+from ha.cib.language.history import NOT_RUNNING
 from ha.cib.language.values import integer
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.pe.simulate.item import Item
-
-_NOT_RUNNING = 7
 
 
 def count_failure(cib: EditedCib, state: Element, key: tuple[str, str, int], exit_code: int, fatal: bool) -> list[Item]:
     """Raises the fail count of an operation and notes the time; what was changed."""
     resource_id, task, interval = key
-    if exit_code == 0 or (exit_code == _NOT_RUNNING and interval == 0):
+    if exit_code == 0 or (exit_code == NOT_RUNNING and interval == 0):
         return []
     suffix = f"{resource_id}#{task}_{interval}"
     name = f"fail-count-{suffix}"

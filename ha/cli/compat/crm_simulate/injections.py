@@ -17,7 +17,6 @@ from ha.pe.simulate.failures import count_failure
 from ha.pe.simulate.item import Item
 
 _SPEC = re.compile(r"([^@]+)@([^=]+)=(-?\d{1,9})")
-_NOT_RUNNING = 7
 
 
 def inject(
