@@ -26,7 +26,7 @@ FAILED_PROMOTED = 9
 DEGRADED = 190
 DEGRADED_PROMOTED = 191
 UNKNOWN_RESULT = 193
-"""Of an operation that is still under way."""
+"""The exit code that is recorded for a pending operation."""
 MAX_EXIT_CODE = 255
 WITHOUT_DEGRADATION = {DEGRADED: OK, DEGRADED_PROMOTED: RUNNING_PROMOTED}
 """The exit code that each degraded one counts as."""
@@ -53,7 +53,7 @@ class Execution(IntEnum):
 JOIN = "join"
 """The crm-debug-origin of a node_state of one of our members. An empty lrm_resource there may still be active."""
 UNDER_WAY = "under-way"
-"""The crm-debug-origin of a pending operation that our crmd has recorded: it decides anew without waiting for it."""
+"""The crm-debug-origin of a pending operation that the crmd has recorded. Scheduling does not wait for its result."""
 ARRIVAL = "arrival"
 """The crm-debug-origin of a probe or stop after which the resource may have come by a live migration."""
 ANNOUNCED = "announced"

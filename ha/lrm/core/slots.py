@@ -4,7 +4,7 @@
 A task is eligible when it heads its queue, nothing of its resource runs and its start-delay has passed. The eligible
 begin by age, as far as there are slots of their kind:
 
-    stops      stop and demote: many, so that they run at the same time as docs/internals/timing.md counts on (P1)
+    stops      stop and demote: many, because the takeover grace assumes parallel stops (docs/internals/timing.md)
     monitors   recurring operations
     orders     all else
 

@@ -105,7 +105,7 @@ def _print_definition(resource: Resource, element: Element) -> int:
 
 
 def definition_text(element: Element) -> str:
-    """Indented anew, however it stands in its CIB."""
+    """Return the XML with standard indentation, whatever its layout in the CIB."""
     from lxml import etree
 
     def copy(element: Element) -> etree._Element:
