@@ -35,6 +35,7 @@ class LazyGroup(click.Group):
         "resource": ("ha.cli.ha.resource", "resource", "Create, list, start, stop, move and delete resources."),
         "status": ("ha.cli.ha.status_command", "status", "Show what runs where, what is wrong, and the remedy."),
         "timeline": ("ha.cli.ha.timeline", "timeline", "Show what happened in an incident, on all nodes."),
+        "web": ("ha.cli.ha.web", "web", "Serve the web console and the HTTP API."),
     }
 
     def invoke(self, context: click.Context) -> object:
