@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""mgmtd: the HTTP API and the web console, on Litestar and uvicorn. The cluster never depends on it.
+
+daemon    runs the server; `python -m ha.mgmtd` and `ha web serve` call it
+app       puts the routes and their collaborators together
+settings  /etc/ha.d/mgmtd.cf
+errors    the JSON form of every error
+node      the node whose cluster is served
+blocking  runs calls of `ha.client` outside the event loop
+routes    one file for each subject
+console   the files of the web console
+
+This file imports nothing, so that `ha web` works without the extra `web` as far as it can.
+"""

@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Runs mgmtd: reads its settings, binds its socket and serves until SIGTERM or SIGINT."""
+
+from __future__ import annotations
+
+import argparse
+import errno
+import logging
+import socket
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+import uvicorn
+from msgspec.structs import replace
+
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.directives import ConfigError
+from ha.escaping import printable_lines
+from ha.mgmtd.app import create_app
+from ha.mgmtd.node import Node
+from ha.mgmtd.settings import Address, parse_address, read_settings
+from ha.playground import layout
+from ha.root import Root, RootError
+
+SHUTDOWN_TIMEOUT_S = 2
+
+_BIND_REMEDIES = {
+    errno.EADDRINUSE: "the port is in use; stop the program that has it, perhaps another mgmtd, or choose another port",
+    errno.EADDRNOTAVAIL: "this machine does not have that address",
+    errno.EACCES: "ports below 1024 need privileges; choose a higher one",
+}
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Run mgmtd with a command line, and return the exit code."""
+    parser = argparse.ArgumentParser(prog="mgmtd", description="Serve the cluster's HTTP API and web console.")
+    parser.add_argument("--root", metavar="DIR", help="the node's root directory")
+    parser.add_argument("--listen", metavar="ADDRESS:PORT", help="overrides mgmtd.cf; port 0 picks a free port")
+    parser.add_argument("--playground", metavar="DIR", type=Path, help="serve this playground through any living node")
+    options = parser.parse_args(arguments)
+    try:
+        serve(Root.choose(options.root), options.listen, options.playground)
+    except (ClientError, RootError) as error:
+        print(f"mgmtd: {printable_lines(str(error))}", file=sys.stderr)
+        return error.code if isinstance(error, ClientError) else Exit.USAGE
+    return Exit.OK
+
+
+def serve(root: Root, listen: str | None = None, playground: Path | None = None) -> None:
+    """Print the URL and serve until a signal ends the process. Raises ClientError if mgmtd cannot start.
+
+    With `playground`, its first node takes the place of `root`.
+    """
+    logging.basicConfig(level=logging.INFO, format="%(asctime)s mgmtd %(levelname)s: %(message)s")
+    try:
+        place = layout.load(playground) if playground else None
+        node = Node(place.root(place.nodes[0]) if place else root, place)
+        settings = read_settings(node.home)
+        address = settings.listen if listen is None else parse_address(listen)
+    except (ConfigError, layout.PlaygroundError) as error:
+        raise ClientError(Exit.CONFIGURATION, str(error)) from error
+    with _listening(address) as listener:
+        settings = replace(settings, listen=Address(address.host, listener.getsockname()[1]))
+        config = uvicorn.Config(
+            create_app(node, settings), http="h11", ws="none", loop="asyncio", log_config=None, log_level="warning",
+            access_log=False, server_header=False, proxy_headers=False, timeout_graceful_shutdown=SHUTDOWN_TIMEOUT_S,
+        )  # fmt: skip
+        print(f"listening on http://{settings.listen}/", flush=True)
+        uvicorn.Server(config).run([listener])
+
+
+def _listening(address: Address) -> socket.socket:
+    family = socket.AF_INET6 if ":" in address.host else socket.AF_INET
+    try:
+        return socket.create_server((address.host, address.port), family=family, dualstack_ipv6=address.host == "::")
+    except OSError as error:
+        cause = _BIND_REMEDIES.get(error.errno or 0, error.strerror)
+        raise ClientError(Exit.UNAVAILABLE, f"cannot listen on {address}: {cause}") from error
