@@ -98,6 +98,22 @@ def promoted_nodes(resource: Resource) -> list[str]:
     return list(dict.fromkeys(node.name for instance in promoted for node in instance.active))
 
 
+def displayed_role(resource: Resource) -> Role:
+    """Return the role, in which a started instance of a promotable clone counts as unpromoted."""
+    if resource.orig_role is Role.STARTED and resource.top.promotable:
+        return Role.UNPROMOTED
+    return resource.orig_role
+
+
+def role_text(resource: Resource) -> str:
+    """The role shown: a pending start, stop ... by its own word."""
+    pending = {"start": "Starting", "stop": "Stopping", "promote": "Promoting", "demote": "Demoting",
+               "migrate_to": "Migrating", "migrate_from": "Migrating"}  # fmt: skip
+    if resource.pending_action in pending:
+        return pending[resource.pending_action or ""]
+    return displayed_role(resource).text
+
+
 def disabled(resource: Resource) -> bool:
     from ha.pe.core.configuration.resources import is_disabled
 

@@ -20,7 +20,7 @@ from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE, Node
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role, parse_role
-from ha.pe.view import is_in_maintenance, is_there
+from ha.pe.view import displayed_role, is_in_maintenance, is_there
 
 _PENDING_STATES = {
     "start": "Starting", "stop": "Stopping", "migrate_to": "Migrating", "migrate_from": "Migrating",
@@ -209,12 +209,6 @@ def resource_lines(resource: Resource, style: Style = EVERYTHING) -> Iterator[st
 def is_internal(resource: Resource) -> bool:
     """The connection to a guest: nobody has configured it."""
     return resource.meta.get("internal_rsc") == "true"
-
-
-def displayed_role(resource: Resource) -> Role:
-    if resource.orig_role is Role.STARTED and resource.top.promotable:
-        return Role.UNPROMOTED
-    return resource.orig_role
 
 
 def primitive_text(resource: Resource, name: str, node: Node | None, style: Style = EVERYTHING) -> str:

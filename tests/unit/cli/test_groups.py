@@ -3,10 +3,10 @@
 
 from __future__ import annotations
 
-from ha.cli.render import groups
-from ha.cli.render.metrics.openmetrics import render
 from ha.cli.render.screen import Screen
 from ha.cli.render.status import status_lines
+from ha.client.metrics import group_families
+from ha.client.metrics.exposition import render
 from ha.client.status.haresources import status_of_pair
 from ha.haresources.msg import GetHolding, Holding
 from ha.machine import Client, Received, Reply
@@ -69,7 +69,7 @@ def test_metrics() -> None:
     world = started()
     world.standby("alpha", "local")
     world.run(5_000)
-    families = check(render(groups.families_of(holding(world))))
+    families = check(render(group_families.families_of(holding(world))))
     assert families["ha_group_runs"].samples == {
         (("group", "ip::1"), ("home", "alpha"), ("node", "beta")): 1,
         (("group", "ip::2"), ("home", "beta"), ("node", "beta")): 1,

@@ -16,8 +16,9 @@ from ha.apphbd.msg import ClientLine, Clients
 from ha.ccm.msg import Member, MembershipEvent, View, ViewId
 from ha.cib.msg import Storage
 from ha.cli.ha.root_group import main
-from ha.cli.render.metrics import cluster_families, failover_families, node_families, openmetrics
-from ha.cli.render.metrics.openmetrics import MAX_LABEL_CHARACTERS, Family, render
+from ha.client.metrics import cluster_families, failover_families, node_families
+from ha.client.metrics.exposition import render
+from ha.client.metrics.family import MAX_LABEL_CHARACTERS, Family
 from ha.crm.msg import State
 from ha.heartbeat.msg import NodeLine, Nodes
 from ha.machine import Message
@@ -82,7 +83,7 @@ def test_half_a_surrogate_pair_is_told_as_an_escape() -> None:
 
 
 def test_what_is_too_much_is_left_out_and_counted(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(openmetrics, "MAX_SAMPLES", 3)
+    monkeypatch.setattr("ha.client.metrics.family.MAX_SAMPLES", 3)
     family = Family("ha_any", "Any.")
     for number in range(5):
         family.add(number, label=f"{number}")
@@ -271,7 +272,7 @@ def test_it_answers_where_nothing_runs(short_path: Path) -> None:
     result = CliRunner().invoke(main, ["metrics", "--root", str(short_path)])
     assert result.exit_code == 0
     families = check(result.output)
-    assert set(families) == {"ha_build", "ha_up", "ha_metrics_left_out"}
+    assert set(families) == {"ha_build", "ha_up", "ha_cluster_state_current", "ha_metrics_left_out"}
     assert value_of(families, "ha_up", module="cib-in-memory") == 0
 
 
@@ -298,8 +299,8 @@ def test_a_counter_is_described_as_the_reader_of_the_file_expects(short_path, mo
     monkeypatch.setattr(node_families, "ask_all", lambda root: {"rmd": Workers(workers=[line])})
     CliRunner().invoke(main, ["metrics", "--root", str(short_path), "--output-to", str(short_path / file), *options])
     assert [line for line in (short_path / file).read_text().splitlines() if "restarts" in line] == [
-        f"# TYPE ha_worker_restarts{described} counter",
         f"# HELP ha_worker_restarts{described} How often rmd has restarted a worker.",
+        f"# TYPE ha_worker_restarts{described} counter",
         'ha_worker_restarts_total{module="crmd"} 4',
     ]
 

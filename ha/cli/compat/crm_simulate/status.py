@@ -52,7 +52,7 @@ def append(parent: Element, cluster: Cluster, shown: Shown) -> None:
 
 
 def _has_history(cluster: Cluster) -> bool:
-    from ha.cli.render.monitor.history import states_online
+    from ha.client.source.operation_history import states_online
 
     return any(True for _ in states_online(cluster))
 

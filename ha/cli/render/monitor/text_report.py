@@ -12,11 +12,9 @@ from ha.cib.language.values import integer
 from ha.cli.render.monitor.bans import bans_of
 from ha.cli.render.monitor.connectivity import connectivity_warning, expected_values
 from ha.cli.render.monitor.history import (
-    ResourceHistory,
     failed_histories,
     histories,
     shown_failures,
-    states_online,
     task_of,
 )
 from ha.cli.render.monitor.sections import Sections
@@ -33,6 +31,7 @@ from ha.cli.render.status_text import (
     resource_counts,
     resource_lines,
 )
+from ha.client.source.operation_history import ResourceHistory, states_online
 from ha.escaping import printable, printable_columns
 from ha.pe.model.cluster import Cluster, FailedOperation
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE

@@ -16,24 +16,34 @@ from ha.cli.render.instances_text import shown_replicas
 from ha.cli.render.monitor.bans import bans_of
 from ha.cli.render.monitor.connectivity import expected_values
 from ha.cli.render.monitor.fences import Fences
-from ha.cli.render.monitor.history import ResourceHistory, failed_histories, histories, shown_failures, task_of
+from ha.cli.render.monitor.history import failed_histories, histories, shown_failures, task_of
 from ha.cli.render.monitor.sections import SUMMARY, Sections
 from ha.cli.render.monitor.text_report import STATUS_WORDS, has_mixed_versions
 from ha.cli.render.status_text import (
     EVERYTHING,
     Style,
-    displayed_role,
     feature_set,
     is_listed,
     is_pending_recovery,
     resource_counts,
 )
+from ha.client.source.operation_history import ResourceHistory
 from ha.pe.core.kinds.bundle import Bundle
 from ha.pe.core.placement.health import health_grade
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
-from ha.pe.view import RC_WORDS, agent_name, disabled, is_in_maintenance, is_shown, is_there, iso_moment, moment
+from ha.pe.view import (
+    RC_WORDS,
+    agent_name,
+    disabled,
+    is_in_maintenance,
+    is_shown,
+    is_there,
+    iso_moment,
+    moment,
+    role_text,
+)
 
 
 def report(parent: Element, cluster: Cluster, sections: Sections, fences: Fences) -> None:
@@ -245,15 +255,6 @@ def _bundle(parent: Element, bundle: Bundle, style: Style) -> None:
         listed = etree.SubElement(element, "replica", {"id": str(replica.number)})
         for part in parts:
             append_resource(listed, part)
-
-
-def role_text(resource: Resource) -> str:
-    """The role shown: a pending start, stop ... by its own word."""
-    pending = {"start": "Starting", "stop": "Stopping", "promote": "Promoting", "demote": "Demoting",
-               "migrate_to": "Migrating", "migrate_from": "Migrating"}  # fmt: skip
-    if resource.pending_action in pending:
-        return pending[resource.pending_action or ""]
-    return displayed_role(resource).text
 
 
 def _primitive(parent: Element, resource: Resource) -> None:

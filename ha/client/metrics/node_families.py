@@ -14,8 +14,8 @@ from ha.apphbd.msg import ClientLine, Clients, GetClients
 from ha.ccm.core import quorum
 from ha.ccm.msg import GetMembership, MembershipEvent, View
 from ha.cib.msg import GetStorage, Storage
-from ha.cli.render import groups
-from ha.cli.render.metrics.openmetrics import Family, duration_families
+from ha.client.metrics import group_families
+from ha.client.metrics.family import Family, duration_families
 from ha.crm.msg import GetState, State
 from ha.haresources.msg import GetHolding, Holding
 from ha.heartbeat.msg import GetNodes, Nodes
@@ -24,6 +24,7 @@ from ha.ipc.links import PROGRAMS_MAY_DIAL, WORKERS
 from ha.machine import Message
 from ha.rmd.msg import GetWorkers, Workers
 from ha.root import Root
+from ha.stonith.msg import FenceHistory, GetFenceHistory
 
 ANSWER_TIMEOUT_MS = 2_000
 """For the connection and for the answer. Prometheus waits 10 s for all."""
@@ -59,6 +60,8 @@ def _ask(root: Root, worker: str, timeout_ms: int) -> tuple[bool, Message | None
                     return True, link.ask(GetMembership(), timeout_ms)
                 case "crmd":
                     return True, link.ask(GetState(request_id=link.new_request_id()), timeout_ms)
+                case "stonithd":
+                    return True, link.ask(GetFenceHistory(request_id=link.new_request_id()), timeout_ms)
                 case "haresources":
                     return True, link.ask(GetHolding(), timeout_ms)
             return True, None
@@ -83,7 +86,9 @@ def families_of(
     if (state := _of(answers, "crmd", State)) is not None:
         yield from _crmd(state)
     if (holding := _of(answers, "haresources", Holding)) is not None:
-        yield from groups.families_of(holding)
+        yield from group_families.families_of(holding)
+    if (history := _of(answers, "stonithd", FenceHistory)) is not None:
+        yield _last_fencing(history)
     if (storage := _of(answers, "cib", Storage)) is not None:
         failing = Family("ha_cib_disk_failing", "The nodes that cannot write the CIB to their disks; always 1.")
         for node in storage.failing:
@@ -99,6 +104,12 @@ def families_of(
         for line in workers.workers:
             restarts.add(line.restarts, module=line.worker)
         yield restarts
+
+
+def is_cib_current(answers: dict[str, Message | None]) -> bool:
+    """Return True if this node's CIB follows the cluster: the workers that update it answer, and there is a DC."""
+    state = _of(answers, "crmd", State)
+    return state is not None and bool(state.dc) and all(worker in answers for worker in ("heartbeat", "ccm", "cib"))
 
 
 def _of(answers: dict[str, Message | None], worker: str, kind: type[M]) -> M | None:
@@ -160,6 +171,19 @@ def _crmd(state: State) -> Iterator[Family]:
     idle = Family("ha_crmd_idle", "Whether there is nothing to do for the crmd of this node.")
     idle.add(state.idle)
     yield idle
+
+
+def _last_fencing(history: FenceHistory) -> Family:
+    family = Family(
+        "ha_fencing_last_timestamp_seconds",
+        "When fencing of a node last succeeded and last failed, in Unix seconds. Unfencing is not included.",
+        unit="seconds",
+    )
+    ended = (event for event in history.events if event.state != "pending" and event.action != "on")
+    last = {(event.target, event.state): event.at_s for event in sorted(ended, key=lambda event: event.at_s)}
+    for (target, result), at_s in last.items():
+        family.add(at_s, node=target, result=result)
+    return family
 
 
 def _clients(lines: list[ClientLine]) -> Iterator[Family]:

@@ -14,12 +14,11 @@ from datetime import UTC, datetime
 from ha.cib.language import scores
 from ha.cib.language.element import children
 from ha.cib.language.scores import INFINITY
-from ha.cli.render.metrics.openmetrics import Family
-from ha.cli.render.monitor.history import histories
-from ha.cli.render.monitor.xml_report import role_text
+from ha.client.metrics.family import Family
+from ha.client.source.operation_history import histories_of, resource_entries, states_online
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.resource import Resource
-from ha.pe.view import agent_name, is_in_maintenance, is_shown, is_there, primitives
+from ha.pe.view import agent_name, is_in_maintenance, is_shown, is_there, primitives, role_text
 
 PREFIX = "ha_cluster_pacemaker"
 
@@ -126,8 +125,8 @@ def _failures(cluster: Cluster) -> Iterator[Family]:
     thresholds = Family(
         f"{PREFIX}_migration_threshold", "After how many failures a resource may not run on the node any more."
     )
-    for node, found in histories(cluster):
-        for history in found:
+    for node, state in states_online(cluster):
+        for history in histories_of(cluster, node, resource_entries(state)):
             counts.add(_score(history.fail_count), node=node.name, resource=history.id)
             thresholds.add(history.migration_threshold, node=node.name, resource=history.id)
     yield counts

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.cli.render.metrics.openmetrics import Family
+from ha.client.metrics.family import Family
 from ha.client.status.haresources import place
 from ha.haresources.msg import Holding
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from ha.cli.render.metrics.openmetrics import Family, duration_families
+from ha.client.metrics.family import Family, duration_families
 from ha.client.timeline.incidents import Incident, incidents_in
 from ha.client.timeline.log_lines import read_log
 from ha.client.timeline.release_0_1 import PHASE_MARK

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A metric family with its limits.
+
+There are only gauges and counters: node_exporter's textfile collector refuses a file with OpenMetrics' other types.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator, Sequence
+from typing import Literal
+
+from msgspec import Struct
+
+MAX_SAMPLES = 20_000
+"""Of one family; what is more is left out and counted."""
+MAX_LABEL_CHARACTERS = 256
+"""A longer value is cut."""
+
+_NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
+
+
+class Family(Struct):
+    """`name` is without a counter's `_total`; with a `unit` it ends in that."""
+
+    name: str
+    help: str
+    kind: Literal["gauge", "counter"] = "gauge"
+    unit: str = ""
+    samples: dict[tuple[tuple[str, str], ...], float] = {}
+    left_out: int = 0
+    """Samples that were one too many, or had the labels of another."""
+
+    def __post_init__(self) -> None:
+        assert _NAME.fullmatch(self.name), self.name
+        assert not self.unit or self.name.endswith(f"_{self.unit}"), (self.name, self.unit)
+        assert not self.name.endswith("_total"), self.name
+
+    def add(self, value: float, /, **labels: str) -> None:
+        """An empty label is the same as none. Of two samples with equal labels the first one stays."""
+        key = tuple((name, _cut(text)) for name, text in sorted(labels.items()) if text)
+        if key in self.samples or len(self.samples) >= MAX_SAMPLES:
+            self.left_out += 1
+            return
+        assert self.kind == "gauge" or (value >= 0 and not math.isinf(value)), f"{self.name} counts: {value}"
+        self.samples[key] = value
+
+
+def duration_families(name: str, help: str, samples: Sequence[tuple[int, dict[str, str]]]) -> Iterator[Family]:
+    """Yield NAME_seconds, as Prometheus' conventions ask, and NAME_milliseconds. A sample is (milliseconds, labels)."""
+    for unit, unit_ms in (("milliseconds", 1), ("seconds", 1000)):
+        family = Family(f"{name}_{unit}", help, unit=unit)
+        for value_ms, labels in samples:
+            family.add(value_ms / unit_ms, **labels)
+        yield family
+
+
+def _cut(text: str) -> str:
+    """Return a label value that is within the limit and can be encoded, which a lone surrogate cannot."""
+    text = text.encode("utf-8", "backslashreplace").decode("utf-8")
+    return text if len(text) <= MAX_LABEL_CHARACTERS else f"{text[: MAX_LABEL_CHARACTERS - 3]}..."

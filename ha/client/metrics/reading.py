@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Collects the metrics on this node: from the workers, the CIB in shared memory and the log."""
+
+from __future__ import annotations
+
+import time
+from contextlib import closing
+
+from msgspec import Struct
+
+from ha import __version__
+from ha.cib.io.reader import CibReader, SharedMemoryError
+from ha.cib.msg import CibCopy
+from ha.client.metrics import cluster_families, failover_families, node_families, status_families
+from ha.client.metrics.family import Family
+from ha.client.status.from_cib import status_of
+from ha.client.timeline.log_lines import own_logs
+from ha.directives import ConfigError
+from ha.ipc.links import WITHOUT_CRM
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.document import CibError
+from ha.pe.view import view_of
+from ha.rmd.io.mode import haresources_mode
+from ha.root import Root
+
+
+class Metrics(Struct, frozen=True):
+    """The result of one collection."""
+
+    families: tuple[Family, ...]
+    warnings: tuple[str, ...] = ()
+    """Why a source could not be read. Such a source is 0 in ha_up."""
+
+
+def read_metrics(root: Root, *, keep_stale: bool = False) -> Metrics:
+    """Return the metrics of every source that can be read. A dead or frozen worker delays this by two seconds.
+
+    The CIB in shared memory outlives the workers that update it. Its families are left out while it may be stale, and
+    ha_cluster_state_current is 0. With `keep_stale`, those of ha_cluster_exporter show the last known state instead.
+    """
+    build = Family("ha_build", "The release in the label; always 1.")
+    build.add(1, version=__version__)
+    if haresources_mode(root):  # there is no CIB, and no recovery by phases in the log
+        answers = node_families.ask_all(root, WITHOUT_CRM)
+        return Metrics((build, *node_families.families_of(answers, {}, WITHOUT_CRM)))
+    answers = node_families.ask_all(root)
+    warnings = []
+    cluster = recovery = None
+    try:
+        cluster = _read_cluster(root)
+    except (SharedMemoryError, CibError) as error:
+        warnings.append(f"skipping the metrics of the CIB: {error}")
+    try:
+        recovery = _read_recovery(root)
+    except (OSError, ConfigError) as error:
+        warnings.append(f"skipping the metrics of the log: {error}")
+    node = node_families.families_of(answers, {"cib-in-memory": cluster is not None, "log": recovery is not None})
+    state = _state_families(cluster, is_current=node_families.is_cib_current(answers), keep_stale=keep_stale)
+    return Metrics((build, *node, *(recovery or ()), *state), tuple(warnings))
+
+
+def _state_families(cluster: Cluster | None, *, is_current: bool, keep_stale: bool) -> list[Family]:
+    current = Family("ha_cluster_state_current", "Whether this node knows the current state of nodes and resources.")
+    current.add(cluster is not None and is_current)
+    families = [current]
+    if cluster is not None and (is_current or keep_stale):
+        families += cluster_families.families_of(cluster)
+    if cluster is not None and is_current:
+        families += status_families.families_of(status_of(cluster))
+    return families
+
+
+def _read_cluster(root: Root) -> Cluster | None:
+    """Return None if no CIB is published. Raises SharedMemoryError and CibError."""
+    with closing(CibReader(root)) as reader:
+        copy = reader.read()
+    return view_of(copy.xml, int(time.time())) if isinstance(copy, CibCopy) else None
+
+
+def _read_recovery(root: Root) -> list[Family] | None:
+    """Return None if the node has no log file. Raises OSError and ConfigError."""
+    paths = list(own_logs(root))
+    if not paths:
+        return None
+    incident = failover_families.last_recovery(paths)
+    return [] if incident is None else list(failover_families.families_of(incident))
