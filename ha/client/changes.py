@@ -19,6 +19,7 @@ import re
 import socket
 import time
 from collections.abc import Callable, Iterable, Iterator
+from contextvars import ContextVar
 from pathlib import Path
 
 import msgspec
@@ -40,6 +41,7 @@ from ha.client.plan.foresight import foresee
 from ha.client.plan.model import Plan, PlanError
 from ha.client.plan.outcome import Outcome, Progress, outcome_of, progress_of
 from ha.client.source.cib import CibSource, LiveCib, chosen_file, open_cib, read_cib
+from ha.ipc.admission import MAX_NAME_LENGTH
 from ha.ipc.client import NotConnected
 from ha.pe.io.collector import paused_collector
 from ha.pe.model.document import CibError
@@ -54,8 +56,25 @@ PROGRESS_EVERY_S = 0.2
 _INSTANCE = re.compile(r"(:|-(docker|podman|rkt)-)\d+$")
 """What the name of a clone's instance, or of a bundle's container, adds to the configured name."""
 
+_author: ContextVar[str] = ContextVar("author", default=PROGRAM)
+
 Edit = Callable[[Element], None]
 """Changes the <cib> element that it is given, in place. It may read the status, and may raise ClientError."""
+
+
+@contextlib.contextmanager
+def written_by(program: str) -> Iterator[None]:
+    """Within this context, the history of the configuration names `program` as the client that made a change."""
+    earlier = _author.set(program[:MAX_NAME_LENGTH])
+    try:
+        yield
+    finally:
+        _author.reset(earlier)
+
+
+def author() -> str:
+    """Return the client's name under which changes are written."""
+    return _author.get()
 
 
 def is_live() -> bool:
@@ -214,10 +233,10 @@ def _write_patch(root: Root, plan: Plan) -> str:
 def check_current(plan: Plan, cib: Element) -> None:
     """Fail with code 103 if `cib` does not have the configuration that the plan was made for."""
     if configuration_digest(cib) != plan.configuration:
-        author = f" by {cib.get('update-client')}" if cib.get("update-client") else ""
+        by = f" by {cib.get('update-client')}" if cib.get("update-client") else ""
         raise PlanError(
             Exit.OLD,
-            f"the configuration was changed{author} after the plan was made (revision {plan.revision}, now "
+            f"the configuration was changed{by} after the plan was made (revision {plan.revision}, now "
             f"{version_of(cib)}); nothing was written. Make a new plan",
         )
 
@@ -236,9 +255,9 @@ def _patch_for(plan: Plan, cib: Element) -> str:
         etree.strip_elements(change, "change-result")  # it holds have-quorum and dc-uuid as they were
     if not is_live():  # a cluster records the author itself
         items = etree.SubElement(etree.SubElement(diff, "change", operation="modify", path="/cib"), "change-list")
-        author = {"cib-last-written": time.asctime(time.gmtime()), "update-origin": socket.gethostname(),
-                  "update-client": PROGRAM, "update-user": os.environ.get("CIB_user") or _user_name()}  # fmt: skip
-        for name, value in author.items():
+        stamps = {"cib-last-written": time.asctime(time.gmtime()), "update-origin": socket.gethostname(),
+                  "update-client": author(), "update-user": os.environ.get("CIB_user") or _user_name()}  # fmt: skip
+        for name, value in stamps.items():
             etree.SubElement(items, "change-attr", name=name, operation="set", value=value)
     return etree.tostring(diff, encoding="unicode")
 
@@ -299,7 +318,7 @@ def _await_idle(root: Root, deadline: float, while_busy: Callable[[], None] | No
 
 @contextlib.contextmanager
 def _opened(root: Root) -> Iterator[CibSource]:
-    source = open_cib(root, PROGRAM)
+    source = open_cib(root, author())
     try:
         yield source
     finally:

@@ -28,10 +28,11 @@ from ha.cib.model.document import Document
 from ha.client import changes, secrets
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.client.masked_cib import merge_remote
 from ha.client.plan import model
 from ha.client.plan.model import Difference, Plan, SecretSource
 from ha.client.source.cib import read_stream
-from ha.config.agents import installed_catalog
+from ha.config.agents import Catalog, installed_catalog
 from ha.config.form.merging import Merged, merge
 from ha.config.form.reading import Form, read_form
 from ha.config.validation import Finding, validate
@@ -102,6 +103,12 @@ def parse_form(data: bytes, name: str) -> Form:
         return read_form(data, name)
 
 
+def merge_form(form: Form, cib: Element, catalog: Catalog) -> Merged:
+    """Return the configuration of `cib` with the form's sections in place of its own. No secret's source is read."""
+    with _mistakes_reported(), paused_collector():
+        return merge_remote(form, cib, catalog) if form.is_remote else merge(form, cib, catalog)
+
+
 def compile_form(root: Root, form: Form, cib: Element, *, nodes: Sequence[str] = (), offline: bool = False) -> Compiled:
     """Return the configuration of `cib` with the form's sections in place of its own. Fails if it has errors.
 
@@ -109,8 +116,8 @@ def compile_form(root: Root, form: Form, cib: Element, *, nodes: Sequence[str] =
     on the cluster's nodes is only a warning.
     """
     catalog = installed_catalog(root)
+    merged = merge_form(form, cib, catalog)
     with _mistakes_reported(), paused_collector():
-        merged = merge(form, cib, catalog)
         findings = validate(merged.configuration, catalog, cib.find("configuration"), nodes=nodes, offline=offline)
     errors = [_located(each, merged) for each in findings if each.severity == "error"]
     if len(errors) > MAX_LISTED_ERRORS:
@@ -149,7 +156,7 @@ def plan_form(root: Root, form: Form) -> Proposal:
     if new and not changes.is_live() and listens(root.socket_address("cib")):
         warnings.append("secrets are not stored: CIB_file is set, and they would replace those of the running cluster")
         new = []
-    if changes.is_live():
+    if changes.is_live() and not form.is_remote:  # mgmtd may not read the stored secrets
         warnings += _missing_secrets(root, compiled)
 
     def replace(copy: Element) -> None:

@@ -271,7 +271,7 @@ def restart(
     """
     require_running_cluster("a restart")
     nothing = Proposer(root).propose().plan
-    editor = Editor(open_cib(root, changes.PROGRAM))
+    editor = Editor(open_cib(root, changes.author()))
     restarting.restart(editor, name, node, lambda: changes.wait(root, nothing, timeout_s=timeout_s), wait=wait)
 
 

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
@@ -13,6 +12,7 @@ from lxml.etree import _Element as Element
 from ha.cib.model.diff import same
 from ha.cib.model.document import attributes_of
 from ha.cib.model.edit import PASSING_ATTRIBUTES
+from ha.client.masking import CREDENTIAL_NAME
 from ha.client.plan.model import Difference
 
 RESOURCE_KINDS = {
@@ -27,7 +27,6 @@ _KINDS = {
 _PAIR_SECTIONS = {"crm_config": "option", "rsc_defaults": "resource default", "op_defaults": "operation default"}
 _LABELS = {"instance_attributes": "", "meta_attributes": "meta", "operations": "", "attributes": ""}
 _WORDS = {"rsc": "resource", "with-rsc": "with", "with-rsc-role": "with-role", "rsc-role": "role"}
-_CONFIDENTIAL = re.compile(r"passw(or)?d$|secret|token|community$", re.IGNORECASE)
 
 
 class _Object(NamedTuple):
@@ -157,4 +156,4 @@ def _shown(name: str, value: str) -> str:
     """Return a value for a terminal or a log, which are no place for passwords."""
     if value == "lrm://":
         return "(secret)"
-    return "(hidden)" if _CONFIDENTIAL.search(name.partition(" (")[0]) else value or '""'
+    return "(hidden)" if CREDENTIAL_NAME.search(name.partition(" (")[0]) else value or '""'

@@ -46,6 +46,8 @@ class Form(Struct, frozen=True):
 
     source: str
     sections: dict[str, Node]
+    is_remote: bool = False
+    """It came over HTTP: masks stand for stored secrets, and it may not name this machine's files or variables."""
 
 
 def read_form(data: bytes, source: str) -> Form:
