@@ -35,6 +35,12 @@ class _Collected(Collector):
             yield metric
 
 
+def accepted_format(accept: str) -> str:
+    """Return the one of FORMATS that an HTTP Accept header asks for. The default is Prometheus' format."""
+    _, content_type = exposition.choose_encoder(accept)
+    return "openmetrics" if content_type.startswith("application/openmetrics-text") else "prometheus"
+
+
 def render(families: Iterable[Family], text_format: str = "openmetrics") -> str:
     """Return the text in one of FORMATS. Families without samples are left out."""
     assert text_format in FORMATS, text_format
