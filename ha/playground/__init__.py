@@ -6,6 +6,8 @@ switch    the network between the nodes: forwards their packets, and cuts
 power     the nodes' power supply: on, off (SIGKILL to everything), freeze, thaw
 hub       the process that holds switch and power, and takes orders on a socket
 control   gives the hub orders
+faults    which nodes are off, frozen or partitioned
+web       the mgmtd that serves its console
 node      the first process of a node: every process of the node descends from it
 commands  `ha playground ...`
 demo      `ha playground demo`

@@ -2,7 +2,8 @@
 """The process that holds a playground together: network and power of its nodes, and a socket for orders.
 
 Orders are one line, as the playground's fence agent sends them: `off n1`, `on n1`, `reboot n1`, `status n1`, `list`,
-`freeze n1`, `thaw n1`, `cut n1 n2`, `cut-one-way n1 n2`, `heal`, `quit`. Answers are one line: `ok ...` or `error ...`.
+`freeze n1`, `thaw n1`, `cut n1 n2`, `cut-one-way n1 n2`, `heal`, `faults`, `web`, `web-status`, `quit`.
+Answers are one line: `ok ...` or `error ...`.
 """
 
 from __future__ import annotations
@@ -17,12 +18,16 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+import msgspec
+
 from ha.cib.language.node_names import node_key
+from ha.playground import faults
 from ha.playground import layout as layouts
 from ha.playground.layout import Layout, PlaygroundError
 from ha.playground.node import become_subreaper
 from ha.playground.power import PowerSupply
 from ha.playground.switch import Switch
+from ha.playground.web import WebServer
 
 MAX_ORDER_BYTES = 256
 MAX_CONNECTIONS = 64
@@ -34,6 +39,7 @@ class Hub:
         self._selector = selectors.DefaultSelector()
         self._switch = Switch(layout, self._selector)
         self._power = PowerSupply(layout)
+        self._web = WebServer(layout)
         self._connections: set[socket.socket] = set()
         self._quitting = False
         self._orders: dict[str, tuple[int, Callable[..., str]]] = {
@@ -48,6 +54,9 @@ class Hub:
             "cut": (2, lambda a, b: self._cut(a, b, one_way=False)),
             "cut-one-way": (2, lambda a, b: self._cut(a, b, one_way=True)),
             "heal": (0, self._heal),
+            "faults": (0, self._faults),
+            "web": (0, self._start_web),
+            "web-status": (0, lambda: "on" if self._web.is_running else "off"),
             "quit": (0, self._quit),
         }
 
@@ -115,7 +124,7 @@ class Hub:
             answer = carry_out(*map(node_key, names))
         except OSError as error:  # a full disk; without the hub nobody could end the nodes
             return f"error {verb}: {error}"
-        if verb not in ("status", "list", "pids"):
+        if verb not in ("status", "list", "pids", "faults", "web-status"):
             print(f"{time.time():.3f} {line.strip()}: {answer}", flush=True)
         return f"ok {answer}"
 
@@ -132,7 +141,7 @@ class Hub:
         self._power.on(node)
         return "rebooted"
 
-    def _status(self, node: str) -> str:
+    def _status(self, node: str) -> faults.Power:
         if not self._power.is_on(node):
             return "off"
         return "frozen" if node in self._power.frozen else "on"
@@ -159,7 +168,16 @@ class Hub:
         self._switch.heal()
         return "healed"
 
+    def _faults(self) -> str:
+        nodes, cuts = self._layout.nodes, self._switch.cuts
+        return msgspec.json.encode([faults.of_node(node, self._status(node), nodes, cuts) for node in nodes]).decode()
+
+    def _start_web(self) -> str:
+        self._web.start()
+        return "on"
+
     def _quit(self) -> str:
+        self._web.stop()
         for node in self._layout.nodes:
             self._power.off(node)
         self._quitting = True

@@ -40,6 +40,7 @@ def run(port: int) -> None:
                 control.order(place, "quit")
     step("Try it yourself", "The demonstration's cluster is gone. This starts one that stays:")
     terminal.line(f"ha playground up --cib {shipped('docs/examples') / EXAMPLE}", indent=4)
+    terminal.line("Add --web for a console in your browser, with buttons to power nodes off.", hang=0)
 
 
 def show(place: Layout, port: int) -> None:

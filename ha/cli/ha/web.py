@@ -7,8 +7,10 @@ import os
 
 import click
 
-from ha.cli.ha.conventions import Verbs, examples, root_option
-from ha.client import web as client
+from ha.cli.ha.conventions import Verbs, examples, output_option, root_option
+from ha.cli.render import terminal
+from ha.mgmtd import service
+from ha.rmd.io import mgmtd
 from ha.root import Root
 
 _listen_option = click.option(
@@ -26,6 +28,52 @@ def web() -> None:
 @_listen_option
 def serve(root: Root, listen: str | None) -> None:
     """Run mgmtd in the foreground, until Ctrl-C or SIGTERM."""
-    client.require_libraries()
-    command = client.command(root, listen)
+    service.require_libraries()
+    command = mgmtd.command(root, *(() if listen is None else (f"--listen={listen}",)))
     os.execv(command[0], command)
+
+
+@web.command(epilog=examples("ha web enable", "ha web enable --listen 0.0.0.0:5560"))
+@root_option
+@_listen_option
+def enable(root: Root, listen: str | None) -> None:
+    """Have rmd run mgmtd on this node, now and after every start.
+
+    --listen is saved in mgmtd.cf. Nothing else restarts. If mgmtd cannot start, the change is undone.
+    """
+    _print_status(service.enable(root, listen))
+
+
+@web.command(epilog=examples("ha web disable"))
+@root_option
+def disable(root: Root) -> None:
+    """Stop mgmtd on this node, and no longer start it. Settings, certificate and tokens stay."""
+    service.disable(root)
+    terminal.line("mgmtd is disabled.")
+
+
+@web.command(epilog=examples("ha web status"))
+@root_option
+@output_option
+def status(root: Root, as_json: bool) -> None:
+    """Show whether mgmtd is enabled and running on this node, and its URL."""
+    found = service.status(root)
+    if as_json:
+        terminal.print_json(found)
+    else:
+        _print_status(found)
+
+
+def _print_status(found: service.Service) -> None:
+    states = {
+        "running": f"running (pid {found.pid}): {found.url}",
+        "failing": f"failing: {found.cause}",
+        "stopped": "stopped. To start it: ha web enable",
+        "node-stopped": f"starts with this node, at {found.url}",
+    }
+    if found.enabled:
+        terminal.line(f"mgmtd is enabled and {states.get(found.state, found.state)}")
+    elif found.state in ("stopped", "node-stopped"):
+        terminal.line("mgmtd is disabled. To start it: ha web enable")
+    else:
+        terminal.line(f"mgmtd is disabled, but still {states.get(found.state, found.state)}")

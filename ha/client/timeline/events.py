@@ -12,6 +12,7 @@ from ha import log_events as logged
 from ha.client.timeline.log_lines import LogLine
 from ha.client.timeline.release_0_1 import WorkerReplaced, with_events
 from ha.log_events import LogEvent
+from ha.rmd.model import MGMTD
 
 Kind: TypeAlias = Literal[
     "worker", "silent", "in-doubt", "loss-seen", "proposed", "view-agreed", "dc", "decided", "fencing", "fenced",
@@ -113,6 +114,8 @@ def _of_phase(event: logged.RecoveryPhase) -> _Meaning | None:
 def _of_worker(event: LogEvent, node: str, failed: dict[tuple[str, str], int]) -> _Meaning | None:
     """The start of a worker matters only after its failure. `failed` has the pids of those not ready again."""
     match event:
+        case logged.WorkerFailed(worker) if worker == MGMTD:  # not an incident of the cluster
+            return None
         case logged.WorkerFailed(worker, pid) if failed.get((node, worker)) != pid:  # a hang is logged several times
             failed[node, worker] = pid
             return "worker", (node, worker, str(pid))

@@ -17,6 +17,8 @@ directories  the node's directories with their owners
 mode         with a CRM or without
 configuration  rmd.cf and recoverymgrd.conf
 respawn      ha.cf's programs of a node without a CRM
+mgmtd        the stanza of mgmtd, where it is enabled
+programs     adds and removes a program from another process
 announcement announces a reset by the watchdog after rmd exits
 stopping     `rmd --stop`, also across a takeover
 systemd      readiness and watchdog notifications

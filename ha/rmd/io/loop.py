@@ -49,7 +49,7 @@ from ha.rmd.io.reset import reset_machine
 from ha.rmd.io.spare import Spare
 from ha.rmd.io.systemd import Systemd
 from ha.rmd.io.trial import Trial
-from ha.rmd.model import APPHBD, CRMD, HARESOURCES, HEARTBEAT, LRMD, Escalation, Settings
+from ha.rmd.model import APPHBD, CRMD, HARESOURCES, HEARTBEAT, LRMD, MGMTD, Escalation, Settings
 from ha.root import Root
 
 MAX_WAIT_S = 2.0
@@ -472,6 +472,8 @@ class RootSupervisor(Supervisor):
     def _begin_stop(self) -> None:
         self.stopping = True
         self.stop_groups = list(self.groups())
+        if (mgmtd := self.worker(MGMTD)) is not None and mgmtd.pid:
+            mgmtd.kill(signal.SIGKILL)  # it keeps no state, and may be hung
         self.systemd.stopping()
         self.channel.send(ShuttingDown())
         events.notify(events.SupervisorStoppingEvent())
@@ -557,10 +559,10 @@ class RootSupervisor(Supervisor):
     def _judge_readiness(self) -> None:
         if self.is_ready or self.options.mood < SupervisorStates.RUNNING:
             return
-        waited = [worker for worker in self.workers() if worker.config.autostart and worker.is_wanted]
+        waited = [worker for worker in self.node_workers() if worker.config.autostart and worker.is_wanted]
         if all(worker.state == ProcessStates.RUNNING for worker in waited):
             self.is_ready = True
-            given_up = [worker.name for worker in self.workers() if worker.state == ProcessStates.FATAL]
+            given_up = [worker.name for worker in self.node_workers() if worker.state == ProcessStates.FATAL]
             self.systemd.ready(f"without {', '.join(given_up)}" if given_up else "every worker has started")
             self.on_ready()
 
@@ -604,6 +606,10 @@ class RootSupervisor(Supervisor):
         if self._workers is None:
             self._workers = [worker for group in self.groups() for worker in sorted(group.processes.values())]
         return self._workers
+
+    def node_workers(self) -> list[Worker]:
+        """Return the workers and programs whose state is part of the node's health."""
+        return [worker for worker in self.workers() if worker.name != MGMTD]
 
     def add_process_group(self, config: Any) -> bool:
         self._groups = self._workers = None

@@ -27,7 +27,7 @@ from supervisor.options import ProcessConfig, ServerOptions, UnhosedConfigParser
 from ha import whole_file
 from ha.apphbd.io.stderr import to_stderr
 from ha.directives import ConfigError
-from ha.rmd.io import child
+from ha.rmd.io import child, mgmtd
 from ha.rmd.io.notify import owner_of
 from ha.rmd.io.respawn import respawn_stanzas
 from ha.rmd.model import recovery, worker_function
@@ -239,6 +239,8 @@ class RootOptions(ServerOptions):
         return configs
 
     def process_groups_from_parser(self, parser: UnhosedConfigParser) -> list[Any]:
+        if mgmtd.is_enabled(self.root) and not parser.has_section(mgmtd.SECTION):
+            parser.read_dict({mgmtd.SECTION: mgmtd.stanza(self.root)})
         groups: list[Any] = super().process_groups_from_parser(parser)
         configs = [config for group in groups for config in group.process_configs]
         names = {config.name for config in configs}

@@ -101,7 +101,7 @@ class Requests:
 
     def heard(self, peer: Local | Client, message: Message) -> None:
         if isinstance(message, GetWorkers):
-            self._door.send(peer, Workers(workers=[_line(worker) for worker in self.supervisor.workers()]))
+            self._door.send(peer, Workers(workers=[_line(worker) for worker in self.supervisor.node_workers()]))
             return
         if isinstance(peer, Client) and peer.uid not in {0, os.geteuid()}:
             self._door.complain(f"{peer.program} (uid {peer.uid}) may not send {type(message).__name__} to rmd")

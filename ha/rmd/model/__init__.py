@@ -33,6 +33,8 @@ LRMD = "lrmd"
 HARESOURCES = "haresources"  # instead of both, on a node without a CRM
 HEARTBEAT = "heartbeat"
 """While it is silent the other nodes count the milliseconds."""
+MGMTD = "mgmtd"
+"""This program counts for neither readiness nor health, and no shutdown waits for it."""
 
 _FUNCTION = re.compile(r"(?P<module>[A-Za-z_]\w*(?:\.[A-Za-z_]\w*)*):(?P<function>[A-Za-z_]\w*)")
 
