@@ -2,7 +2,7 @@
 // Components that all views share. A tone is ok, warning, error, info or neutral.
 
 import { url } from "./api.js";
-import { h, uniqueId } from "./dom.js";
+import { h, recoverFocus, uniqueId } from "./dom.js";
 import { icon } from "./icons.js";
 
 const STATES = {
@@ -96,7 +96,12 @@ export function openDialog(title) {
   const heading = h("h2", { id: uniqueId() }, title);
   const body = h("div", { class: "dialog-body stack" });
   const footer = h("div", { class: "dialog-footer" });
-  const dialog = h("dialog", { "aria-labelledby": heading.id, onclose: () => dialog.remove() }, heading, body, footer);
+  const dialog = h("dialog", { "aria-labelledby": heading.id }, heading, body, footer);
+  const opener = document.activeElement;
+  dialog.addEventListener("close", () => {
+    dialog.remove();
+    recoverFocus(opener);
+  });
   document.body.append(dialog);
   dialog.showModal();
   return { dialog, body, footer };

@@ -92,3 +92,11 @@ export function uniqueId() {
 export function announce(text) {
   document.getElementById("announcer").textContent = text;
 }
+
+/** If `element` had the focus and has left the page, focus the one that now has its `data-focus`, or else the view. */
+export function recoverFocus(element) {
+  if (!element || element.isConnected) return;
+  const key = element.dataset.focus;
+  const successor = key && document.querySelector(`[data-focus="${CSS.escape(key)}"]`);
+  (successor || document.querySelector("main")).focus({ preventScroll: true });
+}

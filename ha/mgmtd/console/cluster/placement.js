@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// Arrange the resources of a status by place: on each node, and not running.
+
+const STATE_ORDER = ["blocked", "failed", "unknown", "starting", "stopping"];
+
+/** Return a test for texts that contain every word of `filter`, in any case. */
+export function matcher(filter) {
+  const words = filter.toLowerCase().split(/\s+/).filter(Boolean);
+  return (...texts) => {
+    const text = texts.join(" ").toLowerCase();
+    return words.every((word) => text.includes(word));
+  };
+}
+
+/** A lower number is shown earlier, so that trouble is never behind "Show more". */
+function urgency({ state, resource }) {
+  if (STATE_ORDER.includes(state)) return STATE_ORDER.indexOf(state);
+  return STATE_ORDER.length + (resource.running < resource.wanted ? 0 : 1);
+}
+
+function stateOn(node, resource) {
+  if (node.state === "unclean" || node.flags.includes("pending-recovery")) return "unknown";
+  return resource.state === "started" && resource.promoted.includes(node.name) ? "promoted" : resource.state;
+}
+
+/** Join the members of each group into one unit. A clone of a single primitive needs no frame. */
+function unitsOf(instances, memberCounts) {
+  const units = new Map();
+  for (const instance of instances) {
+    const { id, parent, wanted, nodes, promoted } = instance.resource;
+    const isPlainClone = memberCounts.get(parent) === 1 && (wanted > 1 || nodes.length > 1 || promoted.length > 0);
+    const group = isPlainClone ? null : parent;
+    const key = group ?? id;
+    if (!units.has(key)) units.set(key, { key, group, instances: [], urgency: Infinity });
+    const unit = units.get(key);
+    unit.instances.push(instance);
+    unit.urgency = Math.min(unit.urgency, urgency(instance));
+  }
+  return [...units.values()].sort((one, other) => one.urgency - other.urgency);
+}
+
+/**
+ * Return {places: [{node, units}], idle: units} with what matches `filter`.
+ *
+ * A unit is {key, group, instances: [{resource, state}]}; `group` is null for a resource that stands alone.
+ */
+export function arrange(status, filter) {
+  const matches = matcher(filter);
+  const memberCounts = new Map();
+  const onNodes = new Map(status.nodes.map((node) => [node.name, { node, instances: [] }]));
+  const idle = [];
+  for (const resource of status.resources) {
+    const { id, parent, agent, description } = resource;
+    memberCounts.set(parent, (memberCounts.get(parent) ?? 0) + 1);
+    const hosts = resource.nodes.map((name) => onNodes.get(name)).filter(Boolean);
+    for (const { node, instances } of hosts) {
+      const state = stateOn(node, resource);
+      if (matches(id, parent, agent, description, state, node.name)) instances.push({ resource, state });
+    }
+    const { state } = resource;
+    if (!hosts.length && matches(id, parent, agent, description, state)) idle.push({ resource, state });
+  }
+  const places = [...onNodes.values()]
+    .filter(({ node, instances }) => instances.length || matches(node.name, node.state))
+    .map(({ node, instances }) => ({ node, units: unitsOf(instances, memberCounts) }));
+  return { places, idle: unitsOf(idle, memberCounts) };
+}
