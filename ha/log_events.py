@@ -189,6 +189,38 @@ class RecoveryDone(RecoveryPhase, frozen=True):
     """0 if the recovery has succeeded. None in logs of release 0.1.0, which did not record it."""
 
 
+# mgmtd and `ha web token` ---------------------------------------------------------------------------------------------
+
+
+class TokenCreated(LogEvent, frozen=True):
+    token: str
+    role: str
+    expires: int | None
+    """Unix time in seconds."""
+
+
+class TokenRevoked(LogEvent, frozen=True):
+    token: str
+
+
+class ChangeRequested(LogEvent, frozen=True):
+    """mgmtd has accepted a request that changes the cluster. `token` is the token's name."""
+
+    token: str
+    method: str
+    path: str
+    client: str
+
+
+class ChangeAnswered(LogEvent, frozen=True):
+    """mgmtd has answered such a request with this HTTP status."""
+
+    token: str
+    method: str
+    path: str
+    status: int
+
+
 def fields_of(event: LogEvent) -> dict[str, Any]:
     """Return the event as it is sent to logd and stored: its `name`, then its fields."""
     fields: dict[str, Any] = msgspec.to_builtins(event)

@@ -74,6 +74,10 @@ class Journal:
                 return
             self._held.popleft()
 
+    def close(self) -> None:
+        self.flush()
+        self._socket.close()
+
     @staticmethod
     def _to_stderr(line: str) -> None:
         try:

@@ -16,6 +16,7 @@ from ha.cib.model.node_entries import fold_node_names
 from ha.cib.model.operations import perform
 from ha.cib.model.references import dangling, duplicates
 from ha.cib.model.schema import Schema
+from ha.cib.model.web_tokens import entries_of, protect_tokens
 from ha.cib.msg import Write
 
 ROOM_BYTES = 64 * 1024
@@ -34,7 +35,8 @@ def apply_write(
     """Perform `write` on the document if the result is valid. Raises Refusal, with the document as it was.
 
     `force` permits references to what does not exist; nothing permits a breach of the grammar or a second id, nor what
-    the ACLs deny the `user`. `is_live` marks the CIB of a running cluster, whose node names are kept in lower case.
+    the ACLs deny the `user`. `is_live` marks the CIB of a running cluster, whose node names are kept in lower case
+    and whose tokens are protected.
     """
     before = document.snapshot()
     permissions = Permissions(document.root, user) if is_judged(document.root, user) else None
@@ -42,12 +44,15 @@ def apply_write(
         whole = permissions.refusal_of_whole()
         if whole is not None:
             raise whole
+    tokens = entries_of(document.root) if is_live and user != WORKER else None
     if permissions is None:
         transaction = perform(document, write)
     else:
         may_see = permissions.found_by(write.xpath).__contains__ if write.xpath else permissions.may_see
         transaction = perform(document, write, may_see)
     refusal = _unpermitted(permissions, transaction) if permissions is not None else None
+    if tokens is not None:
+        refusal = refusal or protect_tokens(transaction, write, user, tokens)
     if is_live and not transaction.is_empty:
         fold_node_names(transaction)
     refusal = refusal or schema.check_changes(transaction)

@@ -15,6 +15,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ha.cib.language.values import is_true
+from ha.cib.language.web_tokens import is_token
 from ha.cib.language.xml_text import quoteattr
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
 from ha.cli.render.result import add_version
@@ -194,7 +195,8 @@ def states(root: etree._Element) -> dict[str, dict[str, str]]:
     """Ticket -> its attributes. Those that only a constraint names have none."""
     found: dict[str, dict[str, str]] = {}
     for state in root.iterfind("status/tickets/ticket_state"):
-        found[str(state.get("id"))] = {str(k): str(v) for k, v in state.attrib.items() if k != "id"}
+        if not is_token(state.get("id")):
+            found[str(state.get("id"))] = {str(k): str(v) for k, v in state.attrib.items() if k != "id"}
     for constraint in root.iterfind("configuration/constraints/rsc_ticket"):
         found.setdefault(str(constraint.get("ticket")), {})
     return found

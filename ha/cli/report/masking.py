@@ -17,6 +17,7 @@ from lxml.etree import _Element as Element
 from ha.cib.language.parse import parse_own
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.saved_xml import to_utf8
+from ha.cib.language.web_tokens import token_entries
 from ha.heartbeat.model.tie_breaker import OPTIONS
 
 MASK = "******"
@@ -48,6 +49,8 @@ def mask_cib(cib: bytes, names: re.Pattern[str] = SECRET_NAME) -> bytes | None:
     known = _without_names(root, pairs)
     for pair in pairs:
         pair.set("value", MASK)
+    for token in token_entries(root):
+        token.set("sha256", MASK)
     # A large CIB has half a million values, most of them many times: each is looked through once, all in one text.
     given = {str(value) for element in root.iter(etree.Element) for value in element.attrib.values()}
     texts = ["", *(given - {""})]

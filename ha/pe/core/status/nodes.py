@@ -6,6 +6,7 @@ from __future__ import annotations
 from ha.cib.language.element import Element, children
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.cib.language.values import boolean, integer, is_true, ms_to_s
+from ha.cib.language.web_tokens import is_token
 from ha.pe.core.actions.fencing import fence_node
 from ha.pe.core.actions.operations import set_next_role, stop_action
 from ha.pe.core.configuration.sections import read_node_attributes
@@ -46,7 +47,7 @@ def read_status(cluster: Cluster) -> None:
 
 def _read_ticket(cluster: Cluster, element: Element) -> None:
     id = element.get("id")
-    if not id:
+    if not id or is_token(id):
         return
     ticket = cluster.tickets.setdefault(id, Ticket(id))
     ticket.state.update({name: value for name, value in element.items() if name != "id"})
