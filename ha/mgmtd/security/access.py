@@ -16,7 +16,9 @@ from ha.client.roles import Role
 
 ROLE_OPTION = "needed_role"
 PUBLIC: dict[str, Any] = {ROLE_OPTION: None}
+CHANGES_OPTION = "changes_cluster"
 CALLER_STATE = "caller"
+DETAIL_STATE = "change_detail"
 
 
 class Caller(Struct, frozen=True):
@@ -26,9 +28,12 @@ class Caller(Struct, frozen=True):
     role: Role
 
 
-def needs(role: Role) -> dict[str, Any]:
-    """Return the `opt` of a route or router that is open to this role and the higher ones."""
-    return {ROLE_OPTION: role}
+def needs(role: Role, *, changes: bool = True) -> dict[str, Any]:
+    """Return the `opt` of a route or router that is open to this role and the higher ones.
+
+    Requests other than GET are written to the cluster's log, unless `changes` is False or they are dry runs.
+    """
+    return {ROLE_OPTION: role, CHANGES_OPTION: changes}
 
 
 def needed_role(options: Mapping[str, Any]) -> Role | None:
@@ -41,3 +46,8 @@ def caller_of(request: ASGIConnection[Any, Any, Any, Any]) -> Caller:
     """Return the caller of a route that needs a role."""
     caller: Caller = request.scope["state"][CALLER_STATE]
     return caller
+
+
+def describe_change(request: ASGIConnection[Any, Any, Any, Any], sentence: str) -> None:
+    """Add a sentence without secrets to the log line that reports the request's outcome."""
+    request.scope["state"][DETAIL_STATE] = sentence
