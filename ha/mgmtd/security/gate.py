@@ -138,4 +138,7 @@ def _authorized(visit: Visit, role: Role) -> Login:
 
 def _is_dry_run(request: ASGIConnection[Any, Any, Any, Any], handler: BaseRouteHandler) -> bool:
     """In doubt, return False: a request too many in the log is better than one too few."""
-    return "dry_run" in handler.parsed_fn_signature.parameters and request.query_params.getall("dry_run", []) == ["true"]
+    own = handler.parsed_fn_signature.parameters
+    used = [provider for name, provider in handler.resolve_dependencies().items() if name in own]
+    is_offered = "dry_run" in own or any("dry_run" in provider.parsed_fn_signature.parameters for provider in used)
+    return is_offered and request.query_params.getall("dry_run", []) == ["true"]
