@@ -32,7 +32,7 @@ from ha.client.masked_cib import merge_remote
 from ha.client.plan import model
 from ha.client.plan.model import Difference, Plan, SecretSource
 from ha.client.source.cib import read_stream
-from ha.config.agents import Catalog, installed_catalog
+from ha.config.agents import installed_catalog
 from ha.config.form.merging import Merged, merge
 from ha.config.form.reading import Form, read_form
 from ha.config.validation import Finding, validate
@@ -103,27 +103,29 @@ def parse_form(data: bytes, name: str) -> Form:
         return read_form(data, name)
 
 
-def merge_form(form: Form, cib: Element, catalog: Catalog) -> Merged:
-    """Return the configuration of `cib` with the form's sections in place of its own. No secret's source is read."""
-    with _mistakes_reported(), paused_collector():
-        return merge_remote(form, cib, catalog) if form.is_remote else merge(form, cib, catalog)
-
-
-def compile_form(root: Root, form: Form, cib: Element, *, nodes: Sequence[str] = (), offline: bool = False) -> Compiled:
-    """Return the configuration of `cib` with the form's sections in place of its own. Fails if it has errors.
+def merge_form(
+    root: Root, form: Form, cib: Element, *, nodes: Sequence[str] = (), offline: bool = False
+) -> tuple[Merged, tuple[str, ...]]:
+    """Return the form merged into `cib`, and the warnings. Fails if it has errors. No secret's source is read.
 
     `nodes` names cluster nodes that `cib` does not list yet. With `offline`, what depends on this machine's agents or
     on the cluster's nodes is only a warning.
     """
     catalog = installed_catalog(root)
-    merged = merge_form(form, cib, catalog)
     with _mistakes_reported(), paused_collector():
+        merged = merge_remote(form, cib, catalog) if form.is_remote else merge(form, cib, catalog)
         findings = validate(merged.configuration, catalog, cib.find("configuration"), nodes=nodes, offline=offline)
     errors = [_located(each, merged) for each in findings if each.severity == "error"]
     if len(errors) > MAX_LISTED_ERRORS:
         errors[MAX_LISTED_ERRORS:] = [f"and {len(errors) - MAX_LISTED_ERRORS} more errors"]
     if errors:
         raise ClientError(Exit.CONFIGURATION, "\n".join(errors))
+    return merged, tuple(_located(each, merged) for each in findings if each.severity != "error")
+
+
+def compile_form(root: Root, form: Form, cib: Element, *, nodes: Sequence[str] = (), offline: bool = False) -> Compiled:
+    """Return the configuration of `merge_form`, with the sources of its secrets, which must be readable."""
+    merged, warnings = merge_form(root, form, cib, nodes=nodes, offline=offline)
     sources = []
     for secret in merged.secrets:
         file = os.path.abspath(os.path.expanduser(secret.file)) if secret.file else ""
@@ -132,7 +134,6 @@ def compile_form(root: Root, form: Form, cib: Element, *, nodes: Sequence[str] =
             value_of(sources[-1])
         except ClientError as error:
             raise ClientError(error.code, f"{secret.place}: {error}") from error
-    warnings = tuple(_located(each, merged) for each in findings if each.severity != "error")
     return Compiled(merged.configuration, tuple(sources), warnings)
 
 
