@@ -9,11 +9,16 @@ import signal
 import subprocess
 from pathlib import Path
 
-from ha.playground import control
+from ha import whole_file
+from ha.client import tokens
+from ha.client.errors import ClientError
+from ha.client.roles import Role
+from ha.playground import control, faults
 from ha.playground.layout import Layout, PlaygroundError
 from ha.rmd.io import mgmtd
 
 START_TIMEOUT_S = 60
+TOKEN_NAME = "playground"
 
 
 def _announcement(place: Layout) -> Path:
@@ -55,15 +60,37 @@ class WebServer:
             self._process.wait()
 
 
-def serve(place: Layout) -> str:
-    """Have the hub run mgmtd, and return its URL. Raises PlaygroundError."""
+def link(place: Layout) -> str:
+    """Start the console unless it runs, and return a URL that logs in as admin. Raises PlaygroundError."""
+    control.order(place, "web")
+    token = _admin_token(place)
+    return f"{_await_url(place)}#token={token}"
 
+
+def _admin_token(place: Layout) -> str:
+    """Return the playground's token. It is saved beside the nodes, so that earlier links keep working."""
+    running = sorted((node.partitioned, node.name) for node in faults.read(place) if node.power == "on")
+    if not running:
+        raise PlaygroundError(f"no node is running; first run: ha playground start {place.nodes[0]}")
+    root, saved = place.root(running[0][1]), Path(place.folder) / "web.token"
+    try:
+        if any(token.name == TOKEN_NAME for token in tokens.list_tokens(root)):
+            if saved.exists():
+                return saved.read_text().strip()
+            tokens.revoke_token(root, TOKEN_NAME)
+        secret = tokens.create_token(root, TOKEN_NAME, Role.ADMIN)
+        whole_file.replace(saved, f"{secret}\n".encode())
+    except (ClientError, OSError) as error:
+        raise PlaygroundError(f"cannot get a token for the console: {error}") from error
+    return secret
+
+
+def _await_url(place: Layout) -> str:
     def has_announced() -> bool:
         if control.order(place, "web-status") != "on":
             last = "".join(_log(place).read_text(errors="replace").splitlines()[-1:])
             raise PlaygroundError(f"mgmtd has exited: {last} (see {_log(place)})")
         return _announcement(place).read_text().endswith("\n")
 
-    control.order(place, "web")
     control.await_condition(has_announced, START_TIMEOUT_S, f"mgmtd listens; see {_log(place)}")
     return _announcement(place).read_text().splitlines()[0].split()[-1]

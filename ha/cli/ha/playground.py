@@ -16,7 +16,8 @@ from ha.client import configuration
 from ha.client.errors import ClientError
 from ha.escaping import printable_lines
 from ha.heartbeat.model.ha_cf import PROFILES, Profile
-from ha.playground import cluster, control, layout
+from ha.mgmtd.service import require_libraries
+from ha.playground import cluster, control, layout, web
 from ha.playground.layout import PlaygroundError
 from ha.root import Root
 
@@ -52,7 +53,7 @@ def playground() -> None:
     """
 
 
-@playground.command(epilog=examples("ha playground up --nodes 3 --cib docs/examples/web-page.yaml"))
+@playground.command(epilog=examples("ha playground up --nodes 3 --cib docs/examples/web-page.yaml", "ha playground up --web"))
 @folder_option
 @click.option("--nodes", default=3, show_default=True, help=f"How many, 1 to {layout.MAX_NODES}.")
 @click.option("--profile", type=click.Choice(list(PROFILES)), default="default", show_default=True)
@@ -62,8 +63,11 @@ def playground() -> None:
     type=click.Path(path_type=Path, exists=True, dir_okay=False),
     help="A configuration to add, in YAML or XML.",
 )
-def up(folder: Path, nodes: int, profile: Profile, cib_file: Path | None) -> None:
+@click.option("--web", "with_web", is_flag=True, help="Also start the web console, and print a link to it.")
+def up(folder: Path, nodes: int, profile: Profile, cib_file: Path | None, with_web: bool) -> None:
     """Create the nodes and start them; wait until they form a cluster."""
+    if with_web:
+        require_libraries()
     initial = None if cib_file is None else _read_configuration(folder, nodes, cib_file)
     place = cluster.up(folder, nodes, profile, click.echo)
     if initial is not None:
@@ -72,6 +76,8 @@ def up(folder: Path, nodes: int, profile: Profile, cib_file: Path | None) -> Non
         cluster.load_configuration(place, cluster.with_own_node_ids(place, initial.xml), str(cib_file))
         click.echo(f"loaded {cib_file}")
     click.echo(f"the cluster is up: HA_ROOT={place.root(place.nodes[0]).prefix} ha status")
+    if with_web:
+        click.echo(f"open the console: {web.link(place)}")
 
 
 def _read_configuration(folder: Path, count: int, file: Path) -> configuration.Initial:
@@ -116,6 +122,14 @@ def execute(folder: Path, node: str, command: tuple[str, ...]) -> None:
         raise PlaygroundError(f"{command[0]}: {error.strerror}") from error
 
 
+@playground.command("web", epilog=examples("ha playground web"))
+@folder_option
+def print_link(folder: Path) -> None:
+    """Print a link to the web console, which is started if necessary. The link contains an admin token."""
+    require_libraries()
+    click.echo(web.link(layout.load(folder)))
+
+
 def _order_command(name: str, verb: str, text: str) -> None:
     @playground.command(name, help=text, epilog=examples(f"ha playground {name} n1"))
     @folder_option
@@ -151,7 +165,7 @@ def heal(folder: Path) -> None:
 @playground.command(epilog=examples("ha playground down"))
 @folder_option
 def down(folder: Path) -> None:
-    """Stop all nodes, the switch and the power supply. The files stay until the next 'up'."""
+    """Stop all nodes, the switch, the power supply and the console. The files stay until the next 'up'."""
     control.order(layout.load(folder), "quit")
     click.echo("the playground is down")
 
