@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A node on the machine's own root, with its real users: mgmtd serves everything without being root.
+
+The node lives in namespaces of its own, with overlays on what it changes. `python -m` of this file runs there.
+"""
+
+import contextlib
+import json
+import os
+import pwd
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import httpx
+import pytest
+
+from ha.ipc.credentials import CLUSTER_USER
+from tests.real.rmd_node import REPOSITORY
+from tests.real.test_root_privileges import exists, may_overlay
+from tests.real.waiting import wait_for
+
+pytestmark = pytest.mark.real
+
+FENCE_AGENT = "/usr/sbin/fence_dummy"
+ENTER = """
+set -e
+scratch=$1 python=$2
+shift 2
+ip link set lo up
+mount -t tmpfs tmpfs "$scratch"
+for place in /etc /var /run "$@"; do
+    mkdir -p "$scratch$place/upper" "$scratch$place/work"
+    mount -t overlay overlay -o "lowerdir=$place,upperdir=$scratch$place/upper,workdir=$scratch$place/work" "$place"
+    chmod 755 "$place"
+done
+mount -t tmpfs -o mode=1777 tmpfs /dev/shm
+rm -rf /etc/ha.d /var/lib/heartbeat /var/log/heartbeat /run/heartbeat
+"$python" -m tests.real.web.test_unprivileged
+"""
+CONFIGURATION = """
+fencing:
+  devices:
+    power: {agent: fence_dummy, params: {pcmk_host_list: solo, status_file: /run/power}}
+resources:
+  app: {agent: Dummy, monitor: 1s}
+"""
+
+
+def test_all_main_routes_work_as_the_cluster_user(tmp_path):
+    programs = all(map(shutil.which, ("unshare", "ip", FENCE_AGENT)))
+    if os.geteuid() != 0 or not exists(CLUSTER_USER) or not programs or not may_overlay(tmp_path):
+        pytest.skip(f"needs root, the user {CLUSTER_USER}, unshare(1), ip(8), {FENCE_AGENT} and overlay mounts")
+    # An installation is readable by all. A Python or a checkout in root's home is made so, in the overlay alone.
+    needed = (Path(sys.base_prefix), Path(sys.prefix), REPOSITORY)
+    closed = {str(folder) for path in needed for folder in (path, *path.parents) if not folder.stat().st_mode & 1}
+    namespaces = ["unshare", "--mount", "--net", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"]
+    subprocess.run(
+        [*namespaces, "sh", "-c", ENTER, "sh", tmp_path, sys.executable, *sorted(closed)], cwd=REPOSITORY,
+        env={"PATH": f"{Path(sys.executable).parent}:/usr/sbin:/usr/bin:/sbin:/bin"}, check=True, timeout=300,
+    )  # fmt: skip
+
+
+def ha(*arguments):
+    return subprocess.run(["ha", *arguments], stdout=subprocess.PIPE, text=True, check=True).stdout
+
+
+def printed(*arguments):
+    return json.loads(ha(*arguments, "--output-as", "json"))
+
+
+def assert_unprivileged(pid):
+    user = pwd.getpwnam(CLUSTER_USER)
+    fields = dict(line.split(":", 1) for line in Path(f"/proc/{pid}/status").read_text().splitlines())
+    assert set(fields["Uid"].split()) == {str(user.pw_uid)}
+    assert set(fields["Gid"].split()) == {str(user.pw_gid)}
+    assert "0" not in fields["Groups"].split()
+    assert int(fields["CapPrm"], 16) == 0
+
+
+def start_node_with_an_incident():
+    Path("/run/cluster.yaml").write_text(CONFIGURATION)
+    ha("cluster", "init", "own", "--node", "solo=127.0.0.1", "--self", "solo", "--cib", "/run/cluster.yaml")
+    subprocess.run(["rmd"], check=True)
+    ha("cluster", "start")
+    subprocess.run(["crm_resource", "--fail", "--resource", "app", "--node", "solo"], check=True)
+    subprocess.run(["crm_resource", "--wait"], check=True)
+
+
+def exercise(client):
+    def ask(method, path, **options):
+        answer = client.request(method, path, **options)
+        assert answer.is_success, f"{method} {path}: {answer.status_code} {answer.text}"
+        return answer
+
+    wait_for(lambda: client.get("/health/resources/app").is_success, "mgmtd sees the resource")
+    for path in ("/", "/health", "/openapi.json", "/v1/links", "/v1/resources/app/explain"):
+        ask("GET", path)
+    assert ask("GET", "/v1/status").json()["problems"] == printed("status")["problems"]
+    assert "app" in ask("GET", "/v1/timeline").text
+    fencing = printed("fencing", "status")
+    assert ask("GET", "/v1/fencing").json().keys() >= fencing.keys()
+    families = [{line for line in text.splitlines() if line.startswith("# TYPE")}
+                for text in (ask("GET", "/metrics").text, ha("metrics"))]  # fmt: skip
+    assert len(families[0]) >= len(families[1])
+    ask("POST", "/v1/rehearse")
+    for path in ("resources/app/cleanup", "resources/app/restart", "nodes/solo/standby", "nodes/solo/online"):
+        ask("POST", f"/v1/{path}")
+    exported = ask("GET", "/v1/config")
+    changed = exported.text.replace("resources:\n", "resources:\n  other: {agent: Dummy}\n")
+    assert ask("POST", "/v1/plan", content=changed).json()["changes"]
+    ask("PUT", "/v1/config", content=changed, headers={"If-Match": exported.headers["ETag"]})
+    assert "other" in ha("config", "export")
+    wait_for(lambda: "tester" in ha("log", "show"), "the changes are logged with the token's name")
+
+
+def main():
+    start_node_with_an_incident()
+    headers = {"Authorization": "Bearer " + ha("web", "token", "create", "tester", "--role", "admin").strip()}
+    ha("web", "enable")
+    service = printed("web", "status")
+    assert_unprivileged(service["pid"])
+    with httpx.Client(base_url=service["url"], headers=headers, timeout=60) as client:
+        exercise(client)
+    with contextlib.ExitStack() as stack:
+        served = subprocess.Popen(["ha", "web", "serve", "--listen", "127.0.0.1:80"], stdout=subprocess.PIPE, text=True)
+        stack.callback(served.kill)
+        url = served.stdout.readline().split()[-1]
+        assert httpx.get(f"{url}v1/status", headers=headers, timeout=60).is_success
+        assert_unprivileged(served.pid)
+
+
+if __name__ == "__main__":
+    main()
