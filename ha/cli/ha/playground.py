@@ -53,7 +53,9 @@ def playground() -> None:
     """
 
 
-@playground.command(epilog=examples("ha playground up --nodes 3 --cib docs/examples/web-page.yaml", "ha playground up --web"))
+@playground.command(
+    epilog=examples("ha playground up --nodes 3 --cib docs/examples/web-page.yaml", "ha playground up --web")
+)
 @folder_option
 @click.option("--nodes", default=3, show_default=True, help=f"How many, 1 to {layout.MAX_NODES}.")
 @click.option("--profile", type=click.Choice(list(PROFILES)), default="default", show_default=True)

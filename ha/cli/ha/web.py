@@ -8,6 +8,7 @@ import os
 import click
 
 from ha.cli.ha.conventions import Verbs, examples, output_option, root_option
+from ha.cli.ha.web_token import token
 from ha.cli.render import terminal
 from ha.mgmtd import service
 from ha.rmd.io import mgmtd
@@ -62,6 +63,9 @@ def status(root: Root, as_json: bool) -> None:
         terminal.print_json(found)
     else:
         _print_status(found)
+
+
+web.add_command(token)
 
 
 def _print_status(found: service.Service) -> None:
