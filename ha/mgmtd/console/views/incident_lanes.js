@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// What an incident's chart shows: phases, and for each node its activities and events. Times are Unix milliseconds.
+
+import { count } from "../format.js";
+
+/** Tone, word and icon of each kind of event. */
+const EVENTS = {
+  worker: ["warning", "worker"],
+  silent: ["error", "node silent"],
+  "in-doubt": ["warning", "view in doubt", "unknown"],
+  "loss-seen": ["error", "loss seen"],
+  proposed: ["neutral", "view proposed", "group"],
+  "view-agreed": ["info", "view agreed", "group"],
+  dc: ["info", "DC elected", "star"],
+  decided: ["info", "decided"],
+  fencing: ["warning", "fencing", "power"],
+  fenced: ["ok", "fenced", "power"],
+  "not-fenced": ["error", "fencing failed"],
+  stopped: ["neutral", "stopped"],
+  "start-ordered": ["info", "start sent", "arrow"],
+  started: ["ok", "started"],
+  failed: ["error", "failed"],
+  done: ["neutral", "done"],
+};
+
+/** Name and tone of a phase, by the milestone that ends it. */
+const PHASES = {
+  "view-agreed": ["Membership", "error"],
+  decided: ["Scheduling", "info"],
+  fencing: ["Fencing request", "neutral"],
+  fenced: ["Fencing", "warning"],
+  "start-ordered": ["Preparing starts", "neutral"],
+  started: ["Starting", "ok"],
+  done: ["Finishing", "neutral"],
+};
+
+export function eventLook({ what }) {
+  return EVENTS[what] ?? ["neutral", what];
+}
+
+/** Return the phases of the recovery as {name, tone, from, to}, by the clock of the node that led it. */
+export function phasesOf({ phases, phases_by: leader, events, begins_ms: begins }) {
+  const sightings = events.filter(({ what }) => what === "loss-seen").flatMap((event) => event.told_by);
+  const origin = sightings.find(({ node }) => node === leader)?.at_ms ?? begins;
+  const milestones = Object.entries(phases).filter(([kind]) => kind in PHASES).sort(([, a], [, b]) => a - b);
+  return milestones.map(([kind, ms], index) => {
+    const [name, tone] = PHASES[kind];
+    return { name, tone, from: origin + (milestones[index - 1]?.[1] ?? 0), to: origin + ms };
+  });
+}
+
+/** Return {node, isLost, marks, bars} for each node, lost nodes first. A mark is an event that the node logged. */
+export function lanesOf({ events, lost, ends_ms: ends }) {
+  const lanes = new Map();
+  const lane = (node) => {
+    if (!lanes.has(node)) lanes.set(node, { node, isLost: lost.includes(node), marks: [], bars: [] });
+    return lanes.get(node);
+  };
+  lost.forEach(lane);
+  events.forEach((event, index) => {
+    const firstReports = new Map([...event.told_by].reverse().map((report) => [report.node, report.at_ms]));
+    for (const [node, at] of firstReports) lane(node).marks.push({ at, index, word: eventLook(event)[1] });
+  });
+  for (const bar of [...outages(events, lost, ends), ...starts(events, ends)]) lane(bar.node).bars.push(bar);
+  const byName = (a, b) => a.node.localeCompare(b.node, "en", { numeric: true });
+  return [...lanes.values()].sort((a, b) => b.isLost - a.isLost || byName(a, b));
+}
+
+/** Return the states of each node that was lost or fenced. A state lasts until the next one. */
+function outages(events, lost, ends) {
+  const bars = [];
+  const latest = new Map();
+  for (const event of events) {
+    const isLoss = event.what === "silent" || event.what === "loss-seen";
+    const isFencing = ["fencing", "fenced", "not-fenced"].includes(event.what);
+    const nodes = isLoss ? event.subject.filter((node) => lost.includes(node) && !latest.has(node)) : [];
+    for (const node of isFencing ? event.subject.slice(0, 1) : nodes) {
+      const [tone, text] = isLoss ? ["error", "unreachable"] : eventLook(event);
+      if (latest.has(node)) latest.get(node).to = event.at_ms;
+      latest.set(node, { node, text, tone: event.what === "fenced" ? "neutral" : tone, from: event.at_ms, to: ends });
+      bars.push(latest.get(node));
+    }
+  }
+  return bars;
+}
+
+/** Return a bar for each stretch of time in which a node was starting resources. */
+function starts(events, ends) {
+  const bars = [];
+  const open = new Map();
+  for (const { what, subject: [resource, node], at_ms: at } of events) {
+    if (what === "start-ordered") {
+      if (!open.has(node)) {
+        open.set(node, { node, tone: "ok", from: at, to: ends, all: new Set(), pending: new Set() });
+        bars.push(open.get(node));
+      }
+      open.get(node).all.add(resource);
+      open.get(node).pending.add(resource);
+    } else if ((what === "started" || what === "failed") && open.get(node)?.pending.delete(resource)) {
+      const bar = open.get(node);
+      if (what === "failed") bar.tone = "error";
+      if (!bar.pending.size) {
+        bar.to = at;
+        open.delete(node);
+      }
+    }
+  }
+  return bars.map(({ all, pending, ...bar }) => {
+    const text = `start ${all.size === 1 ? [...all][0] : count(all.size, "resource")}`;
+    if (bar.tone === "error") return { ...bar, text: `failed: ${text}` };
+    return pending.size ? { ...bar, tone: "neutral", text: `${text} (no result)` } : { ...bar, text };
+  });
+}

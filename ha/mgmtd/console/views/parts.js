@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// Small components that several of these views use.
+
+import { prose, table } from "../components.js";
+import { h } from "../dom.js";
+
+/** Return a row of figures. Each is [label, value], or falsy to be left out. */
+export function figures(...pairs) {
+  return h("dl", { class: "figures" },
+    pairs.filter(Boolean).map(([label, value]) => h("div", null, h("dt", null, label), h("dd", null, value))));
+}
+
+/** Return a table whose rows become blocks of labelled values on a narrow screen. */
+export function recordTable(label, headings, rows) {
+  const region = table(label, headings, rows);
+  region.classList.add("records");
+  for (const cell of region.querySelectorAll("td:not(:empty)")) {
+    cell.dataset.label = headings[cell.cellIndex];
+    cell.append(h("div", null, [...cell.childNodes]));
+  }
+  return region;
+}
+
+export function remedy(text) {
+  return text ? h("p", { class: "lines" }, h("span", { class: "muted" }, "Remedy: "), prose(text)) : null;
+}
+
+export function bullets(items) {
+  return items.length ? h("ul", { class: "bullets" }, items.map((item) => h("li", null, item))) : null;
+}
+
+/** Return a moment, given in Unix milliseconds, in the browser's time zone. */
+export function moment(ms) {
+  const date = new Date(ms);
+  const text = date.toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "medium" });
+  return h("time", { datetime: date.toISOString(), title: date.toISOString() }, text);
+}
+
+/** Return "a, b, c and 5 more". `total` counts names that the list lacks, too. */
+export function someNames(names, limit = 6, total = names.length) {
+  const shown = names.slice(0, limit);
+  return shown.join(", ") + (total > shown.length ? ` and ${total - shown.length} more` : "");
+}

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// One resource: its state, why it runs where it does, and its dependencies.
+
+import { resourceButtons } from "../actions.js";
+import { url } from "../api.js";
+import { badge, button, card, notice, pageHeader, prose, resourceLink, stateBadge } from "../components.js";
+import { fill, h, patch } from "../dom.js";
+import { icon } from "../icons.js";
+import { store, subscribe } from "../store.js";
+import { dependencyView } from "./dependencies.js";
+import { keepLoaded } from "./loader.js";
+import { Pager } from "./paging.js";
+import { bullets, figures, recordTable, remedy, someNames } from "./parts.js";
+
+const SEARCH_RESULTS = {
+  nothing: "No simple change of the configuration brings it here.",
+  timeout: "The search for a change that brings it here ran out of time.",
+};
+
+export function mount(container, { params: [id], signal }) {
+  const region = () => h("div", { class: "stack" });
+  const [state, placement, dependencies] = [region(), region(), region()];
+  const description = h("span");
+  const actions = h("div", { class: "row" }, resourceButtons(id));
+  const nodePages = new Pager("nodes", 8, () => explanation.redraw());
+  const memberPages = new Pager("members", 10, showState);
+  const edgePages = new Pager("dependencies", 25, () => graph.redraw());
+  const refresh = button("Refresh", () => [explanation, graph].forEach((part) => part.reload()), { kind: "small quiet" });
+  fill(container,
+    h("a", { class: "back", href: "#/" }, "‹ Cluster"), pageHeader(id, description, actions), state,
+    h("div", { class: "columns top-aligned" },
+      card(null, h("div", { class: "page-header" }, h("h2", null, "Why here, and not elsewhere"), refresh), placement),
+      card("Dependencies", dependencies)));
+
+  function showState() {
+    patch(state, stateCard(id, store.status, memberPages));
+  }
+
+  const explanation = keepLoaded(placement, url`/v1/resources/${id}/explain`, {
+    what: "the explanation",
+    signal,
+    render(answer) {
+      patch(description, answer.description ?? "");
+      return explanationView(answer, nodePages);
+    },
+  });
+  const graph = keepLoaded(dependencies, url`/v1/resources/${id}/dependencies`, {
+    what: "the dependencies",
+    signal,
+    render: (answer) => dependencyView(id, answer, store.status?.resources ?? [], edgePages),
+  });
+  subscribe("status", showState, signal);
+}
+
+function whereabouts({ nodes, promoted }) {
+  const names = [...promoted.map((node) => `${node} (promoted)`), ...nodes.filter((node) => !promoted.includes(node))];
+  return someNames(names) || "nowhere";
+}
+
+function stateOf(resource) {
+  return h("span", { class: "row" }, stateBadge(resource.state), !resource.managed && badge("warning", "unmanaged"));
+}
+
+/** Return the state of a primitive, or that of each member of a group, clone or bundle. */
+function stateCard(id, status, pages) {
+  const own = status.resources.find((resource) => resource.id === id);
+  if (own) {
+    return card(null, figures(
+      ["State", stateOf(own)], ["Active on", whereabouts(own)], ["Instances", `${own.running} of ${own.wanted}`],
+      ["Agent", own.agent], own.parent && ["Part of", resourceLink(own.parent)]));
+  }
+  const members = status.resources.filter((resource) => resource.parent === id);
+  const rows = pages.slice(members).map((member) => [
+    resourceLink(member.id), stateOf(member), whereabouts(member), `${member.running} of ${member.wanted}`, member.agent,
+  ]);
+  const headings = ["Member", "State", "Active on", "Instances", "Agent"];
+  return rows.length ? card(null, recordTable("Members", headings, rows), pages.controls()) : null;
+}
+
+function explanationView(answer, pages) {
+  return [
+    h("p", { class: "lead" }, answer.summary),
+    answer.causes.map((cause) => notice("warning", cause.text, remedy(cause.remedy))),
+    bullets([...answer.notes, ...answer.waiting].map(prose)),
+    h("ul", { class: "plain verdicts" }, pages.slice(answer.nodes).map(verdictView)),
+    pages.controls(),
+  ];
+}
+
+function verdictView(verdict) {
+  const terms = verdict.scores.map(({ score, reason }) => [
+    h("dt", { class: score.startsWith("-") ? "against" : null }, /^[-+0]/.test(score) ? score : `+${score}`),
+    h("dd", null, reason),
+  ]);
+  return h("li", { class: verdict.chosen ? "chosen" : null, "data-key": verdict.node },
+    h("div", { class: "row" },
+      icon("node"), h("h3", null, verdict.node), verdict.chosen ? badge("ok", "chosen") : badge("neutral", "not chosen")),
+    h("p", null, verdict.reason),
+    terms.length > 0 && h("dl", { class: "scores", "aria-label": `Scores on ${verdict.node}` }, terms),
+    bullets(verdict.failures),
+    verdict.suggestions.map(suggestionView),
+    verdict.search in SEARCH_RESULTS && h("p", { class: "muted" }, SEARCH_RESULTS[verdict.search]));
+}
+
+function suggestionView({ text, commands, side_effects: sideEffects }, index) {
+  return h("details", null,
+    h("summary", null, `${index ? "Or" : "To run it here"}: ${text}`),
+    h("pre", { class: "lines" }, commands.join("\n")),
+    sideEffects.length > 0 && h("p", { class: "muted" }, `Then ${sideEffects.join("; ")}.`));
+}
