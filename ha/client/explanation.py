@@ -68,6 +68,7 @@ class Explanation(Struct, frozen=True):
     nodes: tuple[NodeVerdict, ...]
     waiting: tuple[str, ...] = ()
     """What keeps the DC from being idle."""
+    description: str = ""
 
 
 def explain(root: Root, resource: str, node: str | None = None) -> Explanation:
@@ -105,6 +106,7 @@ def explain_cib(
         causes=tuple(causes),
         notes=(*circumstances, *account.planned(judged, resource), *account.promotions(judged, resource)),
         nodes=tuple(verdicts),
+        description=resource.xml.get("description") or "",
     )
 
 

@@ -55,6 +55,8 @@ class State(Message, frozen=True, kw_only=True):
     restart_loops: tuple[RestartLoop, ...] = ()
     is_backing_off: bool = False
     """Transitions have failed several times in a row, and the DC pauses before the next try."""
+    view: ViewId | None = None
+    """The membership view of this crmd. Release 0.1.0 does not send it."""
 
 
 class Cleanup(Message, frozen=True, kw_only=True):

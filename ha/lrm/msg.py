@@ -169,6 +169,19 @@ class History(Message, frozen=True, kw_only=True):
         return not self.doubtful and not self.active()
 
 
+Activity = Literal["starting", "started", "promoting", "promoted", "demoting", "stopping", "failed"]
+
+
+class GetActivities(Message, frozen=True, kw_only=True):
+    """From a program: answer with Activities."""
+
+
+class Activities(Message, frozen=True, kw_only=True):
+    """The state of each resource that is not stopped on this node. Unlike the CIB, it includes pending operations."""
+
+    resources: dict[str, Activity]
+
+
 class RunAlert(Message, frozen=True, kw_only=True):
     """From the crmd: call an alert agent once. Not answered, and never repeated: what came of it is in the log.
 

@@ -7,6 +7,12 @@ settings  /etc/ha.d/mgmtd.cf
 errors    the JSON form of every error
 node      the node whose cluster is served
 blocking  runs calls of `ha.client` outside the event loop
+process   its user, and its reports to rmd
+service   `ha web enable`, `disable` and `status`
+playground  what it adds in a playground
+follower  the newest state, read once for all clients; `events` has what changed
+health    the inputs of health checks, shared by all checks
+documents the answers of the GET routes, with secrets masked
 routes    one file for each subject
 console   the files of the web console
 

@@ -3,25 +3,44 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from litestar import Litestar
 
 from ha.mgmtd.blocking import Threads
 from ha.mgmtd.errors import error_response
+from ha.mgmtd.follower import Follower
+from ha.mgmtd.health import Health
 from ha.mgmtd.node import Node
+from ha.mgmtd.playground.choice import Chooser
+from ha.mgmtd.playground.routes import playground_routes
+from ha.mgmtd.process import reporting_to_supervisor
 from ha.mgmtd.routes.console import console_routes
+from ha.mgmtd.routes.health import health_routes
+from ha.mgmtd.routes.metrics import metrics_routes
+from ha.mgmtd.routes.reports import report_routes
 from ha.mgmtd.routes.state import state_routes
 from ha.mgmtd.settings import Settings
 
 
-def create_app(node: Node, settings: Settings) -> Litestar:
+def create_app(node: Node, settings: Settings, follower: Follower) -> Litestar:
     """Return the application. `settings.listen` has the port that is really bound."""
     reads = Threads("reads", count=2, max_waiting=32)
     routers = [
         console_routes(),
-        state_routes(node, reads),
+        state_routes(follower),
+        report_routes(node, reads),
+        health_routes(Health(node.home)),
+        metrics_routes(node, needs_token=settings.metrics_token),
     ]
+    lifespan: list[Any] = [reporting_to_supervisor]
+    if node.playground is not None:
+        chooser = Chooser(node, node.playground)
+        routers.append(playground_routes(node.playground, chooser))
+        lifespan.insert(0, chooser.running)
     return Litestar(
         routers,
+        lifespan=lifespan,
         exception_handlers={Exception: error_response},
         openapi_config=None,
         logging_config=None,

@@ -5,9 +5,9 @@ from __future__ import annotations
 
 import asyncio
 import functools
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine, Hashable
 from concurrent.futures import ThreadPoolExecutor
-from typing import ParamSpec, TypeVar
+from typing import Generic, ParamSpec, TypeVar
 
 from ha.mgmtd.errors import ApiError
 
@@ -36,3 +36,38 @@ class Threads:
         self._pending.add(future)  # type: ignore[arg-type]
         future.add_done_callback(self._pending.discard)  # type: ignore[arg-type]
         return await asyncio.shield(future)
+
+
+class SharedCall(Generic[T]):
+    """Runs a coroutine once for all who ask while it runs."""
+
+    def __init__(self, function: Callable[[], Coroutine[object, object, T]]) -> None:
+        self._function = function
+        self._task: asyncio.Task[T] | None = None
+
+    def start(self) -> asyncio.Task[T]:
+        """Return the call in progress, or start one."""
+        if self._task is None or self._task.done():
+            self._task = asyncio.create_task(self._function())
+        return self._task
+
+    async def result(self) -> T:
+        """Return the result of the call in progress, or of a new one. Cancelling one caller does not affect others."""
+        return await asyncio.shield(self.start())
+
+
+class RecentResults:
+    """Shares the result of a blocking read among the requests that arrive while it runs or just afterwards."""
+
+    def __init__(self, threads: Threads, keep_s: float) -> None:
+        self._threads = threads
+        self._keep_s = keep_s
+        self._results: dict[Hashable, asyncio.Task[bytes]] = {}
+
+    async def get(self, key: Hashable, read: Callable[[], bytes]) -> bytes:
+        """Return the recent result for `key`, or that of `read`. An exception is shared in the same way."""
+        if key not in self._results:
+            loop = asyncio.get_running_loop()
+            self._results[key] = loop.create_task(self._threads.run(read))
+            self._results[key].add_done_callback(lambda _: loop.call_later(self._keep_s, self._results.pop, key))
+        return await asyncio.shield(self._results[key])

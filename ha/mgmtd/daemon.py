@@ -6,6 +6,7 @@ from __future__ import annotations
 import argparse
 import errno
 import logging
+import signal
 import socket
 import sys
 from collections.abc import Sequence
@@ -19,12 +20,16 @@ from ha.client.exit_codes import Exit
 from ha.directives import ConfigError
 from ha.escaping import printable_lines
 from ha.mgmtd.app import create_app
+from ha.mgmtd.follower import Follower
 from ha.mgmtd.node import Node
+from ha.mgmtd.process import drop_privileges
 from ha.mgmtd.settings import Address, parse_address, read_settings
 from ha.playground import layout
 from ha.root import Root, RootError
 
 SHUTDOWN_TIMEOUT_S = 2
+THREAD_SWITCH_S = 0.0005
+"""While a thread reads a large CIB, each system call of a health check waits this long for the interpreter."""
 
 _BIND_REMEDIES = {
     errno.EADDRINUSE: "the port is in use; stop the program that has it, perhaps another mgmtd, or choose another port",
@@ -62,13 +67,35 @@ def serve(root: Root, listen: str | None = None, playground: Path | None = None)
     except (ConfigError, layout.PlaygroundError) as error:
         raise ClientError(Exit.CONFIGURATION, str(error)) from error
     with _listening(address) as listener:
+        drop_privileges(node.home)
         settings = replace(settings, listen=Address(address.host, listener.getsockname()[1]))
+        follower = Follower(node.root)
+        app = create_app(node, settings, follower)
         config = uvicorn.Config(
-            create_app(node, settings), http="h11", ws="none", loop="asyncio", log_config=None, log_level="warning",
+            app, http="h11", ws="none", loop="asyncio", log_config=None, log_level="warning",
             access_log=False, server_header=False, proxy_headers=False, timeout_graceful_shutdown=SHUTDOWN_TIMEOUT_S,
         )  # fmt: skip
         print(f"listening on http://{settings.listen}/", flush=True)
-        uvicorn.Server(config).run([listener])
+        sys.setswitchinterval(THREAD_SWITCH_S)
+        for number in (signal.SIGTERM, signal.SIGINT):
+            signal.signal(number, _exit)  # uvicorn raises the signal again after its shutdown
+        _Server(config, follower).run([listener])
+
+
+class _Server(uvicorn.Server):
+    """Ends the event streams first, because uvicorn waits for open responses."""
+
+    def __init__(self, config: uvicorn.Config, follower: Follower) -> None:
+        super().__init__(config)
+        self._follower = follower
+
+    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
+        self._follower.close()
+        await super().shutdown(sockets)
+
+
+def _exit(_number: int, _frame: object) -> None:
+    sys.exit(Exit.OK)
 
 
 def _listening(address: Address) -> socket.socket:

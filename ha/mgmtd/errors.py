@@ -20,18 +20,19 @@ log = logging.getLogger(__name__)
 _BY_EXIT_CODE = {
     Exit.INVALID_PARAMETER: (400, "invalid"),
     Exit.USAGE: (400, "invalid"),
-    Exit.DATA_ERROR: (400, "invalid"),
-    Exit.CONFIGURATION: (400, "invalid"),
+    Exit.DATA_ERROR: (422, "invalid-configuration"),
+    Exit.CONFIGURATION: (422, "invalid-configuration"),
     Exit.NO_PRIVILEGE: (403, "forbidden"),
     Exit.NO_PERMISSION: (403, "forbidden"),
     Exit.NO_SUCH_OBJECT: (404, "not-found"),
     Exit.NO_HOST: (404, "not-found"),
     Exit.NOT_CONNECTED: (503, "unavailable"),
     Exit.UNAVAILABLE: (503, "unavailable"),
-    Exit.TRY_AGAIN: (503, "unavailable"),
+    Exit.TRY_AGAIN: (409, "busy"),
+    Exit.OLD: (412, "stale"),
     Exit.PROTOCOL: (503, "unavailable"),
     Exit.QUORUM: (503, "no-quorum"),
-    Exit.TIMEOUT: (504, "timeout"),
+    Exit.TIMEOUT: (503, "timeout"),
 }
 _BY_STATUS = {400: "invalid", 401: "unauthorized", 403: "forbidden", 404: "not-found", 413: "too-large"}
 

@@ -9,10 +9,11 @@ import click
 
 from ha.cli.ha.conventions import examples, output_option, root_option
 from ha.cli.render import terminal
-from ha.cli.render.timeline import as_document, print_timeline
+from ha.cli.render.timeline import print_timeline
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.durations import DurationError, parse_duration
+from ha.client.timeline.document import as_document
 from ha.client.timeline.reading import Timeline, read_timeline
 from ha.root import Root
 

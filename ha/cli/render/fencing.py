@@ -7,11 +7,11 @@ import json
 import time
 from collections.abc import Iterator, Sequence
 
-import msgspec
 from msgspec.structs import replace
 
 from ha.cli.render import terminal
 from ha.cli.render.terminal import Styled
+from ha.client.fencing.document import as_document
 from ha.stonith.msg import DeviceDrill, FencingStatus, NodeFencing
 
 WATCHDOG = "watchdog"
@@ -108,10 +108,7 @@ def _takes(node: NodeFencing, level: Sequence[str], drills: Sequence[DeviceDrill
 
 
 def as_json(answer: FencingStatus) -> str:
-    found = msgspec.to_builtins(answer)
-    for name in ("request_id", "orders", "type"):
-        found.pop(name, None)
-    return json.dumps(found, indent=2)
+    return json.dumps(as_document(answer), indent=2)
 
 
 def result_as_xml(answer: FencingStatus, request: Sequence[str], code: int, words: str) -> str:

@@ -63,6 +63,7 @@ class ResourceStatus(Struct, frozen=True):
     wanted: int = 1
     """How many instances should run. 0 for a resource that the operator has stopped."""
     managed: bool = True
+    description: str = ""
 
     @property
     def is_missing(self) -> bool:
@@ -104,3 +105,28 @@ class Status(Struct, frozen=True):
             or any(resource.is_missing for resource in self.resources)
             or any(problem.severity == "error" for problem in self.problems)
         )
+
+
+class Peer(Struct, frozen=True):
+    """A node or ping node, as one node's heartbeat sees it."""
+
+    node: str
+    kind: Literal["normal", "ping"]
+    state: str
+    links: dict[str, bool]
+    """For each heartbeat medium, whether packets arrive."""
+
+
+class Links(Struct, frozen=True):
+    """The heartbeat links from `node` to its peers. There are no peers while its heartbeat is down."""
+
+    node: str
+    peers: tuple[Peer, ...]
+
+
+class Pulse(Struct, frozen=True):
+    """A cheap sample of a node. While it and the CIB stay equal, the status need not be read again."""
+
+    links: Links
+    workers: object
+    """Only for comparison."""

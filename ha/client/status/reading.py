@@ -22,7 +22,7 @@ from ha.client.source.tie_breaker import tie_breaker_findings
 from ha.client.status import local
 from ha.client.status.from_cib import status_of
 from ha.client.status.haresources import status_of_pair
-from ha.client.status.model import Problem, Restarting, Status, error, warning
+from ha.client.status.model import Links, Peer, Problem, Pulse, Restarting, Status, error, warning
 from ha.crm.msg import GetState, State
 from ha.haresources.msg import GetHolding, Holding
 from ha.heartbeat.msg import GetNodes, Nodes
@@ -39,6 +39,7 @@ from ha.stonith.msg import FenceEvent
 ANSWER_TIMEOUT_MS = 2_000
 DC_TIMEOUT_MS = 500
 """Shorter, because the DC may just have been lost."""
+PULSE_TIMEOUT_MS = 1_000
 DEFAULT_CLUSTER_NAME = "linux-ha"
 
 M = TypeVar("M", bound=Message)
@@ -55,6 +56,26 @@ def read_status(root: Root) -> Status:
     except (SourceError, NotConnected) as failure:
         code = failure.code if isinstance(failure, SourceError) else Exit.NOT_CONNECTED
         raise ClientError(code, f"{failure}{_hint(root, code, str(failure))}") from failure
+
+
+def read_pulse(root: Root) -> Pulse:
+    """Return the inputs of the status that can change while the CIB does not. It costs a few milliseconds.
+
+    Raises ClientError if neither heartbeat nor rmd answers.
+    """
+    nodes = _ask(root, "heartbeat", GetNodes(), Nodes, PULSE_TIMEOUT_MS)
+    if nodes is None and _ask(root, "rmd", GetWorkers(), Workers, PULSE_TIMEOUT_MS) is None:
+        text = f"the cluster does not run on {root.node_name()}, or the node is frozen: heartbeat and rmd do not answer"
+        raise ClientError(Exit.NOT_CONNECTED, text)
+    lines = [] if nodes is None else nodes.nodes
+    down = _down_workers(root, is_dc=False)
+    manager: object = None
+    if haresources_mode(root):
+        manager = _ask(root, "haresources", GetHolding(), Holding, PULSE_TIMEOUT_MS)
+    elif state := _ask(root, "crmd", GetState(request_id="pulse", node="dc"), State, DC_TIMEOUT_MS):
+        manager = (state.dc, state.waits, [(loop.resource_id, loop.restarts) for loop in state.restart_loops])
+    peers = tuple(Peer(line.node, line.kind, line.state, line.links) for line in lines)
+    return Pulse(Links(root.node_name(), peers), (down, manager, [line.long_silence is None for line in lines]))
 
 
 def live_status(root: Root, cib: bytes) -> Status:

@@ -46,6 +46,7 @@ def resource_statuses(cluster: Cluster) -> tuple[ResourceStatus, ...]:
                 running=running,
                 wanted=wanted,
                 managed=not _is_unmanaged(first),
+                description=first.xml.get("description") or "",
             )
         )
     return tuple(statuses)

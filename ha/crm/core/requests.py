@@ -150,6 +150,7 @@ class Requests:
             transition_id=self.crmd.transition.number,
             version=self.crmd.ground.version,
             waits=waits(self.crmd),
+            view=self.context.view.id if self.context.view else None,
             restart_loops=self.crmd.restarts.loops(self.context.now),
             is_backing_off=self.crmd.scheduling.resting,
         )

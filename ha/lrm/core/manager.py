@@ -8,6 +8,7 @@ from collections import deque
 from collections.abc import Callable
 
 from ha.cib.model.stop_chain import StopOrder
+from ha.lrm.core.activities import activities
 from ha.lrm.core.adoption import Adoption
 from ha.lrm.core.alerts import ALERT_TIMER, Alerts
 from ha.lrm.core.departure import ORDER_TIMER, RMD, Departure
@@ -27,9 +28,11 @@ from ha.lrm.model.execution import (
     ProcessUnknown,
 )
 from ha.lrm.msg import (
+    Activities,
     Agents,
     CancelOperation,
     ForgetResource,
+    GetActivities,
     GetHistory,
     GetMetadata,
     History,
@@ -174,6 +177,8 @@ class ResourceManager:
         match message:
             case GetMetadata():
                 return self._read_metadata(message, sender)
+            case GetActivities() if isinstance(sender, Client):
+                return [Reply(sender, Activities(resources=activities(*slots.history())))]
             case ListAgents():
                 return self._find_agents(message, sender)
             case DeviceOperationDone() if sender == STONITHD:

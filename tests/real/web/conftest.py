@@ -4,6 +4,7 @@
 import pytest
 
 from tests.real.cluster import running
+from tests.real.web import browsing
 from tests.real.web.server import serving
 
 
@@ -17,3 +18,25 @@ def cluster():
 def mgmtd(cluster):
     with serving(cluster.folder / "mgmtd.log", "--playground", cluster.layout.folder) as server:
         yield server
+
+
+@pytest.fixture(scope="module")
+def browser():
+    if not browsing.CHROMIUM:
+        pytest.skip(browsing.NO_CHROMIUM)
+    with browsing.chromium() as chromium:
+        yield chromium
+
+
+@pytest.fixture(scope="module")
+def console(browser, cluster, mgmtd):
+    """The console of a playground with `browsing.CONFIGURATION`. `browser` is first, so a skip starts no node."""
+    console = browsing.Console(cluster, mgmtd)
+    console.apply(browsing.CONFIGURATION)
+    return console
+
+
+@pytest.fixture
+def page(browser, console):
+    with browsing.watched_page(browser, console.url) as page:
+        yield page

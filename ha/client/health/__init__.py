@@ -1,0 +1,13 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Whether a load balancer may send requests to this node.
+
+Problem. A node's copy of the CIB says "running here" long after that has become wrong: in a partition, after a freeze,
+or when its workers are gone. The CIB also does not show a stop that is in progress.
+
+Rule. The answer is yes only if a new probe shows that the workers answer, that the node is in a view with quorum, that
+other members confirm this view, and that lrmd has the resource in the role. The CIB can only turn a yes into a no.
+
+probe      asks the workers and the other members
+placement  what the CIB says about this node
+verdict    the decision, as pure functions
+"""

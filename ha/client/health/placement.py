@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What the CIB says about one node and its resources."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ha.client.health.model import Part, Placement
+from ha.pe.core.kinds.clone import Clone
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.node import Node
+from ha.pe.model.resource import Resource
+from ha.pe.model.roles import Role
+from ha.pe.view import is_there, primitives
+
+
+def placement_of(cluster: Cluster, node_name: str) -> Placement:
+    """Return the placement on a node. It keeps no reference to `cluster`, which is large."""
+    node = cluster.node(node_name)
+    instances: dict[str, list[Resource]] = {}
+    members: dict[str, dict[str, None]] = {}
+    for instance in primitives(cluster.resources):
+        if instance.removed:
+            continue
+        instances.setdefault(instance.xml_id, []).append(instance)
+        holder: Resource | None = instance
+        while holder is not None:
+            members.setdefault(holder.xml_id, {})[instance.xml_id] = None
+            holder = holder.parent
+    by_id = {name: _part(name, found, node) for name, found in instances.items()}
+    resources = {name: tuple(by_id[part] for part in parts) for name, parts in members.items()}
+    for bundle in (each for each in cluster.resources if each.is_bundle):
+        resources[bundle.xml_id] = ()  # its service runs in a container, which this node's lrmd does not manage
+    is_fencing_due = cluster.fencing_enabled and any(each.unclean for each in cluster.nodes)
+    return Placement(_node_objection(node), cluster.no_quorum_policy == "ignore" and not is_fencing_due, resources)
+
+
+def _node_objection(node: Node | None) -> str:
+    if node is None or not is_there(node):
+        return "this node is not online"
+    if node.unclean:
+        return "this node is about to be fenced"
+    if node.shutdown:
+        return "this node is shutting down"
+    return "this node is in standby" if node.standby else ""
+
+
+def _part(name: str, instances: Sequence[Resource], node: Node | None) -> Part:
+    here = [each for each in instances if node in each.active]
+    usable = [each for each in here if not each.failed]
+    objection = ""
+    if not usable:
+        objection = f"{name} has failed on this node" if here else f"the cluster does not count {name} as running here"
+    elif any(len(each.active) > 1 and each.migration_target is None for each in usable):
+        objection = f"{name} is active on several nodes"
+    promoted = [each for each in instances if each.active and each.orig_role is Role.PROMOTED]
+    clone = instances[0].outermost
+    is_allowed = isinstance(clone, Clone) and len(promoted) <= clone.promoted_max
+    names = {name, *(each.history_id or each.id for each in here)}
+    return Part(name, tuple(sorted(names)), objection, is_allowed and any(each in promoted for each in usable))

@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Decides a health check. Each function returns the cause of a "no", or "" for a "yes"."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ha.ccm.msg import View
+from ha.client.health.model import Answers, Evidence, Part, Placement, Silent
+from ha.client.names import unknown_name
+from ha.crm.msg import State
+from ha.haresources.msg import Holding
+
+_NOT_JOINED = ("S_STARTING", "S_PENDING", "S_ELECTION", "S_STOPPING", "S_TERMINATE")
+
+
+def is_confirmed(view: View, own: State, witnesses: Iterable[State]) -> bool:
+    """Return True if all members, or a majority of the votes, are in this node's view.
+
+    A thawed node still holds its old view for a moment; the other members have left it. A crmd of release 0.1.0 does
+    not name its view, so its DC has to be the same.
+    """
+    agreeing = {own.node} | {
+        each.node for each in witnesses if each.fsm and (each.view == view.id if each.view else each.dc == own.dc)
+    }
+    return agreeing >= set(view.names()) or view.has_majority(agreeing)
+
+
+def node_objection(evidence: Evidence, placement: Placement | None) -> str:
+    """Return why this node must not get requests. `placement` is None if the CIB is not needed or cannot be read."""
+    if isinstance(evidence, Silent):
+        return evidence.cause
+    if isinstance(evidence, Holding):
+        return ""
+    view, crmd = evidence.membership.view, evidence.crmd
+    if view is None:
+        return "this node is not a member of the cluster"
+    if evidence.membership.event == "NOT_PRIMARY":
+        return "the membership is changing: this node has lost contact with a member"
+    if not view.quorate and not (placement and placement.ignores_quorum):
+        return "this node has no quorum"
+    if crmd.fsm in _NOT_JOINED or not crmd.dc or crmd.view not in (None, view.id):
+        return f"this node follows no DC: its crmd is in state {crmd.fsm}"
+    if not is_confirmed(view, crmd, evidence.witnesses):
+        return "too few members confirm that this node is in the cluster"
+    return "the CIB of this node cannot be read" if placement is None else placement.objection
+
+
+def resource_objection(evidence: Evidence, placement: Placement | None, resource: str, *, promoted: bool) -> str:
+    """Return why this node must not get the requests for a resource. Raises ClientError (105) for an unknown id.
+
+    All members of a group must run. In a promoted group, at least one must be promoted.
+    """
+    if objection := node_objection(evidence, placement):
+        return objection
+    if isinstance(evidence, Holding):
+        return _group_objection(evidence, resource, promoted)
+    assert isinstance(evidence, Answers)
+    assert placement is not None
+    if resource not in placement.resources:
+        raise unknown_name("resource", resource, placement.resources)
+    parts = placement.resources[resource]
+    if not parts:
+        return f"{resource} has no instance that could run on this node"
+    for part in parts:
+        states = _states(evidence, part)
+        if not states & {"started", "promoting", "promoted"}:
+            return f"{part.id} is {min(states, default='not running')} on this node"
+        if part.objection:
+            return part.objection
+    if promoted and not any(part.is_promoted and "promoted" in _states(evidence, part) for part in parts):
+        return f"{resource} is not promoted on this node"
+    return ""
+
+
+def _states(answers: Answers, part: Part) -> set[str]:
+    return {answers.activities[name] for name in part.instances if name in answers.activities}
+
+
+def _group_objection(holding: Holding, key: str, promoted: bool) -> str:
+    states = {group.key: group.state for group in holding.groups}
+    if key not in states:
+        raise unknown_name("resource", key, states)
+    if states[key] != "running":
+        return f"{key} is {states[key]} on this node"
+    return f"{key} is not promoted: haresources mode has no roles" if promoted else ""

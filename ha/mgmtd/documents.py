@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Reads the documents of the GET routes, with their secrets masked. The functions block and raise ClientError.
+
+An agent may repeat a password in its exit reason, which then appears in problems, explanations and logs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+import msgspec
+
+from ha.cib.io.glance import newest_xml
+from ha.cib.io.layout import SharedMemoryError
+from ha.cib.language.parse import parse_own
+from ha.client import explanation
+from ha.client.dependencies import dependencies
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.fencing import document as fencing_document
+from ha.client.fencing import requests
+from ha.client.masked_cib import secrets_of
+from ha.client.masking import mask_text
+from ha.client.source.cib import read_cib
+from ha.client.status.model import Status
+from ha.client.status.reading import read_status
+from ha.client.timeline import document as timeline_document
+from ha.client.timeline.reading import read_timeline
+from ha.rmd.io.mode import haresources_mode
+from ha.root import Root
+
+_NAME_FIELDS = frozenset({
+    "id", "name", "node", "nodes", "dc", "resource", "resources", "parent", "promoted", "runs_on", "will_run_on",
+    "from", "to", "target", "device", "levels", "lost", "subject", "agent", "state", "severity", "kind", "mode",
+    "flags", "search", "outcome", "action",
+})  # fmt: skip
+"""Fields with names or fixed words. They are not masked, even if a weak password is a part of them."""
+
+
+def masked(value: object, secrets: Collection[str], field: str = "") -> object:
+    """Return a value made of JSON's types, with the secrets in its texts replaced."""
+    if isinstance(value, str):
+        return value if field in _NAME_FIELDS else mask_text(value, secrets)
+    if isinstance(value, dict):
+        return {key: masked(item, secrets, key) for key, item in value.items()}
+    if isinstance(value, list | tuple):
+        return [masked(item, secrets, field) for item in value]
+    return value
+
+
+def status(root: Root) -> tuple[Status, bytes]:
+    """Return the status, and its JSON."""
+    found = read_status(root)
+    return found, _encoded(root, found)
+
+
+def explain(root: Root, resource: str, node: str | None) -> bytes:
+    """Return the JSON of `ha explain`."""
+    _require_crm(root)
+    return _encoded(root, explanation.explain(root, resource, node))
+
+
+def dependency_graph(root: Root, resource: str) -> bytes:
+    """Return the JSON of a resource's dependencies."""
+    _require_crm(root)
+    return _encoded(root, dependencies(parse_own(read_cib(root, "mgmtd")), resource))
+
+
+def fencing(root: Root) -> bytes:
+    """Return the JSON of `ha fencing status`, with the history."""
+    _require_crm(root)
+    readiness = fencing_document.as_document(requests.status(root))
+    return _encoded(root, {**readiness, "history": requests.history(root, program="mgmtd")})
+
+
+def timeline(roots: Sequence[Root], since_s: int | None) -> bytes:
+    """Return the JSON of `ha timeline`. With one root, the other members are asked for their logs."""
+    found = read_timeline(roots, ask_members=len(roots) == 1, since_s=since_s)
+    return _encoded(roots[0], timeline_document.as_document(found))
+
+
+def _require_crm(root: Root) -> None:
+    if haresources_mode(root):
+        raise ClientError(Exit.UNIMPLEMENTED, "this route needs a CIB, and the cluster runs in haresources mode")
+
+
+def _encoded(root: Root, document: object) -> bytes:
+    try:
+        cib = newest_xml(root)
+    except SharedMemoryError:
+        cib = read_cib(root, "mgmtd")
+    secrets = secrets_of(parse_own(cib)) if cib else set()
+    return msgspec.json.encode(masked(msgspec.to_builtins(document), secrets) if secrets else document)
