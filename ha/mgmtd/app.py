@@ -6,6 +6,7 @@ from __future__ import annotations
 from typing import Any
 
 from litestar import Litestar
+from litestar.datastructures import State
 
 from ha.mgmtd.blocking import Threads
 from ha.mgmtd.errors import error_response
@@ -20,12 +21,15 @@ from ha.mgmtd.routes.health import health_routes
 from ha.mgmtd.routes.metrics import metrics_routes
 from ha.mgmtd.routes.reports import report_routes
 from ha.mgmtd.routes.state import state_routes
+from ha.mgmtd.security.assembly import secured_app
+from ha.mgmtd.security.tls import Tls
 from ha.mgmtd.settings import Settings
 
 
-def create_app(node: Node, settings: Settings, follower: Follower) -> Litestar:
+def create_app(node: Node, settings: Settings, tls: Tls | None = None) -> Litestar:
     """Return the application. `settings.listen` has the port that is really bound."""
     reads = Threads("reads", count=2, max_waiting=32)
+    follower = Follower(node.root)
     routers = [
         console_routes(),
         state_routes(follower),
@@ -38,8 +42,12 @@ def create_app(node: Node, settings: Settings, follower: Follower) -> Litestar:
         chooser = Chooser(node, node.playground)
         routers.append(playground_routes(node.playground, chooser))
         lifespan.insert(0, chooser.running)
-    return Litestar(
+    return secured_app(
         routers,
+        node,
+        settings,
+        tls,
+        state=State({"follower": follower}),
         lifespan=lifespan,
         exception_handlers={Exception: error_response},
         openapi_config=None,

@@ -12,7 +12,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-import uvicorn
+from litestar import Litestar
 from msgspec.structs import replace
 
 from ha.client.errors import ClientError
@@ -23,6 +23,9 @@ from ha.mgmtd.app import create_app
 from ha.mgmtd.follower import Follower
 from ha.mgmtd.node import Node
 from ha.mgmtd.process import drop_privileges
+from ha.mgmtd.security.certificate_files import certificate_files, require_tls_beyond_loopback
+from ha.mgmtd.security.connections import LimitedServer
+from ha.mgmtd.security.tls import Tls
 from ha.mgmtd.settings import Address, parse_address, read_settings
 from ha.playground import layout
 from ha.root import Root, RootError
@@ -66,28 +69,29 @@ def serve(root: Root, listen: str | None = None, playground: Path | None = None)
         address = settings.listen if listen is None else parse_address(listen)
     except (ConfigError, layout.PlaygroundError) as error:
         raise ClientError(Exit.CONFIGURATION, str(error)) from error
+    files = certificate_files(node.home, settings)
+    require_tls_beyond_loopback(address, files)
     with _listening(address) as listener:
         drop_privileges(node.home)
         settings = replace(settings, listen=Address(address.host, listener.getsockname()[1]))
-        follower = Follower(node.root)
-        app = create_app(node, settings, follower)
-        config = uvicorn.Config(
-            app, http="h11", ws="none", loop="asyncio", log_config=None, log_level="warning",
-            access_log=False, server_header=False, proxy_headers=False, timeout_graceful_shutdown=SHUTDOWN_TIMEOUT_S,
-        )  # fmt: skip
-        print(f"listening on http://{settings.listen}/", flush=True)
+        tls = Tls(files) if files else None
+        server = _Server(create_app(node, settings, tls), tls)
         sys.setswitchinterval(THREAD_SWITCH_S)
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, _exit)  # uvicorn raises the signal again after its shutdown
-        _Server(config, follower).run([listener])
+        print(f"listening on {'https' if tls else 'http'}://{settings.listen}/", flush=True)
+        server.run([listener])
 
 
-class _Server(uvicorn.Server):
-    """Ends the event streams first, because uvicorn waits for open responses."""
+class _Server(LimitedServer):
+    """Ends the event streams first when it shuts down, because uvicorn waits for open responses."""
 
-    def __init__(self, config: uvicorn.Config, follower: Follower) -> None:
-        super().__init__(config)
-        self._follower = follower
+    def __init__(self, app: Litestar, tls: Tls | None) -> None:
+        super().__init__(
+            app, tls, ws="none", loop="asyncio", log_config=None, log_level="warning", access_log=False,
+            server_header=False, proxy_headers=False, timeout_graceful_shutdown=SHUTDOWN_TIMEOUT_S,
+        )  # fmt: skip
+        self._follower: Follower = app.state.follower
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         self._follower.close()
