@@ -29,6 +29,7 @@ from ha.config.form.reading import Form, Node
 from ha.runner.secrets import MAGIC
 
 _YAML_PAIR = re.compile(r"""(?<![\w-])([\w-]+)["']?: +(?=["']?[*!&]?([^\s,}"']+))""")
+_SETTING = re.compile(r"true|false|none|\d{1,5}(ms|s|min|h)?", re.IGNORECASE)
 _NO_SOURCES = "a secret cannot come from a file or the environment over HTTP; run cibsecret or ha apply on a node"
 _NOTHING_STORED = f"the mask {MASK} stands for no stored value here; write the whole value"
 
@@ -49,10 +50,11 @@ def masked(cib: Element) -> Element:
 
 
 def secrets_of(cib: Element) -> set[str]:
-    """Return the secret values of a <cib>, except those that are also the name of something in it."""
+    """Return the secret values of a <cib>, except plain settings such as `true`, and the names of things in it."""
     private, found = _private(cib), set()
     for element, attribute, text in _free_texts(cib):
         found |= {text} if _is_secret(element, attribute, private) else _embedded(text)
+    found = {text for text in found if not _SETTING.fullmatch(text)}
     named = cib.iterfind("configuration//*")
     return found - {each.get(name) for each in named for name in ("id", "uname", "type", "provider")} - {MAGIC}
 

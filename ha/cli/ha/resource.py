@@ -11,8 +11,8 @@ from ha.cli.ha.conventions import Mode, Verbs, change_options, examples, key_val
 from ha.cli.render import terminal
 from ha.cli.render.plan import MAX_LISTED
 from ha.cli.render.terminal import Style, Styled
-from ha.cli.signals import unwound_by_signals
 from ha.client import resources
+from ha.client.signals import unwound_by_signals
 from ha.client.status.model import ResourceStatus
 from ha.config.form.writing import to_yaml
 from ha.root import Root

@@ -7,6 +7,7 @@ are checked at each event, before the rest of the file is parsed.
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any, NoReturn
@@ -31,6 +32,9 @@ MAX_ALIASED_CHARACTERS = 4 * MAX_FORM_BYTES
 
 _TOO_DEEP = f"nested deeper than {MAX_FORM_NESTING} levels"
 _MERGE_KEY = "<<"
+_JSON_START = re.compile(r'\s*\{\s*"')
+_STRING_OR_TAB = re.compile(r'"(?:[^"\\]++|\\.)*+"?|\t')
+_ESCAPE = re.compile(r"(\\ud[89ab][0-9a-f]{2}\\ud[c-f][0-9a-f]{2})|\\.", re.IGNORECASE)
 _not_xml = re.compile(NOT_XML).search
 
 
@@ -56,6 +60,8 @@ def read_form(data: bytes, source: str) -> Form:
         text = decoded(data, source, MAX_FORM_BYTES)
     except ConfigError as error:
         raise FormError(Mistake(Place(""), str(error))) from error
+    if _JSON_START.match(text):
+        text = _STRING_OR_TAB.sub(_json_as_yaml, text)
     yaml = YAML(typ="base", pure=True)
     yaml.Scanner = _Scanner
     try:
@@ -70,6 +76,13 @@ def read_form(data: bytes, source: str) -> Form:
     except (AssertionError, ValueError, OverflowError) as error:  # from ruamel.yaml, for "%YAML 1.9" or "\UFFFFFFFF"
         raise FormError(Mistake(Place(source), f"invalid YAML: {error}")) from error
     return _form(root, source)
+
+
+def _json_as_yaml(found: re.Match[str]) -> str:
+    """Rewrite the two things in JSON that the YAML parser does not take: tabs for indentation, and surrogate pairs."""
+    if found[0] == "\t":
+        return " "
+    return _ESCAPE.sub(lambda each: json.loads(f'"{each[0]}"') if each[1] else each[0], found[0])
 
 
 def form_of(data: Mapping[str, object], source: str = "") -> Form:

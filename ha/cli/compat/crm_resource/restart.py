@@ -6,9 +6,9 @@ from __future__ import annotations
 from ha.cli.compat.crm_resource.constraints import end_of_lifetime
 from ha.cli.compat.crm_resource.orders import settle
 from ha.cli.compat.crm_resource.session import Session
-from ha.cli.signals import unwound_by_signals
 from ha.client.editing.restart import restart as restart_resource
 from ha.client.exit_codes import Exit
+from ha.client.signals import unwound_by_signals
 
 
 def restart(session: Session) -> int:

@@ -1,0 +1,131 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The jobs, and the messages of a job's process. Each is one line of JSON."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Raw, Struct
+
+from ha.client.plan.model import Difference, Step
+
+Verb = Literal["start", "stop", "restart", "move", "clear", "cleanup", "standby", "online", "maintenance"]
+Tags = tuple[str, ...] | None
+"""The entity tags of which the configuration must have one, or None if any configuration will do."""
+
+
+class Moved(Struct, frozen=True):
+    """The nodes of a primitive before and after a change. A promoted instance is `NODE (promoted)`."""
+
+    resource: str
+    before: tuple[str, ...]
+    after: tuple[str, ...]
+
+
+class Change(Struct, frozen=True, kw_only=True):
+    """The plan of a change, with the keys of `ha plan --output-as json`, and what became of it.
+
+    `outcome` is `planned` if nothing was written, `done` if the cluster is idle again, `failed` if the change is
+    written and there are `failures`, and `pending` if the cluster is still at work.
+    """
+
+    changed: bool
+    revision: str
+    differences: tuple[Difference, ...]
+    steps: tuple[Step, ...]
+    rests: bool
+    warnings: tuple[str, ...]
+    notes: tuple[str, ...]
+    outcome: Literal["planned", "done", "failed", "pending"] = "planned"
+    placements: tuple[Moved, ...] = ()
+    failures: tuple[str, ...] = ()
+    stopped: tuple[str, ...] = ()
+
+
+class Operation(Struct, frozen=True, tag=True):
+    """A verb on a resource or a node."""
+
+    verb: Verb
+    name: str
+    node: str | None = None
+    lifetime: str | None = None
+    on: bool = True
+
+
+class Yaml(Struct, frozen=True, tag=True):
+    """A configuration to apply."""
+
+    data: bytes
+
+
+class PlanJob(Struct, frozen=True, tag=True):
+    """Ends with Answer."""
+
+    subject: Operation | Yaml
+    tags: Tags
+
+
+class ChangeJob(Struct, frozen=True, tag=True):
+    """Sends Writing and Written, and ends with Answer."""
+
+    subject: Operation | Yaml
+    tags: Tags
+    author: str
+    wait: bool
+    timeout_s: float
+
+
+class ExportJob(Struct, frozen=True, tag=True):
+    """Ends with Exported."""
+
+
+class RehearsalJob(Struct, frozen=True, tag=True):
+    """Sends Progress, and ends with Rehearsed. Without `data`, it rehearses the live configuration."""
+
+    data: bytes
+    lose: int
+
+
+Job = PlanJob | ChangeJob | ExportJob | RehearsalJob
+
+
+class Writing(Struct, frozen=True, tag=True):
+    """The change is planned, and its first write begins."""
+
+    change: Change
+    awaits_stop: bool
+    """Resources must stop before the last write, as in a restart or a deletion."""
+
+
+class Written(Struct, frozen=True, tag=True):
+    """The last write is committed, so the next change may begin."""
+
+
+class Answer(Struct, frozen=True, tag=True):
+    change: Change
+    etag: str
+
+
+class Exported(Struct, frozen=True, tag=True):
+    text: str
+    etag: str
+
+
+class Progress(Struct, frozen=True, tag=True):
+    done: int
+    total: int
+
+
+class Rehearsed(Struct, frozen=True, tag=True):
+    report: Raw
+    """The JSON of a Report, which mgmtd passes on without decoding it."""
+
+
+class Refused(Struct, frozen=True, tag=True):
+    """A ClientError ended the job."""
+
+    code: int
+    text: str
+
+
+Message = Writing | Written | Answer | Exported | Progress | Rehearsed | Refused

@@ -1,0 +1,183 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Does one job in a process of its own. Every text that it sends to mgmtd has its secrets masked."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import os
+import signal
+import socket
+import threading
+from collections.abc import Iterable
+
+import msgspec
+from lxml.etree import _Element as Element
+from msgspec.structs import replace
+
+from ha.client import changes, masked_cib
+from ha.client.configuration import parse_form
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.exporting import masked_yaml
+from ha.client.idle import Stalled
+from ha.client.proposals import commit
+from ha.client.signals import unwound_by_signals
+from ha.config.form.reading import Form
+from ha.mgmtd.jobs import model
+from ha.mgmtd.jobs.model import Answer, Change, ChangeJob, Job, Message, Operation, PlanJob, Tags, Yaml
+from ha.mgmtd.jobs.proposing import Intent, propose
+from ha.root import Root
+
+MAX_ATTEMPTS = 3
+"""How often a change without If-Match is planned while others change the configuration."""
+SOURCE = "request"
+
+
+def serve(root: Root, link: socket.socket) -> None:
+    """Read one job from mgmtd, and do it."""
+    link.set_inheritable(False)
+    with link.makefile("rb") as stream:
+        line = stream.readline()
+    if line.endswith(b"\n"):
+        with contextlib.suppress(ConnectionError):  # mgmtd has gone, so nobody wants the answer
+            Work(root, link).do(msgspec.json.decode(line, type=Job))
+
+
+def etag_of(cib: Element) -> str:
+    """Return the entity tag of a CIB's configuration, from its version and the time of its last change.
+
+    A digest of the configuration would let a viewer test guesses of a masked password.
+    """
+    stamp = " ".join(cib.get(name, "") for name in ("admin_epoch", "cib-last-written", "update-origin"))
+    return f'"{cib.get("epoch")}-{hashlib.sha256(stamp.encode()).hexdigest()[:12]}"'
+
+
+class Work:
+    """One job, and the secrets that it has seen."""
+
+    def __init__(self, root: Root, link: socket.socket) -> None:
+        self._root = root
+        self._link = link
+        self._secrets: set[str] = set()
+        self._is_written = False
+
+    def do(self, job: Job) -> None:
+        """Do the job, and send its last message."""
+        try:
+            self._send(self._change(job) if isinstance(job, ChangeJob) else self._read(job))
+        except ClientError as error:
+            self._send(model.Refused(error.code, self._masked(str(error))))
+
+    def _read(self, job: PlanJob | model.ExportJob | model.RehearsalJob) -> Message:
+        self._end_with_mgmtd()
+        cib = self._current(job.tags if isinstance(job, PlanJob) else None)
+        if isinstance(job, model.ExportJob):
+            return model.Exported(masked_yaml(cib), etag_of(cib))
+        if isinstance(job, PlanJob):
+            intent, cib = self._plan(self._subject(job.subject, cib), job.tags)
+            return Answer(self._shown(intent), etag_of(cib))
+        raise ClientError(Exit.UNIMPLEMENTED, "rehearsals are not available")
+
+    def _change(self, job: ChangeJob) -> Answer:
+        subject = self._subject(job.subject, self._current(job.tags))
+        for _ in range(MAX_ATTEMPTS):
+            intent, _ = self._plan(subject, job.tags)
+            try:
+                with changes.written_by(job.author), unwound_by_signals():
+                    change = self._commit(intent, job)
+                return Answer(change, etag_of(changes.current_cib(self._root)))
+            except ClientError as error:
+                if error.code != Exit.OLD or job.tags is not None:
+                    raise
+        raise _keeps_changing()
+
+    def _commit(self, intent: Intent, job: ChangeJob) -> Change:
+        shown = replace(self._shown(intent), outcome="pending")
+        self._send(model.Writing(shown, intent.awaits_stop))
+        plan = intent.proposal.plan
+        write = intent.act or (lambda: changes.write(self._root, plan))  # a stop may outlast the request's timeout
+        try:
+            result = commit(
+                self._root, replace(intent.proposal, plan=replace(plan, patch="")), wait=job.wait,
+                timeout_s=job.timeout_s, before=write, action=self._on_written,
+            )  # fmt: skip
+        except ClientError as error:
+            if not self._is_written:
+                raise
+            texts = self._all_masked(str(error).splitlines())
+            if isinstance(error, Stalled):
+                return replace(shown, outcome="failed", failures=texts)
+            return replace(shown, notes=shown.notes + texts)
+        if not job.wait:
+            return shown
+        return replace(
+            shown, outcome="failed" if result.failures else "done", failures=self._all_masked(result.failures),
+            placements=tuple(model.Moved(each.resource, each.before, each.after) for each in result.placements),
+            stopped=result.stopped,
+        )  # fmt: skip
+
+    def _on_written(self) -> None:
+        self._is_written = True
+        self._send(model.Written())
+        self._end_with_mgmtd()
+
+    def _plan(self, subject: Operation | Form, tags: Tags) -> tuple[Intent, Element]:
+        """Return the plan, and a CIB with the configuration that it was made for."""
+        for _ in range(MAX_ATTEMPTS):
+            cib = self._current(tags)
+            intent = propose(self._root, subject)
+            if intent.proposal.plan.configuration == changes.configuration_digest(cib):
+                return intent, cib
+        raise _keeps_changing()
+
+    def _current(self, tags: Tags) -> Element:
+        cib = changes.current_cib(self._root)
+        self._secrets |= masked_cib.secrets_of(cib)
+        if tags is not None and etag_of(cib) not in tags:
+            text = "the configuration is not the one that If-Match names; nothing was changed. Read or plan it again"
+            raise ClientError(Exit.OLD, text)
+        return cib
+
+    def _subject(self, subject: Operation | Yaml, cib: Element) -> Operation | Form:
+        return self._form(subject.data, cib) if isinstance(subject, Yaml) else subject
+
+    def _form(self, data: bytes, cib: Element) -> Form:
+        try:
+            form = replace(parse_form(data, SOURCE), is_remote=True)
+        except ClientError:
+            self._secrets |= masked_cib.secrets_of_yaml(data.decode(errors="replace"))
+            raise
+        self._secrets |= masked_cib.secrets_of_form(form, cib)
+        return form
+
+    def _shown(self, intent: Intent) -> Change:
+        plan = intent.proposal.plan
+        return Change(
+            changed=not intent.proposal.is_empty, revision=plan.revision, steps=plan.steps, rests=plan.rests,
+            differences=tuple(replace(each, details=self._all_masked(each.details)) for each in plan.differences),
+            warnings=self._all_masked(intent.proposal.warnings), notes=self._all_masked(intent.notes),
+        )  # fmt: skip
+
+    def _masked(self, text: str) -> str:
+        return masked_cib.without_secrets(text, self._secrets)
+
+    def _all_masked(self, texts: Iterable[str]) -> tuple[str, ...]:
+        return tuple(map(self._masked, texts))
+
+    def _send(self, message: Message) -> None:
+        self._link.sendall(msgspec.json.encode(message) + b"\n")
+
+    def _end_with_mgmtd(self) -> None:
+        """End this process and its children as soon as mgmtd closes the socket."""
+
+        def watch() -> None:
+            with contextlib.suppress(ConnectionError):  # closed with messages unread
+                self._link.recv(1)
+            os.killpg(os.getpid(), signal.SIGTERM)
+
+        threading.Thread(target=watch, daemon=True).start()
+
+
+def _keeps_changing() -> ClientError:
+    return ClientError(Exit.TRY_AGAIN, "others keep changing the configuration; nothing was changed. Try again")

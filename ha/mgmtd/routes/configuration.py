@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Routes for the configuration as YAML. A body is read as YAML whatever its Content-Type; JSON is YAML too."""
+
+from __future__ import annotations
+
+from litestar import Response, Router, get, post, put
+from litestar.openapi import ResponseSpec
+
+from ha.client.roles import Role
+from ha.mgmtd.errors import ApiError, Failure
+from ha.mgmtd.jobs.changing import Changes
+from ha.mgmtd.jobs.model import Change, Exported, ExportJob, PlanJob, Yaml
+from ha.mgmtd.jobs.running import Turns, answer_of
+from ha.mgmtd.node import Node
+from ha.mgmtd.openapi import YAML, YamlBody
+from ha.mgmtd.routes import changing
+from ha.mgmtd.routes.changing import AnyRequest, IfMatch, Mode
+from ha.mgmtd.security.access import needs
+
+_PUT_ANSWERS = changing.CHANGE_ANSWERS | {
+    428: ResponseSpec(Failure, description="If-Match is missing.", generate_examples=False),
+}
+
+
+def configuration_routes(node: Node, changes: Changes) -> Router:
+    """Return /v1/config and /v1/plan."""
+    exporting = Turns(1, "too many requests are waiting for the configuration")
+
+    @get("/v1/config", summary="The configuration, with masks for secrets", media_type=YAML, opt=needs(Role.VIEWER))
+    async def export() -> Response[str]:
+        async with exporting.turn():
+            exported = await answer_of(node.root(), ExportJob(), Exported)
+        return Response(exported.text, media_type=f"{YAML}; charset=utf-8", headers={"ETag": exported.etag})
+
+    @post(
+        "/v1/plan", status_code=200, summary="Plan a configuration, and change nothing",
+        opt=needs(Role.ADMIN, changes=False), responses=changing.PLAN_ANSWERS, operation_class=YamlBody,
+    )  # fmt: skip
+    async def plan(request: AnyRequest, if_match: IfMatch = None) -> Response[Change]:
+        job = PlanJob(Yaml(await request.body()), changing.tags_of(if_match))
+        return changing.response_of(await changes.plan(job))
+
+    @put(
+        "/v1/config", summary="Apply a configuration; a mask keeps the stored value", opt=needs(Role.ADMIN),
+        dependencies=changing.MODE, responses=_PUT_ANSWERS, operation_class=YamlBody,
+    )  # fmt: skip
+    async def apply(request: AnyRequest, mode: Mode) -> Response[Change]:
+        if mode.if_match is None and not mode.dry_run:
+            cause = "If-Match is missing; send the ETag of GET /v1/config, so that no other change is overwritten"
+            raise ApiError(428, "precondition-required", cause)
+        return await changing.carry_out(changes, Yaml(await request.body()), mode)
+
+    return Router("/", route_handlers=[export, plan, apply])

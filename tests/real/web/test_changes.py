@@ -1,0 +1,145 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The routes that change a real cluster: verbs, plans and the configuration."""
+
+import json
+import os
+import signal
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from ha.client.roles import Role
+from ha.client.tokens import create_token
+from tests.real.waiting import wait_for
+from tests.real.web.server import serving
+
+PASSWORD = "correct-horse"
+CONFIGURATION = f"""\
+resources:
+  web: {{agent: Dummy}}
+  mail: {{agent: Dummy, meta: {{api_token: {PASSWORD}}}}}
+constraints:
+  - location: {{resource: web, node: n1, score: 50}}
+"""
+
+
+@pytest.fixture(scope="module")
+def token(cluster):
+    return create_token(cluster.layout.root("n1"), "alice", Role.ADMIN)
+
+
+@pytest.fixture(scope="module")
+def api(mgmtd, token):
+    with mgmtd.client(token) as client:
+        wait_for(lambda: client.get("/v1/status").status_code == 200, "the token")
+        assert answer(put(client, CONFIGURATION))["outcome"] == "done"
+        yield client
+
+
+def answer(response, status=200):
+    assert response.status_code == status, response.text
+    assert PASSWORD not in response.text
+    return response.json()
+
+
+def put(api, text, etag="*", **params):
+    return api.put("/v1/config", content=text, headers={"If-Match": etag}, params=params)
+
+
+def stored(cluster):
+    return cluster.run("n2", "cibadmin", "--query", "--scope", "configuration").stdout
+
+
+def test_a_move_is_planned_then_made_once_and_attributed(api, cluster):
+    before = stored(cluster)
+    plan = api.post("/v1/resources/web/move?dry_run=true", json={"node": "n3", "for": "1h"})
+    assert ("start", "web", "n3") in [(s["operation"], s["resource"], s["node"]) for s in answer(plan)["steps"]]
+    assert stored(cluster) == before
+
+    approved = {"If-Match": plan.headers["ETag"]}
+    moved = answer(api.post("/v1/resources/web/move", json={"node": "n3"}, headers=approved))
+    assert moved["outcome"] == "done"
+    assert {"resource": "web", "before": ["n1"], "after": ["n3"]} in moved["placements"]
+    assert "token alice" in cluster.run("n2", "ha", "config", "history").stdout
+    assert answer(api.post("/v1/resources/web/clear", headers=approved), 412)["error"] == "stale"
+    assert answer(api.post("/v1/resources/web/clear"))["differences"][0]["action"] == "delete"
+
+
+def test_concurrent_changes_all_take_effect(api, cluster):
+    paths = ["/v1/resources/web/stop", "/v1/nodes/N2/standby", "/v1/nodes/n3/maintenance?wait=false"]
+    with ThreadPoolExecutor() as threads:
+        assert [each.status_code for each in threads.map(api.post, paths)] == [200, 200, 202]
+    status = json.loads(cluster.run("n1", "ha", "status", "--output-as", "json").stdout)
+    assert [node["state"] for node in status["nodes"]] == ["online", "standby", "maintenance"]
+    assert "not running" in answer(api.post("/v1/resources/web/restart"), 409)["cause"]
+
+    answer(api.post("/v1/nodes/n2/online"))
+    answer(api.post("/v1/nodes/n3/maintenance", json={"on": False}))
+    assert {"resource": "web", "before": [], "after": ["n1"]} in answer(api.post("/v1/resources/web/start"))[
+        "placements"
+    ]
+
+
+def test_a_failure_and_its_cleanup_leave_the_etag(api, cluster):
+    etag = api.get("/v1/config").headers["ETag"]
+    cluster.run("n1", "crm_resource", "--fail", "-r", "web", "-N", "n1")
+    cluster.run("n1", "crm_resource", "--wait")
+    assert "web on n1" in answer(api.post("/v1/resources/web/cleanup?dry_run=true"))["notes"][1]
+    cleaned = api.post("/v1/resources/web/cleanup")
+    assert answer(cleaned)["outcome"] == "done"
+    assert "fail-count-web" not in cluster.run("n1", "cibadmin", "--query").stdout
+    assert cleaned.headers["ETag"] == etag
+
+
+@pytest.mark.parametrize(
+    ("path", "body", "status", "cause"),
+    [
+        ("resources/wbe/stop", None, 404, "web"),
+        ("resources/web/stop?dryrun=true", None, 400, "dry_run"),
+        ("resources/web/stop?dry_run=true&dry_run=false", None, 400, "twice"),
+        ("resources/web/stop?dry_run", None, 400, "dry_run"),
+        ("resources/web/stop", {"node": "n1"}, 400, "node"),
+        ("resources/web/move", {"node": ""}, 400, "node"),
+        ("resources/web/move", {"node": "n2", "for": "soon"}, 400, "soon"),
+    ],
+)
+def test_a_bad_request_changes_nothing(api, cluster, path, body, status, cause):
+    before = stored(cluster)
+    assert cause in answer(api.post(f"/v1/{path}", json=body), status)["cause"]
+    assert stored(cluster) == before
+
+
+def test_the_configuration_is_edited_through_its_masks(api, cluster):
+    shown = api.get("/v1/config")
+    etag = shown.headers["ETag"]
+    assert "******" in shown.text
+    assert PASSWORD not in shown.text
+    assert not answer(api.post("/v1/plan", content=shown.text))["changed"]
+
+    edited = shown.text.replace("score: 50", "score: 60")
+    assert answer(api.put("/v1/config", content=edited), 428)["error"] == "precondition-required"
+    written = put(api, edited, etag)
+    assert [each["details"] for each in answer(written)["differences"]] == [["score: 50 -> 60"]]
+    assert written.headers["ETag"] != etag
+    assert PASSWORD in stored(cluster)
+    answer(put(api, shown.text, etag), 412)
+    assert 'score="60"' in stored(cluster)
+
+
+def test_a_mistake_names_its_line_and_key_but_no_secret(api):
+    text = f"resources:\n  web:\n    agent: Dummy\n    monitor: {PASSWORD}\n"
+    assert ":4: resources.web.monitor: " in answer(api.post("/v1/plan", content=text), 422)["cause"]
+
+
+def test_a_restart_outlives_mgmtd_and_a_deletion_its_request(api, cluster, token):
+    cluster.add_recorder("slow", stop_delay=2)
+    cluster.run("n1", "crm_resource", "--wait")
+    with serving(cluster.folder / "second.log", "--playground", cluster.layout.folder) as second:
+        with second.client(token) as client:
+            assert answer(client.post("/v1/resources/slow/restart?timeout=1"), 202)["outcome"] == "pending"
+        os.kill(second.process.pid, signal.SIGKILL)
+    wait_for(lambda: "Stopped" not in stored(cluster) and cluster.where("slow"), "the end of the restart")
+
+    assert answer(put(api, CONFIGURATION, timeout=1), 202)["outcome"] == "pending"
+    wait_for(lambda: '"slow"' not in stored(cluster), "the deletion")
+    assert not cluster.where("slow")

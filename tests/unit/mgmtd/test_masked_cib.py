@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What a remote user sees of secrets, and what the YAML of a remote user can do."""
+
+import json
+import socket
+import subprocess
+import sys
+
+import msgspec
+import pytest
+from lxml import etree
+
+from ha.client.configuration import merge_form, parse_form
+from ha.client.errors import ClientError
+from ha.client.exporting import masked_yaml
+from ha.mgmtd.jobs.model import Message, PlanJob, Refused, Yaml
+from ha.root import Root
+
+CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
+<crm_config/><nodes/>
+<resources>
+  <template id="base" class="ocf" provider="heartbeat" type="Dummy"><instance_attributes id="t">
+    <nvpair id="t1" name="secret_access_key" value="hush-template"/></instance_attributes></template>
+  <primitive id="db" class="ocf" provider="heartbeat" type="Dummy" description="log in with hush-password">
+    <instance_attributes id="d">
+      <nvpair id="d1" name="password" value="hush-password"/>
+      <nvpair id="d2" name="pin" value="987"/>
+      <nvpair id="d3" name="url" value="postgres://app:hush-url@db/main"/>
+      <nvpair id="d4" name="connect" value="host=db password=hush-assigned"/>
+      <nvpair id="d5" name="state" value="lrm://"/>
+      <nvpair id="d6" name="phrase" value="hush-private"/>
+      <nvpair id="d7" name="user" value="postgres"/>
+    </instance_attributes></primitive>
+</resources><constraints/>
+<rsc_defaults><meta_attributes id="r"><nvpair id="r1" name="api-key" value="hush-default"/></meta_attributes>
+</rsc_defaults>
+<alerts><alert id="chat" path="/bin/true">
+  <recipient id="c1" value="https://chat.example/hook?key=hush-first"/>
+  <recipient id="c2" value="https://mail.example/hook?key=hush-second"/>
+</alert></alerts>
+</configuration><status><node_state id="1" uname="n1"><lrm><lrm_resources><lrm_resource id="db">
+<lrm_rsc_op id="o" op-secure-params=" phrase user "/></lrm_resource></lrm_resources></lrm></node_state></status></cib>
+"""
+SHOWN = masked_yaml(etree.fromstring(CIB))
+
+
+@pytest.fixture
+def merged(short_path):
+    def merge(text):
+        form = msgspec.structs.replace(parse_form(text.encode(), "request"), is_remote=True)
+        return merge_form(Root.choose(short_path), form, etree.fromstring(CIB), offline=True)[0].configuration
+
+    return merge
+
+
+@pytest.fixture
+def planned(short_path):
+    """The message with which a job's process answers a plan for the file CIB."""
+
+    def plan(text):
+        (short_path / "cib.xml").write_text(CIB)
+        ours, theirs = socket.socketpair()
+        with ours, ours.makefile("rb") as messages:
+            ours.sendall(msgspec.json.encode(PlanJob(Yaml(text.encode()), None)) + b"\n")
+            with theirs:
+                subprocess.run(
+                    [sys.executable, "-m", "ha.mgmtd.jobs", short_path, str(theirs.fileno())], check=True, timeout=60,
+                    pass_fds=[theirs.fileno()], env={"CIB_file": str(short_path / "cib.xml")}, start_new_session=True,
+                )  # fmt: skip
+            return msgspec.json.decode(messages.readline(), type=Message)
+
+    return plan
+
+
+def values(root):
+    return {each.get("id"): (each.get("value"), each.get("description")) for each in root.iterfind(".//*[@id]")}
+
+
+def test_only_secrets_are_masked():
+    assert [word for word in ("hush", "987", "lrm://") if word in SHOWN] == []
+    assert "user: postgres" in SHOWN
+    assert "postgres://******@db/main" in SHOWN
+
+
+def test_masks_keep_the_stored_values(merged):
+    assert values(merged(SHOWN)) == values(etree.fromstring(CIB)[0])
+
+
+def test_a_mask_follows_its_element_when_another_is_deleted(merged):
+    text = 'alerts: {chat: {path: /bin/true, recipients: ["https://mail.example/hook?******"]}}'
+    assert merged(text).xpath(".//recipient/@value") == ["https://mail.example/hook?key=hush-second"]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "key"),
+    [
+        ("  db:", "  renamed:", "resources.renamed.params.password"),
+        ("password:", "passwd:", "resources.db.params.passwd"),
+        ("@db/main", "@elsewhere/main", "resources.db.params.url"),
+        ("log in with", "use", "resources.db"),
+    ],
+)
+def test_a_mask_without_a_stored_value_is_an_error(merged, old, new, key):
+    with pytest.raises(ClientError, match=rf"request:\d+: {key}: the mask"):
+        merged(SHOWN.replace(old, new, 1))
+
+
+@pytest.mark.parametrize("source", ["file: {file}", "file: {file}.missing", "env: PATH"])
+def test_files_and_variables_are_refused(merged, short_path, source):
+    (short_path / "secret").write_text("hush")
+    params = f"{{password: {{{source.format(file=short_path / 'secret')}}}}}"
+    with pytest.raises(ClientError, match=r"request:1: resources.db.params.password: a secret cannot come from"):
+        merged(f"resources: {{db: {{agent: 'ocf:heartbeat:Dummy', params: {params}}}}}")
+
+
+def test_json_is_read_with_tabs_and_surrogate_pairs(merged):
+    text = "\N{GRINNING FACE}\t\\ud83d\\ude00"
+    data = {"resources": {"db": {"agent": "ocf:heartbeat:Dummy", "description": text}}}
+    for layout in ({"indent": "\t"}, {"separators": (",", ":")}):
+        assert values(merged(json.dumps(data, **layout)))["db"] == (None, text)
+
+
+def test_a_plan_shows_neither_old_nor_new_secrets(planned):
+    text = SHOWN.replace('"******"', "hush-new").replace("******", "hush-other").replace("log in with hush-other", "a")
+    answer = planned(text.replace("state: hush-new", "state: /tmp/db"))
+    assert "password: (hidden) -> (hidden)" in answer.change.differences[1].details
+    assert "hush" not in repr(answer)
+
+
+@pytest.mark.parametrize("value", ["*hush-new", "!hush-new", "[hush-new"])
+def test_a_syntax_error_does_not_repeat_a_secret(planned, value):
+    answer = planned(f"resources:\n  db:\n    params:\n      password: {value}\n")
+    assert isinstance(answer, Refused)
+    assert answer.text.startswith("request:4: ")
+    assert "hush" not in answer.text
