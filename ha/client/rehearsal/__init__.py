@@ -1,6 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Rehearsal: what the cluster would do after the loss of nodes or the failure of a resource. Nothing is changed.
 
-run    the entry point
-model  the report's records
+run           the entry point
+model         the report's records
+source        the CIB and the settings to rehearse, from the cluster or a file
+pool          the worker processes
+baseline      the idle cluster from which every case starts
+cases         plays one case
+losses        quorum and takeover-grace after a loss
+fencing       whether a node can be fenced, and how long that may take
+excerpts      the part of a large CIB that one resource's failure concerns
+convergence   runs the scheduler until the cluster is idle
+timed_player  plays one transition, and adds up its times
+outcomes      compares the cluster before and after
+expectations  judges the `expect` lines
 """

@@ -47,14 +47,16 @@ class Recovery(Struct, frozen=True):
     """The time from the failure to the end of the last action, along the longest chain of actions."""
 
     bound_ms: int
-    """The sum of the next three, if every action succeeds just within its timeout."""
+    """The sum of the next three, if every action takes its whole timeout."""
     detection_ms: int
     fencing_ms: int
     """Fencing, or the wait that replaces it: the watchdog's timeout or takeover-grace."""
     actions_ms: int
     measured_ms: int | None = None
-    """The longest chain of actions by their last measured durations, without detection and fencing. None if one of
-    them was never measured."""
+    """The longest chain of actions by their last measured durations, without detection and fencing. None if none of
+    them was measured."""
+    is_partly_measured: bool = False
+    """`measured_ms` lacks actions of which the CIB has no duration."""
 
 
 class Outcome(Struct, frozen=True, kw_only=True):
@@ -119,7 +121,8 @@ class Report(Struct, frozen=True, kw_only=True):
     """The answer of `ha rehearse`."""
 
     passed: bool
-    """All `expect` lines hold or, without any, no loss of a single node is a problem."""
+    """All `expect` lines hold or, without any, no loss of a single node is a problem. False also if the cluster
+    cannot start any resource."""
     nodes: tuple[str, ...]
     """The nodes that are online before any failure."""
     resources: tuple[Placement, ...]

@@ -1,0 +1,61 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`ha rehearse`."""
+
+from __future__ import annotations
+
+import io
+from pathlib import Path
+
+import click
+
+from ha.cli.ha.conventions import examples, output_option, root_option
+from ha.cli.render import terminal
+from ha.cli.render.rehearsal import show_rehearsal
+from ha.client import configuration
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.plan.model import Plan
+from ha.client.rehearsal import run
+from ha.client.source.cib import read_stream
+from ha.config.form.reading import Form
+from ha.root import Root
+
+
+@click.command(epilog=examples("ha rehearse", "ha rehearse --lose 2", "ha rehearse --file cluster.yaml"))
+@click.option("--file", type=click.Path(path_type=Path), metavar="FILE", help="Rehearse this YAML or XML file.")
+@click.option("--lose", type=click.IntRange(min=1), default=1, metavar="N", help="Lose each set of up to N nodes.")
+@click.option("--all", "everything", is_flag=True, help="List every case and every resource.")
+@output_option
+@root_option
+def rehearse(root: Root, file: Path | None, lose: int, everything: bool, as_json: bool) -> None:
+    """Show what the loss of each node and the failure of each resource would do. Nothing is changed.
+
+    A YAML file is applied to a copy of the cluster's CIB, and its `expect` lines are checked. Without a cluster, the
+    file must list the nodes.
+
+    \b
+    Exit codes:
+        1  an `expect` line fails or, without any, the loss of one node
+           leaves a resource stopped
+       64  there are too many cases
+       65  the file is malformed
+       78  the file names an unknown node, resource or the like
+    """
+    content = None if file is None else _content(file)
+    with terminal.progress("rehearsing") as show:
+        report = run.rehearse(
+            root, content, lose=lose, on_progress=lambda done, total: show(f"rehearsing: {done} of {total} cases")
+        )
+    if as_json:
+        terminal.print_json(report)
+    else:
+        show_rehearsal(report, everything=everything)
+    if not report.passed:
+        raise SystemExit(Exit.ERROR)
+
+
+def _content(file: Path) -> Form | bytes:
+    content = configuration.read(file)
+    if isinstance(content, Plan):
+        raise ClientError(Exit.DATA_ERROR, f"{file} is a saved plan: expected a configuration in YAML or XML")
+    return read_stream(io.BytesIO(content), str(file)) if isinstance(content, bytes) else content

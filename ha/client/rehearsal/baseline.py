@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The idle cluster from which every case starts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from lxml.etree import _Element as Element
+from msgspec import Struct
+
+from ha.cib.language.values import integer
+from ha.client.rehearsal.convergence import ASSUMED_PROMOTION_SCORE, MAX_TRANSITIONS, Converged, Simulator
+from ha.client.rehearsal.fencing import Fencer
+from ha.client.rehearsal.model import Placement
+from ha.client.rehearsal.outcomes import instances_by_id, reasons_of
+from ha.client.rehearsal.source import Settings
+from ha.crm.model.configuration import read_configuration
+from ha.pe.core.status.failcounts import base_name
+from ha.pe.explain.trial import judge
+from ha.pe.simulate.edited_cib import PROGRAM, EditedCib
+from ha.pe.view import disabled, is_there
+
+
+class Baseline(Struct, frozen=True):
+    """All that a worker needs to play a case."""
+
+    cib: bytes
+    settings: Settings
+    now_s: int
+    durations: dict[tuple[str, str], int]
+    nodes: tuple[str, ...]
+    """The cluster nodes that are online."""
+    resources: tuple[Placement, ...]
+    assumptions: tuple[str, ...]
+    warnings: tuple[str, ...]
+    starts_nothing: bool
+    """Resources are enabled, but none of them runs."""
+
+
+def configuration_of(cib: EditedCib) -> Element:
+    """Return the <configuration> element."""
+    element = cib.root.find("configuration")
+    assert element is not None, "the source has checked it"
+    return element
+
+
+def settle(xml: bytes, settings: Settings, now_s: int) -> Baseline:
+    """Let the cluster do all that it has left to do. Raises CibError."""
+    cib = EditedCib(xml)
+    durations = _durations(cib.status)
+    element = configuration_of(cib)
+    configuration = read_configuration(element)
+    fencer = Fencer(element, configuration, settings.timing.watchdog_timeout_ms, now_s)
+    if fencer.watchdog_wait_ms:
+        cib.set_option("have-watchdog", "true")
+    was_running = cib.status.find("node_state/lrm") is not None
+    end = Simulator(fencer, durations, now_s).converge(cib)
+    placements = end.census.placements
+    enabled = [name for name, parts in instances_by_id(end.cluster).items() if not disabled(parts[0])]
+    stopped = [name for name in enabled if not placements[name].nodes]
+    warnings = list(_stopped_warnings(cib, stopped, now_s))
+    if not end.is_idle:
+        warnings.append(f"even without a failure, the cluster is still busy after {MAX_TRANSITIONS} transitions")
+    assumptions = (*_assumptions(end, was_running), *(fencer.assumptions() if configuration.stonith_enabled else ()))
+    online = (node for node in end.cluster.nodes if is_there(node) and not node.unclean and not node.is_remote_kind)
+    return Baseline(
+        cib.text(), settings, now_s, durations, tuple(node.name for node in online), tuple(placements.values()),
+        assumptions, tuple(warnings), bool(enabled) and not any(each.nodes for each in placements.values()),
+    )  # fmt: skip
+
+
+def _durations(status: Element) -> dict[tuple[str, str], int]:
+    """Return the longest recorded time of each operation of each primitive."""
+    found: dict[tuple[str, str], int] = {}
+    for history in status.iter("lrm_resource"):
+        for op in history.iterchildren("lrm_rsc_op"):
+            took_ms = integer(op.get("exec-time"))
+            if took_ms is not None and op.get("op-status") == "0" and op.get("crm-debug-origin") != PROGRAM:
+                key = (base_name(history.get("id", "")), op.get("operation", ""))
+                found[key] = max(found.get(key, 0), took_ms)
+    return found
+
+
+def _assumptions(end: Converged, was_running: bool) -> Iterator[str]:
+    changed = {each.resource for each in end.performed if each.operation in ("start", "stop", "promote", "demote")}
+    if was_running and changed:
+        yield f"the cluster has first carried out what the configuration asks of {len(changed)} of its resources"
+    if end.scored:
+        names = ", ".join(sorted(end.scored))
+        yield f"every instance of {names} can be promoted: it sets the score {ASSUMED_PROMOTION_SCORE} when it starts"
+    if any(each.promoted for each in end.census.placements.values()):
+        yield "agents do not change their promotion scores during a recovery"
+    if any(node.is_remote for node in end.cluster.nodes):
+        yield "remote nodes stay up: only the failure of their connections is rehearsed"
+
+
+def _stopped_warnings(cib: EditedCib, stopped: list[str], now_s: int) -> Iterator[str]:
+    """Yield one warning for each set of reasons for which enabled resources do not run."""
+    if not stopped:
+        return
+    judged = judge(cib.root, now_s)
+    instances = instances_by_id(judged.cluster)
+    by_reasons: dict[str, list[str]] = {}
+    for name in stopped:
+        reasons = "; ".join(reason.text for reason in reasons_of(judged, instances[name]))
+        by_reasons.setdefault(reasons, []).append(name)
+    for reasons, names in by_reasons.items():
+        yield f"not running even without a failure: {', '.join(names)}" + (f" ({reasons})" if reasons else "")

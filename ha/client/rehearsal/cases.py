@@ -1,0 +1,198 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Plays one case on a copy of the baseline."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import cached_property, partial
+
+from lxml.etree import _Element as Element
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ha.cib.language.values import integer
+from ha.client.rehearsal.baseline import Baseline, configuration_of
+from ha.client.rehearsal.convergence import MAX_TRANSITIONS, Converged, Simulator
+from ha.client.rehearsal.excerpts import ConcernsOthers, Excerpts
+from ha.client.rehearsal.fencing import Fence, Fencer
+from ha.client.rehearsal.losses import Membership
+from ha.client.rehearsal.model import DOWN, Case, Outcome, Reason
+from ha.client.rehearsal.outcomes import Census, compare, instances_by_id, reasons_of
+from ha.crm.model.configuration import read_configuration
+from ha.pe.core.engine import schedule
+from ha.pe.explain.trial import judge
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.resource import Resource
+from ha.pe.simulate.edited_cib import EditedCib, Result
+from ha.pe.simulate.failures import count_failure
+
+_GENERIC_ERROR, _PROMOTED, _FAILED_PROMOTED = 1, 8, 9
+
+
+class Fault(Struct, frozen=True):
+    """The loss of `nodes` or, with `resource`, the failure of that primitive on the one node."""
+
+    nodes: tuple[str, ...]
+    resource: str = ""
+
+    @property
+    def name(self) -> str:
+        """The name of its case."""
+        nodes = ", ".join(self.nodes)
+        return f"fail {self.resource} on {nodes}" if self.resource else f"lose {nodes}"
+
+
+def resource_faults(baseline: Baseline) -> Iterator[Fault]:
+    """Yield a failure of each running primitive: of a clone, of one promoted instance and of one other."""
+    for each in baseline.resources:
+        others = [node for node in each.nodes if node not in each.promoted]
+        yield from (Fault((node,), each.resource) for node in (*each.promoted[:1], *others[:1]))
+
+
+class Stage:
+    """Plays faults. With `use_excerpts` False, every one is played on the whole CIB."""
+
+    def __init__(self, baseline: Baseline, *, use_excerpts: bool = True) -> None:
+        self._baseline = baseline
+        self._use_excerpts = use_excerpts
+        self._idle = EditedCib(baseline.cib)
+        element = configuration_of(self._idle)
+        configuration = read_configuration(element)
+        fencer = Fencer(element, configuration, baseline.settings.timing.watchdog_timeout_ms, baseline.now_s)
+        self._membership = Membership(baseline.settings, configuration, fencer)
+        self._simulator = Simulator(fencer, baseline.durations, baseline.now_s)
+
+    def play(self, fault: Fault) -> Case:
+        """Return the consequences of the fault. Raises CibError."""
+        case = Case(name=fault.name, kind="fail" if fault.resource else "lose", nodes=fault.nodes, resource=fault.resource)
+        return self._fail(case) if fault.resource else self._lose(case)
+
+    def _lose(self, case: Case) -> Case:
+        survivors = [node for node in self._baseline.nodes if node not in case.nodes]
+        if not survivors:
+            nowhere = {each.resource: replace(each, nodes=(), promoted=()) for each in self._baseline.resources}
+            outcomes = compare(self._baseline.resources, Census(nowhere, set()), (), case.nodes, 0)
+            reasons = (Reason("no node is left", "add a node"),)
+            return _with_outcomes(replace(case, has_quorum=False), [replace(o, reasons=reasons) for o in outcomes])
+        cib = EditedCib(self._baseline.cib)
+        loss = self._membership.lose(cib, case.nodes, survivors)
+        end = self._simulator.converge(cib, case.nodes, loss.wait_ms)
+        case = replace(case, has_quorum=loss.has_quorum, notes=tuple(loss.notes))
+        return self._conclude(case, cib, end, loss.detection_ms, {**end.fences, **loss.fences}, loss.obstacles)
+
+    def _fail(self, case: Case) -> Case:
+        node, name = case.nodes[0], case.resource
+        part = next(each for each in self._instances[name] if any(place.name == node for place in each.active))
+        monitor = _monitor(self._idle, part, node)
+        if monitor is None:
+            return self._unnoticed(case)
+        interval_ms = integer(monitor.get("interval")) or 0
+        timeouts = (each.meta.get("timeout") for each in part.actions if each.key == f"{part.id}_monitor_{interval_ms}")
+        detection_ms = interval_ms + max((integer(each) or 0 for each in timeouts), default=0)
+        cib = self._excerpts.cut(name) if self._use_excerpts else None
+        if cib is not None:
+            _record_failure(cib, part, node)
+            try:
+                end = self._simulator.converge(cib, decide=partial(self._excerpts.decide, name))
+            except ConcernsOthers:
+                cib = None
+        if cib is None:
+            cib = EditedCib(self._baseline.cib)
+            _record_failure(cib, part, node)
+            end = self._simulator.converge(cib)
+        case = self._conclude(replace(case, has_quorum=end.cluster.quorate), cib, end, detection_ms, end.fences, ())
+        return case if case.outcomes else replace(case, notes=(*case.notes, "the cluster ignores the failure"))
+
+    def _unnoticed(self, case: Case) -> Case:
+        old = next(each for each in self._baseline.resources if each.resource == case.resource)
+        nodes, promoted = (tuple(n for n in names if n not in case.nodes) for names in (old.nodes, old.promoted))
+        after = Census({old.resource: replace(old, nodes=nodes, promoted=promoted)}, {old.resource})
+        text = "no monitor runs there, so the cluster does not notice the failure"
+        reasons = (Reason(text, f"add a monitor operation to {case.resource}"),)
+        outcomes = compare([old], after, (), case.nodes if old.is_fence_device else (), 0)
+        return _with_outcomes(case, [replace(outcome, reasons=reasons) for outcome in outcomes])
+
+    def _conclude(
+        self, case: Case, cib: EditedCib, end: Converged, detection_ms: int, fences: Mapping[str, Fence | Reason],
+        obstacles: Sequence[Reason],
+    ) -> Case:  # fmt: skip
+        fenced = {name: fence for name, fence in fences.items() if isinstance(fence, Fence)}
+        refusals = [fence for fence in fences.values() if isinstance(fence, Reason)]
+        lost = {*fenced, *(case.nodes if case.kind == "lose" else ())}
+        outcomes = list(compare(self._baseline.resources, end.census, end.performed, lost, detection_ms))
+        outcomes = self._explained(outcomes, cib, lost, (*refusals, *obstacles))
+        notes = [*case.notes, *(f"{name} is fenced by {', '.join(fence.devices)}" for name, fence in fenced.items())]
+        notes += [refusal.text for refusal in refusals]
+        if not end.is_idle:
+            notes.append(f"the cluster is still busy after {MAX_TRANSITIONS} transitions")
+        case = replace(case, fenced=tuple(fenced), notes=tuple(notes), is_problem=not end.is_idle)
+        return _with_outcomes(case, outcomes)
+
+    def _explained(
+        self, outcomes: list[Outcome], cib: EditedCib, lost: Collection[str], obstacles: Sequence[Reason]
+    ) -> list[Outcome]:
+        if not any(each.result in DOWN or each.is_problem for each in outcomes):
+            return outcomes
+        judged = judge(cib.root, self._baseline.now_s)
+        instances = instances_by_id(judged.cluster)
+        explained = []
+        for outcome in outcomes:
+            reasons: tuple[Reason, ...] = ()
+            if outcome.result == "blocked" and obstacles and judged.cluster.quorate:
+                reasons = tuple(obstacles)
+            elif outcome.result in DOWN or outcome.is_problem:
+                reasons = reasons_of(judged, instances[outcome.resource], lost)
+                reasons = (*(obstacles if outcome.result == "blocked" else ()), *reasons)
+                reasons = reasons or (Reason("no remaining node can run it", f"ha explain {outcome.resource}"),)
+            explained.append(replace(outcome, reasons=reasons))
+        return explained
+
+    @cached_property
+    def _decided(self) -> Cluster:
+        return schedule(self._idle.root, self._baseline.now_s).cluster
+
+    @cached_property
+    def _instances(self) -> dict[str, list[Resource]]:
+        return instances_by_id(self._decided)
+
+    @cached_property
+    def _excerpts(self) -> Excerpts:
+        return Excerpts(self._idle.root, self._decided)
+
+
+def _with_outcomes(case: Case, outcomes: Sequence[Outcome]) -> Case:
+    recoveries = [each.recovery for each in outcomes if each.recovery is not None]
+    return replace(
+        case, outcomes=tuple(outcomes), recovery=max(recoveries, key=lambda each: each.bound_ms, default=None),
+        is_problem=case.is_problem or any(each.is_problem for each in outcomes),
+    )  # fmt: skip
+
+
+def _monitor(cib: EditedCib, part: Resource, node: str) -> Element | None:
+    """Return the history entry of the most frequent monitor that runs for the instance."""
+    histories = cib.histories(cib.node_state(node))
+    names = dict.fromkeys((part.history_id or part.id, part.id, part.xml_id))
+    entries = (op for name in names if name in histories for op in histories[name].iterchildren("lrm_rsc_op"))
+    running = [
+        op for op in entries
+        if op.get("operation") == "monitor" and op.get("id") == op.get("operation_key", op.get("id"))
+        and op.get("op-status") == "0" and integer(op.get("interval"))
+    ]  # fmt: skip
+    return min(running, key=lambda op: integer(op.get("interval")) or 0, default=None)
+
+
+def _record_failure(cib: EditedCib, part: Resource, node: str) -> None:
+    """Let the instance's monitor report a generic error, and count that failure."""
+    monitor = _monitor(cib, part, node)
+    history = None if monitor is None else monitor.getparent()
+    assert monitor is not None
+    assert history is not None
+    name, interval_ms = history.get("id", ""), integer(monitor.get("interval")) or 0
+    wanted, exit_code = (_PROMOTED, _FAILED_PROMOTED) if monitor.get("rc-code") == str(_PROMOTED) else (0, _GENERIC_ERROR)
+    result = Result(name, "monitor", interval_ms, node, exit_code, wanted, None)
+    cib.record(history, result)
+    for entry in history.iterchildren("lrm_rsc_op"):
+        if entry.get("id") in result.entry_ids():
+            entry.set("op-digest", monitor.get("op-digest", ""))  # another digest would clear the failure
+            entry.set("exit-reason", "rehearsed failure")
+    count_failure(cib, cib.node_state(node), (name, "monitor", interval_ms), exit_code, fatal=False)

@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Runs the scheduler and plays its transitions on a CIB until nothing more can be done."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from typing import NamedTuple
+
+from ha.client.rehearsal.fencing import Fence, Fencer
+from ha.client.rehearsal.model import Reason
+from ha.client.rehearsal.outcomes import Census, census
+from ha.client.rehearsal.timed_player import Durations, Elapsed, Performed, TimedPlayer, latest
+from ha.pe.core.engine import decide_on
+from ha.pe.core.instances.promotion import promotion_attribute
+from ha.pe.core.reading import read
+from ha.pe.model.cluster import Cluster
+from ha.pe.simulate.edited_cib import EditedCib
+from ha.pe.view import is_there, primitives
+
+MAX_TRANSITIONS = 12
+ASSUMED_PROMOTION_SCORE = 5
+
+
+class Converged(NamedTuple):
+    """The end of a case."""
+
+    cluster: Cluster
+    """The last decision."""
+    census: Census
+    performed: list[Performed]
+    fences: dict[str, Fence | Reason]
+    """For each node that the scheduler wanted fenced."""
+    scored: set[str]
+    """The primitives that were given ASSUMED_PROMOTION_SCORE."""
+    is_idle: bool
+
+
+class Simulator:
+    """`durations` are the measured times that it adds up beside the timeouts."""
+
+    def __init__(self, fencer: Fencer, durations: Durations, now_s: int) -> None:
+        self.fencer = fencer
+        self.durations = durations
+        self.now_s = now_s
+
+    def converge(
+        self, cib: EditedCib, lost: Collection[str] = (), wait_ms: int = 0,
+        decide: Callable[[Cluster], bytes] = lambda cluster: decide_on(cluster).graph_xml,
+    ) -> Converged:  # fmt: skip
+        """Change `cib` as the cluster would, beginning after `wait_ms` of fencing. `decide` returns a graph.
+
+        Raises CibError.
+        """
+        performed: list[Performed] = []
+        fences: dict[str, Fence | Reason] = {}
+        scored: set[str] = set()
+        start = Elapsed(wait_ms, wait_ms)
+        for _ in range(MAX_TRANSITIONS):
+            cluster = read(cib.root, self.now_s)
+            found = census(cluster)
+            done = self._play(cib, cluster, decide(cluster), start, lost, fences)
+            if not done:
+                break
+            performed += done
+            scored |= _assume_scores(cib, cluster, done)
+            start = latest(each.end for each in done)
+        return Converged(cluster, found, performed, fences, scored, not done)
+
+    def _play(
+        self, cib: EditedCib, cluster: Cluster, graph: bytes, start: Elapsed, lost: Collection[str],
+        fences: dict[str, Fence | Reason],
+    ) -> list[Performed]:  # fmt: skip
+        members = [node.name for node in cluster.nodes if is_there(node) and not node.is_remote_kind]
+
+        def fencing_ms(target: str) -> int | None:
+            fence = fences[target] = self.fencer.fence(target, members, lost, quorate=cluster.quorate)
+            return fence.bound_ms if isinstance(fence, Fence) else None
+
+        player = TimedPlayer(cib, graph, lambda id: cluster.find(id) is not None, start, self.durations, fencing_ms)
+        player.play()
+        return player.performed
+
+
+def _assume_scores(cib: EditedCib, cluster: Cluster, performed: list[Performed]) -> set[str]:
+    """Give a promotion score to each instance that has just started without one, as its agent would."""
+    started = {(each.resource, each.node) for each in performed if each.operation == "start"}
+    scored = set()
+    for part in primitives(cluster.resources):
+        node = None if part.assigned is None else part.assigned.node
+        if node is None or not part.top.promotable or (part.xml_id, node.name) not in started:
+            continue
+        container = node.remote.launcher if node.remote is not None else None
+        if container is not None and container.assigned and part.meta.get("container-attribute-target") == "host":
+            node = container.assigned.node
+        name = promotion_attribute(part.printable_id)
+        if name not in node.attributes:
+            cib.set_transient(cib.node_state(node.name), name, str(ASSUMED_PROMOTION_SCORE))
+            scored.add(part.xml_id)
+    return scored

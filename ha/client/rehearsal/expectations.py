@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The `expect` lines of a YAML file.
+
+`lose` lists nodes that are lost together; each `any-node` in it stands for every other node in turn. Without `running`,
+a line is about every resource that runs before the loss.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterator, Mapping, Sequence
+
+from ha.cib.language.node_names import node_key
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.names import unknown_name
+from ha.client.rehearsal.model import DOWN, Case, ExpectationResult, Placement, Violation
+from ha.config.form.vocabulary import Expectation
+
+ANY_NODE = "any-node"
+
+
+def check_names(expectations: Sequence[Expectation], nodes: Sequence[str], resources: Sequence[str]) -> None:
+    """Raise ClientError (78) for names that are not configured, and for more losses than there are nodes."""
+    keys, known = {ANY_NODE, *map(node_key, nodes)}, set(resources)
+    errors = []
+    for line in expectations:
+        found = [unknown_name("node", name, (*nodes, ANY_NODE)) for name in line.lose if node_key(name) not in keys]
+        found += [unknown_name("resource", name, resources) for name in line.running if name not in known]
+        errors += [f"{line.place}: {error}" for error in found]
+        if len(line.lose) > len(nodes):
+            errors.append(f"{line.place}: cannot lose {len(line.lose)} nodes: the cluster has {len(nodes)}")
+    if errors:
+        raise ClientError(Exit.CONFIGURATION, "\n".join(errors))
+
+
+def open_choices(line: Expectation) -> int:
+    """Return how many of the line's nodes are `any-node`."""
+    return sum(node_key(name) == ANY_NODE for name in line.lose)
+
+
+def losses_of(line: Expectation, online: Sequence[str]) -> Iterator[tuple[str, ...]]:
+    """Yield each set of online nodes that the line loses. It is empty if the named nodes are offline already."""
+    named = set(map(node_key, line.lose))
+    others = [node for node in online if node_key(node) not in named]
+    for chosen in itertools.combinations(others, min(open_choices(line), len(others))):
+        yield tuple(node for node in online if node in chosen or node_key(node) in named)
+
+
+def judge_line(
+    line: Expectation, online: Sequence[str], resources: Sequence[Placement], cases: Mapping[tuple[str, ...], Case]
+) -> ExpectationResult:
+    """Return the line's verdict. `cases` has the losses, by their nodes."""
+    names = set(line.running)
+    meant = [each for each in resources if names & {each.resource, *each.parents} or (not names and each.nodes)]
+    present = {name for each in meant for name in (each.resource, *each.parents)}
+    violations = [Violation("", name, "has no instances") for name in line.running if name not in present]
+    for nodes in losses_of(line, online):
+        violations += _violations(line, meant, cases[nodes] if nodes else Case(name="no loss", kind="lose", nodes=()))
+    return ExpectationResult(
+        place=str(line.place), lose=line.lose, running=line.running, within_ms=line.within_ms, passed=not violations,
+        violations=tuple(violations),
+    )  # fmt: skip
+
+
+def _violations(line: Expectation, meant: Sequence[Placement], case: Case) -> Iterator[Violation]:
+    outcomes = {each.resource: each for each in case.outcomes}
+    for before in meant:
+        outcome = outcomes.get(before.resource)
+        if outcome is None:
+            if not before.nodes:
+                yield Violation(case.name, before.resource, "does not run, before the loss or after it")
+        elif outcome.result in DOWN if line.running else outcome.is_problem:
+            why = "; ".join(reason.text for reason in outcome.reasons)
+            yield Violation(case.name, before.resource, f"is {outcome.result}: {why}")
+        elif line.within_ms is not None and outcome.recovery and outcome.recovery.bound_ms > line.within_ms:
+            text = f"may take {outcome.recovery.bound_ms / 1000:g} s, more than {line.within_ms / 1000:g} s"
+            yield Violation(case.name, before.resource, text)

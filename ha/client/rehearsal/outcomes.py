@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Compares where resources run before and after a failure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
+
+from ha.client.rehearsal.model import DOWN, Outcome, Placement, Reason, Recovery, Result
+from ha.client.rehearsal.timed_player import Elapsed, Performed, latest
+from ha.pe.explain.causes import root_causes, sentence
+from ha.pe.explain.trial import Judgement
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.resource import Resource
+from ha.pe.model.roles import Role
+from ha.pe.view import is_there, primitives
+
+_RECOVERING = ("start", "promote", "migrate_from")
+
+
+class Census(NamedTuple):
+    """The state of all primitives, by their ids in the configuration."""
+
+    placements: dict[str, Placement]
+    held: set[str]
+    """Those with an instance that has failed or is on a lost node, and has not been stopped."""
+
+
+def instances_by_id(cluster: Cluster) -> dict[str, list[Resource]]:
+    """Return the instances of each configured primitive."""
+    found: dict[str, list[Resource]] = {}
+    for part in primitives(cluster.resources):
+        if not part.removed:
+            found.setdefault(part.xml_id, []).append(part)
+    return found
+
+
+def census(cluster: Cluster) -> Census:
+    """Return where the primitives serve. The cluster must not be decided yet: deciding changes roles."""
+    found = Census({}, set())
+    for name, parts in instances_by_id(cluster).items():
+        active = [(part, node) for part in parts for node in part.active]
+        serving = [(part, node) for part, node in active if is_there(node) and not node.unclean and not part.failed]
+        if len(serving) < len(active):
+            found.held.add(name)
+        nodes = sorted(node.name for _, node in serving)
+        promoted = sorted(node.name for part, node in serving if part.orig_role is Role.PROMOTED)
+        first = parts[0]
+        found.placements[name] = Placement(
+            name, _parents(first), tuple(nodes), tuple(promoted), first.top.is_clone, first.fence_device
+        )
+    return found
+
+
+def _parents(part: Resource) -> tuple[str, ...]:
+    return () if part.parent is None else (*_parents(part.parent), part.parent.xml_id)
+
+
+def compare(
+    before: Sequence[Placement], after: Census, performed: Sequence[Performed], lost: Collection[str], detection_ms: int
+) -> Iterator[Outcome]:
+    """Yield the outcomes of the affected primitives, without reasons. Primitives that `after` lacks are unaffected."""
+    recovering: dict[str, list[Performed]] = {}
+    for each in performed:
+        if each.operation in _RECOVERING:
+            recovering.setdefault(each.resource, []).append(each)
+    for old in before:
+        new, actions = after.placements.get(old.resource, old), recovering.get(old.resource, [])
+        result = _result(old, new, is_held=old.resource in after.held, has_actions=bool(actions))
+        if result is None:
+            continue
+        end = latest(each.end for each in actions) if actions and result not in DOWN else None
+        yield Outcome(
+            resource=old.resource, result=result, before=old.nodes, after=new.nodes, promoted_before=old.promoted,
+            promoted_after=new.promoted, is_problem=_is_problem(old, new, result, lost),
+            recovery=None if end is None else _recovery(end, detection_ms),
+        )  # fmt: skip
+
+
+def _result(old: Placement, new: Placement, *, is_held: bool, has_actions: bool) -> Result | None:
+    if not old.nodes:
+        return "started" if new.nodes else None
+    if not new.nodes:
+        return "blocked" if is_held else "stopped"
+    if old.promoted and not new.promoted:
+        return "blocked" if is_held else "demoted"
+    if set(new.promoted) - set(old.promoted):
+        return "promoted"
+    if len(new.nodes) < len(old.nodes) or len(new.promoted) < len(old.promoted):
+        return "reduced"
+    if new.nodes != old.nodes:
+        return "moved"
+    return "restarted" if has_actions else None
+
+
+def _is_problem(old: Placement, new: Placement, result: Result, lost: Collection[str]) -> bool:
+    surviving = [node for node in old.nodes if node not in lost]
+    if (old.is_cloned or old.is_fence_device) and not surviving:
+        return False
+    return result in DOWN or (bool(lost) and len(new.nodes) < len(surviving))
+
+
+def _recovery(end: Elapsed, detection_ms: int) -> Recovery:
+    is_partly_measured = end.measured_ms is not None and end.has_unmeasured
+    actions_ms = end.total_ms - end.fencing_ms
+    return Recovery(
+        detection_ms + end.total_ms, detection_ms, end.fencing_ms, actions_ms, end.measured_ms, is_partly_measured
+    )
+
+
+def reasons_of(judged: Judgement, parts: Sequence[Resource], lost: Collection[str] = ()) -> tuple[Reason, ...]:
+    """Return why instances of one primitive do not run. That the nodes `lost` are down goes without saying."""
+    found: dict[Reason, None] = {}
+    stopped = [part for part in parts if not part.active]
+    for part in (*(part for part in parts if part.active), *stopped[:1]):
+        for cause in root_causes(judged, part):
+            if not cause.nodes or not set(cause.nodes) <= set(lost):
+                found[Reason(sentence(part.xml_id, cause), cause.remedy)] = None
+    return tuple(found)

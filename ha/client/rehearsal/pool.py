@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The worker processes of a rehearsal. They run at the lowest priority, and end with their parent.
+
+They are spawned, not forked, because the caller may have threads.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import gc
+import multiprocessing
+import os
+import pickle
+import signal
+import threading
+import zlib
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ProcessPoolExecutor
+
+from ha.client.rehearsal.baseline import Baseline, settle
+from ha.client.rehearsal.cases import Fault, Stage
+from ha.client.rehearsal.model import Case
+from ha.client.rehearsal.source import Source
+from ha.pe.io.collector import paused_collector
+
+MAX_WORKERS = 4
+"""By default. Each holds its own copies of the CIB."""
+_LOWEST_PRIORITY = 19
+
+
+class Pool:
+    """Its methods raise CibError, and BrokenProcessPool if a worker dies."""
+
+    def __init__(self, workers: int | None) -> None:
+        count = workers or min(MAX_WORKERS, len(os.sched_getaffinity(0)))
+        self._executor = ProcessPoolExecutor(count, multiprocessing.get_context("spawn"), _start_worker)
+
+    def close(self) -> None:
+        """Drop the cases that have not begun, and wait for the workers to exit."""
+        self._executor.shutdown(cancel_futures=True)
+
+    def settle(self, source: Source, now_s: int) -> Baseline:
+        """Return the idle cluster."""
+        with _interrupts_deferred():
+            future = self._executor.submit(settle, source.cib, source.settings, now_s)
+        return future.result()
+
+    def play(self, baseline: Baseline, faults: Sequence[Fault]) -> Iterator[Case]:
+        """Yield the cases in the order of `faults`."""
+        packed = zlib.compress(pickle.dumps(baseline), 1)
+        with _interrupts_deferred():
+            futures = [self._executor.submit(_play, packed, fault) for fault in faults]
+        return (future.result() for future in futures)
+
+
+@contextlib.contextmanager
+def _interrupts_deferred() -> Iterator[None]:
+    """Workers that are spawned in this block inherit the mask, so Ctrl-C during their imports prints no traceback."""
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
+    try:
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+
+
+def _start_worker() -> None:
+    os.setpriority(os.PRIO_PROCESS, 0, _LOWEST_PRIORITY)
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
+    threading.Thread(target=_exit_with_parent, daemon=True).start()
+
+
+def _exit_with_parent() -> None:
+    parent = multiprocessing.parent_process()
+    assert parent is not None
+    parent.join()
+    os._exit(1)
+
+
+@functools.lru_cache(maxsize=1)
+def _stage(packed: bytes) -> Stage:
+    return Stage(pickle.loads(zlib.decompress(packed)))
+
+
+def _play(packed: bytes, fault: Fault) -> Case:
+    with paused_collector():
+        case = _stage(packed).play(fault)
+    gc.collect(0)  # all that the case allocated is still in the youngest generation
+    return case

@@ -1,0 +1,131 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The input of a rehearsal: a CIB whose nodes have a state, and what the CIB does not say about the cluster."""
+
+from __future__ import annotations
+
+from lxml import etree
+from lxml.etree import _Element as Element
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ha.apphbd.daemon import read_settings as read_apphbd_settings
+from ha.cib.language.node_names import node_key
+from ha.cib.model.document import Document
+from ha.client import changes, configuration
+from ha.client.errors import ClientError
+from ha.client.exit_codes import Exit
+from ha.client.source.cib import read_cib
+from ha.config.form.reading import Form
+from ha.config.form.vocabulary import Expectation
+from ha.config.timing_conditions import Timing
+from ha.directives import ConfigError
+from ha.heartbeat.io.config import load as load_ha_cf
+from ha.heartbeat.model.ha_cf import HaCfError
+from ha.ipc.client import listens
+from ha.pe.model import pledges
+from ha.pe.model.document import CibError, lxml_tree
+from ha.pe.simulate.edited_cib import EditedCib
+from ha.root import Root
+
+
+class Settings(Struct, frozen=True):
+    """What ha.cf and apphbd.cf add to the CIB."""
+
+    votes: dict[str, int]
+    """By `node_key`."""
+    timing: Timing
+    has_tie_breaker: bool = False
+
+
+class Source(Struct, frozen=True):
+    """A cluster to rehearse. It may not be idle yet."""
+
+    cib: bytes
+    settings: Settings
+    nodes: tuple[str, ...]
+    """All cluster nodes, offline ones too."""
+    resource_ids: tuple[str, ...]
+    expectations: tuple[Expectation, ...]
+    assumptions: tuple[str, ...]
+    warnings: tuple[str, ...]
+
+
+def read_source(root: Root, content: Form | bytes | None) -> Source:
+    """Return the cluster's CIB, that CIB with a form applied, or an XML file's. Raises ClientError."""
+    is_running = changes.is_live() and (content is None or listens(root.socket_address("cib")))
+    is_live = is_running and not isinstance(content, bytes)
+    expectations: tuple[Expectation, ...] = ()
+    warnings: tuple[str, ...] = ()
+    if isinstance(content, Form):
+        has_base = is_running or not changes.is_live()
+        cib = _parsed(read_cib(root, changes.PROGRAM)) if has_base else Document.empty().root
+        merged, warnings = configuration.check_form(root, content, cib, offline=not is_live)
+        cib[:] = [merged.configuration, *cib.iterfind("status")]
+        expectations = tuple(merged.expectations)
+    else:
+        cib = _parsed(read_cib(root, changes.PROGRAM) if content is None else content)
+    edited = EditedCib(etree.tostring(cib))
+    etree.strip_elements(edited.root, etree.Comment)
+    etree.strip_attributes(edited.status, *pledges.ATTRIBUTES)  # an idle cluster's commitments match its configuration
+    nodes = _cluster_nodes(edited.root)
+    if not nodes:
+        remedy = "list them in the file, in YAML as `nodes: {alpha: {}, beta: {}}`"
+        raise ClientError(Exit.CONFIGURATION, f"the configuration has no nodes to rehearse on: {remedy}")
+    assumptions = _bring_up(edited, nodes, is_live=is_live, is_form=isinstance(content, Form))
+    settings, assumed = _settings(root if is_live else None, nodes)
+    kinds = ("primitive", "group", "clone", "master", "bundle")
+    ids = tuple(each.get("id", "") for part in cib.iterfind("configuration/resources") for each in part.iter(*kinds))
+    return Source(edited.text(), settings, nodes, ids, expectations, (*assumptions, *assumed), warnings)
+
+
+def _parsed(xml: bytes) -> Element:
+    """Return the <cib> element. A <configuration> is put into a new one."""
+    try:
+        element = lxml_tree(xml)
+    except CibError as error:
+        raise ClientError(Exit.DATA_ERROR, f"the CIB cannot be used: {error}") from error
+    if element.tag == "configuration":
+        cib = Document.empty().root
+        cib[:] = [element]
+        return cib
+    if element.tag != "cib" or element.find("configuration") is None:
+        raise ClientError(Exit.DATA_ERROR, f"invalid XML <{element.tag!s}>: expected a <cib> with a <configuration>")
+    return element
+
+
+def _cluster_nodes(cib: Element) -> tuple[str, ...]:
+    listed = cib.iterfind("configuration/nodes/node")
+    names = (node.get("uname") or node.get("id", "") for node in listed if node.get("type") not in ("remote", "ping"))
+    return tuple(dict.fromkeys(names))
+
+
+def _bring_up(cib: EditedCib, nodes: tuple[str, ...], *, is_live: bool, is_form: bool) -> list[str]:
+    """Put online the nodes that a file has added, or all nodes of a CIB without status. Return the assumptions."""
+    known = {node_key(state.get("uname", "")) for state in cib.status.iterchildren("node_state")}
+    new = [name for name in nodes if node_key(name) not in known]
+    if not new or (known and not is_form) or (is_live and not is_form):
+        return []
+    for name in new:
+        cib.set_node(name, up=True)
+    if known:
+        return [f"these nodes, which the cluster has not seen, are online: {', '.join(new)}"]
+    cib.root.set("have-quorum", "1")
+    cib.root.attrib.pop("dc-uuid", "")
+    return ["all nodes are online, and the cluster has started from nothing"]
+
+
+def _settings(root: Root | None, nodes: tuple[str, ...]) -> tuple[Settings, list[str]]:
+    """Return the settings of the node `root`, or the defaults, and the assumptions."""
+    votes = dict.fromkeys(map(node_key, nodes), 1)
+    if root is None:
+        text = f"ha.cf has its defaults: one vote for each node, no tie-breaker, deadtime {Timing().deadtime_ms} ms"
+        return Settings(votes, Timing()), [text]
+    try:
+        ha_cf, apphbd = load_ha_cf(root), read_apphbd_settings(root)
+    except (HaCfError, ConfigError) as error:
+        raise ClientError(Exit.CONFIGURATION, f"cannot read this node's votes and times: {error}") from error
+    timing = Timing(deadtime_ms=ha_cf.deadtime_ms, tie_breaker_wait_ms=ha_cf.tie_breaker_wait_ms)
+    timing = replace(timing, watchdog_timeout_ms=apphbd.watchdog_timeout_ms)
+    votes = {name: ha_cf.weights.get(name, 1) for name in (*ha_cf.nodes, *votes)}
+    has_tie_breaker = ha_cf.tie_breaker is not None
+    return Settings(votes, timing, has_tie_breaker), ["the tie-breaker is reachable"] if has_tie_breaker else []

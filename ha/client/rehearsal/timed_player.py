@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Plays a transition in which every action takes its whole timeout, and a node may be impossible to fence."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from typing import NamedTuple
+
+from lxml.etree import _Element as Element
+
+from ha.cib.language.values import integer
+from ha.client.plan.cluster_player import ClusterPlayer
+from ha.pe.core.status.failcounts import base_name
+from ha.pe.simulate.edited_cib import EditedCib
+from ha.pe.simulate.play import Step
+
+Durations = Mapping[tuple[str, str], int]
+"""The last measured milliseconds, by primitive and operation."""
+
+
+class Elapsed(NamedTuple):
+    """The time along the longest chain of actions up to some point."""
+
+    total_ms: int = 0
+    fencing_ms: int = 0
+    """The part of `total_ms` that is fencing."""
+    measured_ms: int | None = None
+    has_unmeasured: bool = False
+
+
+class Performed(NamedTuple):
+    """An action that an agent or a fence device has carried out."""
+
+    operation: str
+    resource: str
+    """Without an instance's number. Empty for fencing."""
+    node: str
+    end: Elapsed
+
+
+def latest(times: Iterable[Elapsed]) -> Elapsed:
+    """Return the time at which all of these chains have ended."""
+    chains = list(times)
+    longest = max(chains, key=lambda each: each[:2])
+    measured = [each.measured_ms for each in chains if each.measured_ms is not None]
+    return Elapsed(*longest[:2], max(measured, default=None), any(each.has_unmeasured for each in chains))
+
+
+class TimedPlayer(ClusterPlayer):
+    """`fencing_ms` returns how long it takes to fence a node, or None if that is impossible."""
+
+    def __init__(
+        self, cib: EditedCib, graph: bytes, is_known: Callable[[str], bool], start: Elapsed, durations: Durations,
+        fencing_ms: Callable[[str], int | None],
+    ) -> None:  # fmt: skip
+        super().__init__(cib, graph, (), is_known, lambda _: None, lambda _: None)
+        self.performed: list[Performed] = []
+        self._start = start
+        self._durations = durations
+        self._fencing_ms = fencing_ms
+        self._inputs = {action: step.inputs for step in self.left for action in step.actions}
+        self._ends: dict[str, Elapsed] = {}
+
+    def _is_ready(self, step: Step) -> bool:
+        targets = (str(action.get("on_node")) for action in step.actions if _is_fencing(action))
+        return super()._is_ready(step) and all(self._fencing_ms(target) is not None for target in targets)
+
+    def _do(self, action: Element) -> None:
+        end = latest((self._start, *(self._ends[id] for id in self._inputs[action])))
+        operation, node = str(action.get("operation")), str(action.get("on_node"))
+        primitive = action.find("primitive")
+        if _is_fencing(action):
+            took_ms = (self._fencing_ms(node) or 0) + 1000 * _number(action, "priority_fencing_delay")
+            end = end._replace(total_ms=end.total_ms + took_ms, fencing_ms=end.fencing_ms + took_ms)
+            self.performed.append(Performed("fence", "", node, end))
+        elif action.tag == "rsc_op" and primitive is not None:
+            resource = base_name(str(primitive.get("id")))
+            if operation not in ("cancel", "delete"):
+                end = self._after(end, action, self._durations.get((resource, operation)))
+            self.performed.append(Performed(operation, resource, node, end))
+        elif action.tag == "crm_event" and operation != "stonith":
+            self.performed.append(Performed(operation, "", node, end))
+        self._ends[str(action.get("id"))] = end
+        super()._do(action)
+
+    @staticmethod
+    def _after(begin: Elapsed, action: Element, measured_ms: int | None) -> Elapsed:
+        total_ms = begin.total_ms + _number(action, "timeout")
+        if measured_ms is None:
+            return begin._replace(total_ms=total_ms, has_unmeasured=True)
+        return begin._replace(total_ms=total_ms, measured_ms=(begin.measured_ms or 0) + measured_ms)
+
+
+def _is_fencing(action: Element) -> bool:
+    is_stonith = action.tag == "crm_event" and action.get("operation") == "stonith"
+    return is_stonith and _meta(action, "stonith_action") != "on"
+
+
+def _meta(action: Element, name: str) -> str | None:
+    attributes = action.find("attributes")
+    return None if attributes is None else attributes.get(f"CRM_meta_{name}")
+
+
+def _number(action: Element, name: str) -> int:
+    return max(0, integer(_meta(action, name)) or 0)
