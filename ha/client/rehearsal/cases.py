@@ -20,7 +20,7 @@ from ha.client.rehearsal.model import DOWN, Case, Outcome, Reason
 from ha.client.rehearsal.outcomes import Census, compare, instances_by_id, reasons_of
 from ha.crm.model.configuration import read_configuration
 from ha.pe.core.engine import schedule
-from ha.pe.explain.trial import judge
+from ha.pe.explain.trial import Judgement, judge
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.resource import Resource
 from ha.pe.simulate.edited_cib import EditedCib, Result
@@ -64,7 +64,9 @@ class Stage:
 
     def play(self, fault: Fault) -> Case:
         """Return the consequences of the fault. Raises CibError."""
-        case = Case(name=fault.name, kind="fail" if fault.resource else "lose", nodes=fault.nodes, resource=fault.resource)
+        case = Case(
+            name=fault.name, kind="fail" if fault.resource else "lose", nodes=fault.nodes, resource=fault.resource
+        )
         return self._fail(case) if fault.resource else self._lose(case)
 
     def _lose(self, case: Case) -> Case:
@@ -87,7 +89,9 @@ class Stage:
         if monitor is None:
             return self._unnoticed(case)
         interval_ms = integer(monitor.get("interval")) or 0
-        timeouts = (each.meta.get("timeout") for each in part.actions if each.key == f"{part.id}_monitor_{interval_ms}")
+        timeouts = (
+            each.meta.get("timeout") for each in part.actions_by_key.get(f"{part.id}_monitor_{interval_ms}", ())
+        )
         detection_ms = interval_ms + max((integer(each) or 0 for each in timeouts), default=0)
         cib = self._excerpts.cut(name) if self._use_excerpts else None
         if cib is not None:
@@ -105,11 +109,13 @@ class Stage:
 
     def _unnoticed(self, case: Case) -> Case:
         old = next(each for each in self._baseline.resources if each.resource == case.resource)
+        text = "no monitor runs there, so the cluster does not notice the failure"
+        if old.is_fence_device:
+            return replace(case, notes=(text,))
         nodes, promoted = (tuple(n for n in names if n not in case.nodes) for names in (old.nodes, old.promoted))
         after = Census({old.resource: replace(old, nodes=nodes, promoted=promoted)}, {old.resource})
-        text = "no monitor runs there, so the cluster does not notice the failure"
         reasons = (Reason(text, f"add a monitor operation to {case.resource}"),)
-        outcomes = compare([old], after, (), case.nodes if old.is_fence_device else (), 0)
+        outcomes = compare([old], after, (), (), 0)
         return _with_outcomes(case, [replace(outcome, reasons=reasons) for outcome in outcomes])
 
     def _conclude(
@@ -135,17 +141,12 @@ class Stage:
             return outcomes
         judged = judge(cib.root, self._baseline.now_s)
         instances = instances_by_id(judged.cluster)
-        explained = []
-        for outcome in outcomes:
-            reasons: tuple[Reason, ...] = ()
-            if outcome.result == "blocked" and obstacles and judged.cluster.quorate:
-                reasons = tuple(obstacles)
-            elif outcome.result in DOWN or outcome.is_problem:
-                reasons = reasons_of(judged, instances[outcome.resource], lost)
-                reasons = (*(obstacles if outcome.result == "blocked" else ()), *reasons)
-                reasons = reasons or (Reason("no remaining node can run it", f"ha explain {outcome.resource}"),)
-            explained.append(replace(outcome, reasons=reasons))
-        return explained
+        return [
+            replace(each, reasons=_reasons(judged, instances[each.resource], each, lost, obstacles))
+            if each.result in DOWN or each.is_problem
+            else each
+            for each in outcomes
+        ]
 
     @cached_property
     def _decided(self) -> Cluster:
@@ -158,6 +159,21 @@ class Stage:
     @cached_property
     def _excerpts(self) -> Excerpts:
         return Excerpts(self._idle.root, self._decided)
+
+
+def _reasons(
+    judged: Judgement, parts: Sequence[Resource], outcome: Outcome, lost: Collection[str], obstacles: Sequence[Reason]
+) -> tuple[Reason, ...]:
+    """Return why a primitive is down. The scheduler knows that a node is unclean; `obstacles` say why it stays so."""
+    cluster = judged.cluster
+    if not cluster.quorate and cluster.no_quorum_policy != "ignore":
+        text = f"the remaining nodes have no quorum (no-quorum-policy is {cluster.no_quorum_policy})"
+        return (*obstacles, Reason(text, "add a node, or a tie_breaker to ha.cf if half of the votes are left"))
+    if outcome.result == "blocked" and obstacles:
+        return tuple(obstacles)
+    return reasons_of(judged, parts, lost) or (
+        Reason("no remaining node can run it", f"ha explain {outcome.resource}"),
+    )
 
 
 def _with_outcomes(case: Case, outcomes: Sequence[Outcome]) -> Case:
@@ -188,7 +204,9 @@ def _record_failure(cib: EditedCib, part: Resource, node: str) -> None:
     assert monitor is not None
     assert history is not None
     name, interval_ms = history.get("id", ""), integer(monitor.get("interval")) or 0
-    wanted, exit_code = (_PROMOTED, _FAILED_PROMOTED) if monitor.get("rc-code") == str(_PROMOTED) else (0, _GENERIC_ERROR)
+    wanted, exit_code = (
+        (_PROMOTED, _FAILED_PROMOTED) if monitor.get("rc-code") == str(_PROMOTED) else (0, _GENERIC_ERROR)
+    )
     result = Result(name, "monitor", interval_ms, node, exit_code, wanted, None)
     cib.record(history, result)
     for entry in history.iterchildren("lrm_rsc_op"):

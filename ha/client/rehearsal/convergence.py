@@ -59,12 +59,13 @@ class Simulator:
             cluster = read(cib.root, self.now_s)
             found = census(cluster)
             done = self._play(cib, cluster, decide(cluster), start, lost, fences)
-            if not done:
+            is_idle = all(each.operation == "notify" for each in done)  # a blocked action is announced every time
+            if is_idle:
                 break
             performed += done
             scored |= _assume_scores(cib, cluster, done)
             start = latest(each.end for each in done)
-        return Converged(cluster, found, performed, fences, scored, not done)
+        return Converged(cluster, found, performed, fences, scored, is_idle)
 
     def _play(
         self, cib: EditedCib, cluster: Cluster, graph: bytes, start: Elapsed, lost: Collection[str],

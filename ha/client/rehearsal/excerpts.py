@@ -42,7 +42,9 @@ class Excerpts:
         """Return a CIB with the resource's component and the fence devices, or None if there are no components."""
         if self._families is None:
             return None
-        part, histories = excerpt(self._root, self._families, self._wanted(resource), self._histories, places=self._places)
+        part, histories = excerpt(
+            self._root, self._families, self._wanted(resource), self._histories, places=self._places
+        )
         for state in part.iterfind("status/node_state"):
             section = etree.SubElement(etree.SubElement(state, "lrm", id=state.get("id", "")), "lrm_resources")
             elements = (history.element for history in histories[state])

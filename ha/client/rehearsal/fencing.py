@@ -71,7 +71,9 @@ class Fencer:
             return Reason(f"{target} is not fenced, because fencing is disarmed", "ha fencing arm")
         key, keys = node_key(target), tuple(map(node_key, members))
         levels = make_plan(self._registry, key, self._action).levels
-        usable = [level for level in levels if all(self._can_run(step, key, keys, quorate) for step in level if step[2])]
+        usable = [
+            level for level in levels if all(self._can_run(step, key, keys, quorate) for step in level if step[2])
+        ]
         if not usable:
             why = "no remaining node can use its fence devices" if levels else "no fence device covers it"
             if any(self._registry.self_fencing_ms(name, key) for level in levels for name, _, _ in level):

@@ -19,9 +19,11 @@ from ha.client.rehearsal.model import Reason
 from ha.client.rehearsal.source import Settings
 from ha.crm.core.fencing import RANK_DELAY_DEADTIMES
 from ha.crm.model.configuration import Configuration
-from ha.crm.model.takeover import SKEW_DEADTIMES
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.simulate.edited_cib import EditedCib
+
+_AGREEMENT_MS = 1_000
+"""The allowance for a new membership and a DC election, which have no timeout that bounds them."""
 
 
 class Loss(Struct):
@@ -49,7 +51,7 @@ class Membership:
     def lose(self, cib: EditedCib, lost: Sequence[str], survivors: Sequence[str]) -> Loss:
         """Mark the nodes as lost, and set the survivors' quorum and DC."""
         assert survivors
-        loss = Loss(SKEW_DEADTIMES * self._settings.timing.deadtime_ms)
+        loss = Loss(self._settings.timing.deadtime_ms + _AGREEMENT_MS)
         for name in lost:
             state = cib.node_state(name)
             if state.get("id") == cib.root.get("dc-uuid"):

@@ -77,7 +77,9 @@ def _faults(source: Source, baseline: Baseline, lose: int) -> list[Fault]:
     for line in source.expectations:
         losses.update(dict.fromkeys(filter(None, losses_of(line, baseline.nodes))))
         if len(losses) > MAX_LOSSES:
-            raise ClientError(Exit.USAGE, f"{line.place}: more than {MAX_LOSSES} sets of lost nodes, which is the limit")
+            raise ClientError(
+                Exit.USAGE, f"{line.place}: more than {MAX_LOSSES} sets of lost nodes, which is the limit"
+            )
     return [*map(Fault, losses), *resource_faults(baseline)]
 
 

@@ -59,7 +59,7 @@ def read_source(root: Root, content: Form | bytes | None) -> Source:
     if isinstance(content, Form):
         has_base = is_running or not changes.is_live()
         cib = _parsed(read_cib(root, changes.PROGRAM)) if has_base else Document.empty().root
-        merged, warnings = configuration.check_form(root, content, cib, offline=not is_live)
+        merged, warnings = configuration.merge_form(root, content, cib, offline=not is_live)
         cib[:] = [merged.configuration, *cib.iterfind("status")]
         expectations = tuple(merged.expectations)
     else:
