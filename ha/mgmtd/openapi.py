@@ -84,7 +84,7 @@ def openapi_routes(routers: Sequence[Router]) -> Router:
 
 def _complete(document: dict[str, Any], routes: list[HTTPRoute]) -> None:
     """Add the role and the common errors to each operation."""
-    (failure,), schemas = msgspec.json.schema_components([Failure], "#/components/schemas/{name}")
+    (failure,), schemas = msgspec.json.schema_components([Failure], ref_template="#/components/schemas/{name}")
     components = document.setdefault("components", {})
     components.setdefault("schemas", {}).update(schemas)
     components["securitySchemes"] = {"bearer": _BEARER}
