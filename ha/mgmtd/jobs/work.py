@@ -22,6 +22,7 @@ from ha.client.exit_codes import Exit
 from ha.client.exporting import masked_yaml
 from ha.client.idle import Stalled
 from ha.client.proposals import commit
+from ha.client.rehearsal.run import rehearse
 from ha.client.signals import unwound_by_signals
 from ha.config.form.reading import Form
 from ha.mgmtd.jobs import model
@@ -77,7 +78,11 @@ class Work:
         if isinstance(job, PlanJob):
             intent, cib = self._plan(self._subject(job.subject, cib), job.tags)
             return Answer(self._shown(intent), etag_of(cib))
-        raise ClientError(Exit.UNIMPLEMENTED, "rehearsals are not available")
+        form = self._form(job.data, cib) if job.data else None
+        with unwound_by_signals():  # so that the workers' semaphores are removed
+            report = rehearse(self._root, form, lose=job.lose, on_progress=lambda *at: self._send(model.Progress(*at)))
+        report = replace(report, warnings=self._all_masked(report.warnings))
+        return model.Rehearsed(msgspec.Raw(msgspec.json.encode(report)))
 
     def _change(self, job: ChangeJob) -> Answer:
         subject = self._subject(job.subject, self._current(job.tags))
