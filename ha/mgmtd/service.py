@@ -4,7 +4,9 @@
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import importlib.util
+import ipaddress
 import os
 import sys
 import time
@@ -12,12 +14,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ha import whole_file
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.directives import ConfigError, directives
-from ha.mgmtd.settings import Address, parse_address, read_settings, settings_file
+from ha.mgmtd.security.certificate_files import certificate_files, require_tls_beyond_loopback
+from ha.mgmtd.settings import Address, Settings, parse_address, read_settings, settings_file
 from ha.rmd.io import mgmtd
 from ha.rmd.io.programs import ControlError, NotRunning, Program, Programs
 from ha.rmd.model import MGMTD
@@ -55,7 +59,7 @@ def require_libraries() -> None:
 def status(root: Root) -> Service:
     """Return the state of mgmtd. Raises ClientError."""
     with _as_client_errors():
-        url, enabled = url_of(root, read_settings(root).listen), mgmtd.is_enabled(root)
+        url, enabled = _url(root, read_settings(root)), mgmtd.is_enabled(root)
         try:
             program = Programs(root).find(MGMTD)
         except NotRunning:
@@ -67,40 +71,38 @@ def status(root: Root) -> Service:
         return Service(enabled, program.state.lower(), program.pid or None, url, None)
 
 
-def url_of(root: Root, address: Address) -> str:
-    """Return the console's URL."""
-    return f"http://{address}/"
-
-
 def enable(root: Root, listen: str | None = None) -> Service:
     """Have rmd supervise mgmtd from now on, and wait until it serves. `listen` is saved in mgmtd.cf.
 
-    A running mgmtd is restarted only for a new address. If mgmtd cannot start, the previous state is restored.
-    Raises ClientError.
+    A running mgmtd is restarted only if its settings have changed since the last call. If mgmtd cannot start, the
+    files are restored. Raises ClientError.
     """
     require_libraries()
     with _as_client_errors():
         if not root.config_dir.is_dir():
             raise ClientError(Exit.NOT_CONFIGURED, f"{root.config_dir} does not exist; first run: ha cluster init")
-        saved = read_settings(root).listen
-        address = saved if listen is None else parse_address(listen)
-        if address.port == 0:
+        saved = read_settings(root)
+        wanted = saved if listen is None else replace(saved, listen=parse_address(listen))
+        if wanted.listen.port == 0:
             raise ClientError(Exit.USAGE, "port 0 would change with every start of mgmtd; choose a fixed port")
+        files = certificate_files(root, wanted)
+        require_tls_beyond_loopback(wanted.listen, files)
+        digest = hashlib.sha256(repr((wanted, files)).encode()).hexdigest()
+        texts = {mgmtd.marker(root): f"# rmd runs mgmtd while this file exists. Settings applied: {digest}\n"}
+        if wanted != saved:
+            texts[settings_file(root)] = with_listen(whole_file.config_text(settings_file(root)), wanted.listen)
+        former = {path: whole_file.config_text(path) for path in texts}
         before = status(root)
-        if before.enabled and before.state == "running" and address == saved:
+        if texts == former and before.state == "running":
             return before
-        text = whole_file.config_text(settings_file(root))
-        if address != saved:
-            _save_settings(root, with_listen(text, address))
         try:
-            whole_file.replace(mgmtd.marker(root), b"# rmd runs mgmtd while this file exists.\n", mode=0o644)
+            _save(texts)
             _restart(root)
         except (ClientError, ControlError) as error:
-            if address != saved:
-                _save_settings(root, text)
+            _save(former)
             if not before.enabled:
                 disable(root)
-            elif before.state == "running" and isinstance(error, ClientError):
+            elif before.state == "running" and wanted != saved and isinstance(error, ClientError):
                 _restart(root)
             raise
         return status(root)
@@ -129,8 +131,16 @@ def with_listen(text: str, address: Address) -> str:
     return "\n".join(lines) + "\n"
 
 
-def _save_settings(root: Root, text: str) -> None:
-    whole_file.replace(Path(os.path.realpath(settings_file(root))), text.encode(), mode=0o644)
+def _save(texts: dict[Path, str]) -> None:
+    for path, text in texts.items():
+        whole_file.replace(Path(os.path.realpath(path)), text.encode(), mode=0o644)
+
+
+def _url(root: Root, settings: Settings) -> str:
+    address = settings.listen
+    if ipaddress.ip_address(address.host).is_unspecified:
+        address = Address(os.uname().nodename, address.port)
+    return f"{'https' if certificate_files(root, settings) else 'http'}://{address}/"
 
 
 def _restart(root: Root) -> None:
@@ -175,7 +185,6 @@ def _as_client_errors() -> Iterator[None]:
     except NotRunning as error:
         raise ClientError(Exit.NOT_CONNECTED, "rmd ended meanwhile; see: ha web status") from error
     except ControlError as error:
-        remedy = "; after an upgrade, first run: rmd --reload" if str(error).startswith("BAD_NAME") else ""
-        raise ClientError(Exit.ERROR, f"the request to rmd failed: {error}{remedy}") from error
+        raise ClientError(Exit.ERROR, str(error)) from error
     except OSError as error:
         raise ClientError(Exit.ERROR, f"{error.filename}: {error.strerror}") from error

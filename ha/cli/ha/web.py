@@ -8,6 +8,7 @@ import os
 import click
 
 from ha.cli.ha.conventions import Verbs, examples, output_option, root_option
+from ha.cli.ha.web_certificate import certificate
 from ha.cli.ha.web_token import token
 from ha.cli.render import terminal
 from ha.mgmtd import service
@@ -40,7 +41,8 @@ def serve(root: Root, listen: str | None) -> None:
 def enable(root: Root, listen: str | None) -> None:
     """Have rmd run mgmtd on this node, now and after every start.
 
-    --listen is saved in mgmtd.cf. Nothing else restarts. If mgmtd cannot start, the change is undone.
+    --listen is saved in mgmtd.cf. Run this again after editing that file, or after creating the first certificate:
+    mgmtd then restarts, and nothing else does.
     """
     _print_status(service.enable(root, listen))
 
@@ -66,6 +68,7 @@ def status(root: Root, as_json: bool) -> None:
 
 
 web.add_command(token)
+web.add_command(certificate)
 
 
 def _print_status(found: service.Service) -> None:

@@ -15,6 +15,10 @@ from ha.rmd.io.options import SOCKET
 from ha.root import Root
 
 TIMEOUT_S = 30
+_CAUSES = {
+    Faults.SHUTDOWN_STATE: "rmd is stopping or reloading; try again",
+    Faults.BAD_NAME: "the running rmd does not know this program; after an upgrade, first run: rmd --reload",
+}
 
 
 class NotRunning(Exception):
@@ -71,7 +75,7 @@ class Programs:
         except xmlrpc.client.Fault as fault:
             if fault.faultCode == tolerate:
                 return None
-            raise ControlError(fault.faultString) from fault
+            raise ControlError(_CAUSES.get(fault.faultCode, f"rmd refused: {fault.faultString}")) from fault
         except (FileNotFoundError, ConnectionRefusedError) as error:
             raise NotRunning from error
         except PermissionError:

@@ -3,8 +3,10 @@
 
 import json
 import os
+import shutil
 import signal
 import socket
+import ssl
 import subprocess
 
 import httpx
@@ -41,7 +43,11 @@ def status(node):
 
 
 def await_other(node, pid):
-    return wait_for(lambda: (now := status(node))["state"] == "running" and now["pid"] != pid, "mgmtd is back", 60)
+    def is_back():
+        text = node.run("n1", "ha", "web", "status", check=False).stdout  # fails during a reload
+        return "running (pid" in text and f"(pid {pid})" not in text
+
+    wait_for(is_back, "mgmtd is back", 60)
 
 
 def serves(url):
@@ -91,6 +97,18 @@ def test_a_port_in_use_is_reported_and_the_old_address_restored(node, enabled):
     assert "the port is in use" in done.stderr
     assert status(node)["url"] == enabled
     assert serves(enabled)
+
+
+def test_enabling_again_applies_the_first_certificate(node, enabled):
+    folder = node.layout.root("n1").config_dir / "mgmtd"
+    node.run("n1", "ha", "web", "certificate")
+    try:
+        node.run("n1", "ha", "web", "enable")
+        assert status(node)["url"] == enabled.replace("http:", "https:")
+        trusted = ssl.create_default_context(cafile=folder / "certificate.pem")
+        assert httpx.get(status(node)["url"], verify=trusted, trust_env=False).status_code == 200
+    finally:
+        shutil.rmtree(folder)
 
 
 def test_a_crash_loop_leaves_the_node_well(node, enabled):
