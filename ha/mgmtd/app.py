@@ -12,15 +12,19 @@ from ha.mgmtd.blocking import Threads
 from ha.mgmtd.errors import error_response
 from ha.mgmtd.follower import Follower
 from ha.mgmtd.health import Health
+from ha.mgmtd.jobs.changing import Changes
 from ha.mgmtd.node import Node
 from ha.mgmtd.playground.choice import Chooser
 from ha.mgmtd.playground.routes import playground_routes
 from ha.mgmtd.process import reporting_to_supervisor
+from ha.mgmtd.routes.configuration import configuration_routes
 from ha.mgmtd.routes.console import console_routes
 from ha.mgmtd.routes.health import health_routes
 from ha.mgmtd.routes.metrics import metrics_routes
+from ha.mgmtd.routes.rehearsal import rehearsal_routes
 from ha.mgmtd.routes.reports import report_routes
 from ha.mgmtd.routes.state import state_routes
+from ha.mgmtd.routes.verbs import verb_routes
 from ha.mgmtd.security.assembly import secured_app
 from ha.mgmtd.security.tls import Tls
 from ha.mgmtd.settings import Settings
@@ -30,12 +34,16 @@ def create_app(node: Node, settings: Settings, tls: Tls | None = None) -> Litest
     """Return the application. `settings.listen` has the port that is really bound."""
     reads = Threads("reads", count=2, max_waiting=32)
     follower = Follower(node.root)
+    changes = Changes(node)
     routers = [
         console_routes(),
         state_routes(follower),
         report_routes(node, reads),
         health_routes(Health(node.home)),
         metrics_routes(node, needs_token=settings.metrics_token),
+        verb_routes(changes),
+        configuration_routes(node, changes),
+        rehearsal_routes(node),
     ]
     lifespan: list[Any] = [reporting_to_supervisor]
     if node.playground is not None:
