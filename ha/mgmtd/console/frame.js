@@ -66,8 +66,7 @@ async function showView(main, tabs, signal) {
     return;
   }
   try {
-    const view = await route.load();
-    if (!signal.aborted) await view.mount(container, { params, signal });
+    await route.view.mount(container, { params, signal });
   } catch (error) {
     if (!signal.aborted) container.append(errorNotice(error, "This page cannot be shown"));
   }

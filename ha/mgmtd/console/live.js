@@ -23,7 +23,7 @@ const HANDLERS = {
   keepalive() {},
 };
 
-/** Read one stream until it fails or `signal` aborts. Resolve to true if it delivered an event. */
+/** Read one stream until it fails, the tab is hidden or `signal` aborts. Resolve to true if it delivered an event. */
 function readStream(signal) {
   return new Promise((resolve) => {
     const source = new EventSource("/v1/events");
@@ -34,6 +34,7 @@ function readStream(signal) {
       clearTimeout(silence);
       source.close();
       signal.removeEventListener("abort", end);
+      document.removeEventListener("visibilitychange", end);
       resolve(hasDelivered);
     }
 
@@ -48,6 +49,7 @@ function readStream(signal) {
     }
     source.addEventListener("error", end);
     signal.addEventListener("abort", end);
+    document.addEventListener("visibilitychange", end);
   });
 }
 
@@ -61,14 +63,23 @@ async function checkSession(signal) {
   }
 }
 
-/** Follow the cluster until `signal` aborts. */
+/**
+ * Follow the cluster until `signal` aborts.
+ *
+ * A hidden tab has no stream: a browser opens only six connections to a server, so six tabs would block every request.
+ */
 export async function follow(signal) {
   Object.assign(store, { status: null, links: null, confirmedAt: null });
   setConnection("connecting");
   let retryMs = FIRST_RETRY_MS;
   while (!signal.aborted) {
+    if (document.hidden) {
+      setConnection("connecting");
+      await new Promise((resolve) => document.addEventListener("visibilitychange", resolve, { once: true }));
+      continue;
+    }
     const hasDelivered = await readStream(signal);
-    if (signal.aborted) return;
+    if (signal.aborted || document.hidden) continue;
     if (store.connection.state !== "lost") setConnection("lost");
     retryMs = hasDelivered ? FIRST_RETRY_MS : Math.min(2 * retryMs, LAST_RETRY_MS);
     await checkSession(signal);

@@ -1,13 +1,20 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The views by address. A view's module exports mount(container, {params, signal}); `signal` aborts when the user leaves.
 
+import * as cluster from "./cluster/view.js";
+import * as config from "./views/config.js";
+import * as fencing from "./views/fencing.js";
+import * as incidents from "./views/incidents.js";
+import * as rehearsal from "./views/rehearsal.js";
+import * as resource from "./views/resource.js";
+
 export const ROUTES = [
-  { pattern: /^\/?$/, title: "Cluster", tab: "#/", load: () => import("./cluster/view.js") },
-  { pattern: /^\/resources\/(.+)$/, title: "Resource", under: "#/", load: () => import("./views/resource.js") },
-  { pattern: /^\/incidents(?:\/([^/]+))?$/, title: "Incidents", tab: "#/incidents", load: () => import("./views/incidents.js") },
-  { pattern: /^\/rehearsal$/, title: "Rehearsal", tab: "#/rehearsal", load: () => import("./views/rehearsal.js") },
-  { pattern: /^\/fencing$/, title: "Fencing", tab: "#/fencing", load: () => import("./views/fencing.js") },
-  { pattern: /^\/config$/, title: "Configuration", tab: "#/config", load: () => import("./views/config.js") },
+  { pattern: /^\/?$/, title: "Cluster", tab: "#/", view: cluster },
+  { pattern: /^\/resources\/(.+)$/, title: "Resource", under: "#/", view: resource },
+  { pattern: /^\/incidents(?:\/([^/]+))?$/, title: "Incidents", tab: "#/incidents", view: incidents },
+  { pattern: /^\/rehearsal$/, title: "Rehearsal", tab: "#/rehearsal", view: rehearsal },
+  { pattern: /^\/fencing$/, title: "Fencing", tab: "#/fencing", view: fencing },
+  { pattern: /^\/config$/, title: "Configuration", tab: "#/config", view: config },
 ];
 
 /** Return {route, params} for a fragment such as "#/resources/web", or null if no view has that address. */

@@ -28,6 +28,11 @@ function focusPlace(resource, place) {
   return resource.nodes.length > 1 ? place : "";
 }
 
+function stateLabel(state, isOverdue) {
+  if (state === "started") return h("span", { class: "visually-hidden" }, state);
+  return isOverdue ? badge("error", "stopped, should run") : stateBadge(state);
+}
+
 function resourceRow({ resource, state }, place) {
   const { id, agent, description, managed, running, wanted } = resource;
   const { tone, symbol } = lookOf(state === "promoted" ? "started" : state);
@@ -36,8 +41,7 @@ function resourceRow({ resource, state }, place) {
     icon(isOverdue ? "error" : symbol),
     h("div", { class: "resource-text", title: [agent, description].filter(Boolean).join("\n") },
       link(id, focusPlace(resource, place)),
-      state === "started" ? h("span", { class: "visually-hidden" }, "started")
-        : isOverdue ? badge("error", "should run") : stateBadge(state),
+      stateLabel(state, isOverdue),
       !managed && badge("warning", "unmanaged", "pause"),
       wanted > 1 && h("span", { class: "muted" }, `${running} of ${wanted}`),
       h("span", { class: "about muted" }, description || agent.split(":").at(-1))),
