@@ -18,20 +18,11 @@ from ha.cib.language.parse import parse_own
 from ha.cib.language.refusal import Refusal
 from ha.cib.language.saved_xml import to_utf8
 from ha.cib.language.web_tokens import token_entries
+from ha.client.masking import MASK, SECRET_NAME, assigned_secrets, mask_text, private_names, secrets_in_urls
 from ha.heartbeat.model.tie_breaker import OPTIONS
 
-MASK = "******"
-SECRET_NAME = re.compile(
-    r"pass(?!_?(ive|through))|secret|token|credential|community|priv(ate)?_?key|auth_?key|api_?key"
-    r"|^key$|^pin$|_pin$|login|^user(name)?$",
-    re.IGNORECASE,
-)
 ADDRESS = re.compile(r"[0-9.]+|[0-9a-fA-F:]*:[0-9a-fA-F:]*")
-URL = re.compile(r"https?://(?:(?P<user>[^/\s@]+)@)?(?:(?!https?://)[^\s?])*(?:\?(?P<query>\S+))?")
 DEVICE = re.compile(r"(?P<head>[#\s]*stonith_host\s+\S+\s+\S+)(?P<given>.*)", re.IGNORECASE)
-ASSIGNMENT = re.compile(r"""\b(?P<name>\w+) *= *(?=(?P<value>"[^"\n]*"|'[^'\n]*'|[^\s,]+))""")
-LEAST_SECRET_LENGTH = 4
-"""A shorter value is masked where it stands, but not looked for elsewhere: "no" would be everywhere."""
 
 
 def secrets_of(cib: bytes, names: re.Pattern[str] = SECRET_NAME) -> set[str]:
@@ -71,7 +62,7 @@ def _parsed(cib: bytes) -> Element | None:
 
 
 def _secret_pairs(root: Element, names: re.Pattern[str]) -> list[Element]:
-    private = {name for done in root.iter("lrm_rsc_op") for name in (done.get("op-secure-params") or "").split()}
+    private = private_names(root)
     named = ((pair, pair.get("name") or "") for pair in root.iter("nvpair") if pair.get("value"))
     return [pair for pair, name in named if name in private or names.search(name)]
 
@@ -81,30 +72,12 @@ def _without_names(root: Element, pairs: Iterable[Element]) -> set[str]:
     named = root.iterfind("configuration//*")
     names = {element.get(name) for element in named for name in ("id", "uname", "type", "provider")}
     recipients = " ".join(each.get("value", "") for each in root.iterfind("configuration/alerts/alert/recipient"))
-    return ({pair.get("value", "") for pair in pairs} | _in_urls(recipients)) - names
-
-
-def _in_urls(text: str) -> set[str]:
-    return {found[part] for found in URL.finditer(text) for part in ("user", "query") if found[part]}
+    return ({pair.get("value", "") for pair in pairs} | secrets_in_urls(recipients)) - names
 
 
 def secrets_of_stanza(stanza: str) -> set[str]:
     """What is given by a name like a password's, in `environment=` or in a command. `user=` is none."""
-    named = ((found["name"], found["value"].strip("\"'")) for found in ASSIGNMENT.finditer(stanza))
-    return {value for name, value in named if name != "user" and SECRET_NAME.search(name)} | _in_urls(stanza)
-
-
-def mask_text(text: str, secrets: Iterable[str]) -> str:
-    """Every secret that is long enough to be told from other words is replaced; the longest first."""
-    for secret in sorted((s for s in set(secrets) if len(s) >= LEAST_SECRET_LENGTH), key=len, reverse=True):
-        for form in {secret, _escaped(secret)}:
-            text = text.replace(form, MASK)
-    return text
-
-
-def _escaped(text: str) -> str:
-    """As it stands in XML."""
-    return text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;").replace('"', "&quot;")
+    return assigned_secrets(stanza, SECRET_NAME) | secrets_in_urls(stanza)
 
 
 def masked_ha_cf(ha_cf: str) -> tuple[str, set[str]]:
@@ -118,7 +91,7 @@ def masked_ha_cf(ha_cf: str) -> tuple[str, set[str]]:
             if "#" not in device["head"]:  # a comment may be prose: its words are not looked for elsewhere
                 secrets |= {word for word in given if not ADDRESS.fullmatch(word) and word.lower() not in nodes}
             line = " ".join([device["head"], *(MASK for _ in given)])
-        secrets |= _in_urls(line) | _misplaced_credentials(line)
+        secrets |= secrets_in_urls(line) | _misplaced_credentials(line)
         lines.append(line)
     return mask_text("\n".join(lines) + "\n", secrets), secrets
 

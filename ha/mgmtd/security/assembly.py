@@ -10,6 +10,7 @@ from typing import Any
 from litestar import Litestar, Router
 
 from ha.mgmtd.node import Node
+from ha.mgmtd.openapi import openapi_routes
 from ha.mgmtd.routes.session import session_routes
 from ha.mgmtd.security.change_log import ChangeLog
 from ha.mgmtd.security.gate import Gate
@@ -23,12 +24,13 @@ def secured_app(
     routers: Sequence[Router], node: Node, settings: Settings, tls: Tls | None, lifespan: Sequence[Any] = (),
     **options: Any,
 ) -> Litestar:  # fmt: skip
-    """Return an application with these routes and /v1/session. `lifespan` and `options` are Litestar's."""
+    """Return an application with these routes, /v1/session and /openapi.json. The other options are Litestar's."""
     logins, changes = Logins(KnownTokens(node.root)), ChangeLog(node.root)
     names = (node.home.node_name(), socket.gethostname().lower(), *settings.hosts)
     gate = Gate(logins, changes, lambda: (*names, *(tls.names if tls else ())))
+    routers = [*routers, session_routes(node, logins)]
     app = Litestar(
-        [*routers, session_routes(node, logins)], guards=[gate.guard], lifespan=[changes.running, *lifespan], **options
+        [*routers, openapi_routes(routers)], guards=[gate.guard], lifespan=[changes.running, *lifespan], **options
     )
     app.asgi_handler = gate.protect(app.asgi_handler)  # Litestar's middleware runs after routing, and misses a 404
     return app
