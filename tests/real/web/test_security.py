@@ -38,6 +38,14 @@ def status_of(server, token, path="/v1/session", **options):
         return client.get(path, **options).status_code
 
 
+def pipelined(server, path, count):
+    """Return the answers to requests that are all sent at once."""
+    request = f"GET {path} HTTP/1.1\r\nHost: localhost\r\n"
+    with socket.create_connection(("127.0.0.1", server.port), 30) as connection, connection.makefile("rb") as answers:
+        connection.sendall((f"{request}\r\n" * count + f"{request}Connection: close\r\n\r\n").encode())
+        return answers.read()
+
+
 def log_of(cluster):
     return log.read_logs([cluster.layout.root(node) for node in cluster.layout.nodes]).merged()
 
@@ -133,8 +141,11 @@ def test_too_many_requests_keep_out_neither_health_checks_nor_a_right_token(clus
     with serving(cluster.folder / "flooded.log", "--root", root.prefix) as server, contextlib.ExitStack() as stack:
         wrong, anonymous = stack.enter_context(server.client("wrong")), stack.enter_context(server.client())
         wait_for(lambda: anonymous.get("/health").status_code == 200, "a healthy node")
-        causes = {wrong.get("/v1/session").json()["error"] for _ in range(limits.REQUEST_BURST * 3)}
-        assert {"unauthorized", "too-many-logins"} <= causes
+        causes = (wrong.get("/v1/session").json()["error"] for _ in range(limits.REQUEST_BURST))
+        assert next(causes) == "unauthorized"
+        assert "too-many-logins" in causes
+        assert b'"too-many-requests"' in pipelined(server, "/v1/session", limits.REQUEST_BURST * 3)
+        assert pipelined(server, "/health", limits.REQUEST_BURST * 2).count(b"HTTP/1.1 429") == 0
         address = ("127.0.0.1", server.port)
         idle = [stack.enter_context(socket.create_connection(address, 5)) for _ in range(limits.MAX_CONNECTIONS + 9)]
         assert idle[0].recv(1) == b""
@@ -175,6 +186,7 @@ def test_tokens_work_while_the_cib_hangs(cluster, mgmtd, secret):
             os.kill(pid, signal.SIGCONT)
 
 
+@pytest.mark.slow
 def test_tokens_reach_an_absent_node_and_survive_a_power_cut(cluster, root, secret, name):
     cluster.order("off n3")
     cluster.settle("n1", "n2")

@@ -67,7 +67,7 @@ def test_a_route_that_declares_nothing_is_closed(root):
 
     routers = [Router("/", route_handlers=[forgotten])]
     options = {"exception_handlers": {Exception: error_response}, "logging_config": None}
-    with TestClient(secured_app(routers, Node(root), Settings(), None, **options), "http://localhost") as client:
+    with TestClient(secured_app(routers, Node(root), Settings(), None, **options), "http://127.0.0.1") as client:
         assert client.get("/forgotten").status_code == 403
         assert client.post("/v1/session", json={"token": "x"}).json()["error"] == "unavailable"
 
