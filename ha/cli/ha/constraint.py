@@ -67,7 +67,7 @@ def colocation(
 ))  # fmt: skip
 @click.argument("words", metavar="FIRST [then] THEN", nargs=-1)
 @click.option("--first-action", type=_ACTIONS, help="The action of FIRST (default: start).")
-@click.option("--then-action", type=_ACTIONS, help="The action of THEN (default: start).")
+@click.option("--then-action", type=_ACTIONS, help="The action of THEN (default: start; stop after a stop or demote).")
 @click.option("--kind", type=click.Choice(["Mandatory", "Optional", "Serialize"], case_sensitive=False),
               help="Optional orders the actions only if both happen anyway.")  # fmt: skip
 @_id

@@ -30,6 +30,8 @@ from ha.config.form.fields import (
 
 RESOURCE_ATTRIBUTES = ("rsc", "with-rsc", "first", "then")
 _NO_SCORE = "none"
+_SAME_ACTION = "same"
+_USUAL_THEN_ACTION = {"promote": "start", "demote": "stop"}
 _MEMBERS_IN_ID = 3
 
 
@@ -76,6 +78,32 @@ class _Score(Attribute):
         super().export(element, usage, data)
 
 
+class _ThenAction(Attribute):
+    """`then-action`, which is start after a promotion and stop after a demotion unless it is given.
+
+    In the CIB it defaults to `first-action`, and such a constraint orders nothing if `then` is not promotable. The word
+    `same` stands for that default.
+    """
+
+    def __init__(self) -> None:
+        super().__init__("then-action")
+
+    def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
+        if usual := _USUAL_THEN_ACTION.get(draft.attributes.get("first-action", "")):
+            draft.attributes[self.name] = usual
+        super().read(entries, draft)
+        if draft.attributes.get(self.name) == _SAME_ACTION:
+            del draft.attributes[self.name]
+
+    def export(self, element: Element, usage: Usage, data: Data) -> None:
+        if element.get("first-action") in _USUAL_THEN_ACTION:
+            data[self.key] = _SAME_ACTION
+        super().export(element, usage, data)
+
+    def describe(self, tag: str, definitions: JsonSchema) -> JsonSchema:
+        return {self.key: {"enum": [*super().describe(tag, definitions)[self.key]["enum"], _SAME_ACTION]}}
+
+
 class _Exact(Field):
     """`exact: true`: the name of a cloned resource stands for that resource, and not for its clone."""
 
@@ -119,8 +147,8 @@ CONSTRAINTS = Tagged("constraints", {
         _Exact(), needs=["resource|sets", "with|sets"],
     ),
     "order": Kind(
-        "rsc_order", _ID, *attributes("first first-action first-instance then then-action then-instance"),
-        *attributes("kind score symmetrical require-all"), _SETS, _LIFETIME, _Exact(),
+        "rsc_order", _ID, *attributes("first first-action first-instance then"), _ThenAction(),
+        *attributes("then-instance kind score symmetrical require-all"), _SETS, _LIFETIME, _Exact(),
         needs=["first|sets", "then|sets"],
     ),
     "ticket": Kind(

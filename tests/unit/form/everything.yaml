@@ -106,7 +106,7 @@ constraints:
             - date: {operation: lt, end: "2040-01-01"}
   - colocation: {resource: one, with: db-clone, with-role: Promoted, score: INFINITY}
   - colocation: {resource: two, with: db, score: none, exact: true}
-  - order: {first: db-clone, first-action: promote, then: webs, kind: Optional}
+  - order: {first: db-clone, first-action: promote, then: webs, then-action: same, kind: Optional}
   - order:
       sets:
         - {id: either, resources: [one, two], sequential: false, require-all: false}

@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from ha.config.form.export import export_text
 from ha.config.form.merging import add
 from ha.config.form.mistakes import FormError, Place
 from ha.config.form.reading import form_of
@@ -251,3 +252,19 @@ def test_an_invalid_value_that_the_configuration_has_does_not_block_other_change
         <op id="o" name="start" interval="0" timeout="bad"/></operations></primitive></resources>""")
     text = f"resources: {{a: {{agent: 'lsb:a', operations: [{{name: start, timeout: bad}}]}}, {B}}}"
     assert ids(applied(text, cib), "resources/*") == ["a", "b"]
+
+
+@pytest.mark.parametrize(
+    ("actions", "stored"),
+    [
+        ("first-action: promote", "start"),
+        ("first-action: demote", "stop"),
+        ("first-action: stop", None),
+        ("first-action: promote, then-action: promote", "promote"),
+        ("first-action: promote, then-action: same", None),
+    ],
+)
+def test_an_order_after_a_change_of_role_starts_or_stops_by_default(actions, stored):
+    cib = applied(f"{{resources: {{{A}, {B}}}, constraints: [order: {{first: a, then: b, {actions}}}]}}")
+    assert cib.find(".//rsc_order").get("then-action") == stored
+    assert xml(applied(export_text(cib), cib)) == xml(cib)
