@@ -4,10 +4,11 @@
 from __future__ import annotations
 
 import time
-from typing import Any
+from typing import Annotated, Any
 
 from litestar import Request, Response, Router, delete, get, post
 from litestar.datastructures import Cookie
+from litestar.params import Body
 from msgspec import Struct
 
 from ha.client.roles import Role
@@ -40,7 +41,7 @@ def session_routes(node: Node, logins: Logins) -> Router:
         return SessionInfo(login.token.name, login.token.role, csrf, node.root().node_name(), bool(node.playground))
 
     @post(opt=PUBLIC, status_code=200, summary="Log in with a token, and get a session cookie")
-    async def log_in(request: Request[Any, Any, Any], data: Credentials) -> Response[SessionInfo]:
+    async def log_in(request: Request[Any, Any, Any], data: Annotated[Credentials, Body()]) -> Response[SessionInfo]:
         exchange = visit_of(request).exchange
         login = await logins.by_token(data.token, exchange.address)
         logins.count_request(f"token {login.token.name}")

@@ -25,12 +25,12 @@ def secured_app(
     **options: Any,
 ) -> Litestar:  # fmt: skip
     """Return an application with these routes, /v1/session and /openapi.json. The other options are Litestar's."""
-    logins, changes = Logins(KnownTokens(node.root)), ChangeLog(node.root)
+    tokens, changes = KnownTokens(node.root), ChangeLog(node.root)
+    logins = Logins(tokens)
     names = (node.home.node_name(), socket.gethostname().lower(), *settings.hosts)
     gate = Gate(logins, changes, lambda: (*names, *(tls.names if tls else ())))
     routers = [*routers, session_routes(node, logins)]
-    app = Litestar(
-        [*routers, openapi_routes(routers)], guards=[gate.guard], lifespan=[changes.running, *lifespan], **options
-    )
+    hooks = [tokens.running, changes.running, *lifespan]
+    app = Litestar([*routers, openapi_routes(routers)], guards=[gate.guard], lifespan=hooks, **options)
     app.asgi_handler = gate.protect(app.asgi_handler)  # Litestar's middleware runs after routing, and misses a 404
     return app

@@ -99,6 +99,8 @@ class _Connection(H11Protocol):
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
         self._socket = transport
+        # asyncio skips this for a listener from socket.create_server, and each body would wait 40 ms for an ACK.
+        transport.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._table.add(self, (transport.get_extra_info("peername") or ("",))[0])
         self._await_request()
         if self._tls is None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from ha.cib.io.glance import newest_xml
@@ -18,7 +18,8 @@ from ha.client.tokens import Token, matching_hash, stored_tokens
 from ha.mgmtd.errors import ApiError
 from ha.root import Root
 
-REREAD_S = 2.0
+REFRESH_S = 1.0
+REREAD_S = 5.0
 """A node that starts again may reach the same generation with another CIB."""
 
 
@@ -32,6 +33,21 @@ class KnownTokens:
         self._generation: tuple[Root, int] | None = None
         self._read_at = 0.0
         self._tickets = b""
+
+    @contextlib.asynccontextmanager
+    async def running(self, _app: object) -> AsyncIterator[None]:
+        """Refresh without requests too, so that the copy is recent when the node stops."""
+        follower = asyncio.create_task(self._keep_refreshing())
+        try:
+            yield
+        finally:
+            follower.cancel()
+            self._thread.shutdown(wait=False)
+
+    async def _keep_refreshing(self) -> None:
+        while True:
+            await self.refresh()
+            await asyncio.sleep(REFRESH_S)
 
     async def refresh(self) -> None:
         """Include every change that this node had committed at the time of the call."""

@@ -175,6 +175,19 @@ def test_a_new_certificate_takes_effect_without_a_restart(cluster, secret):
             path.unlink()
 
 
+@pytest.mark.slow
+def test_erasing_and_replacing_the_cib_keeps_tokens_as_they_are(cluster, root, secret, name):
+    old = cluster.folder / "old.xml"
+    old.write_text(cluster.run("n1", "cibadmin", "--query").stdout.replace('admin_epoch="0"', 'admin_epoch="9"'))
+    tokens.revoke_token(root, name)
+    tokens.create_token(root, "newer", "viewer")
+    expected = tokens.list_tokens(root)
+    for arguments in (("--erase", "--force"), ("--replace", "--xml-file", str(old))):
+        cluster.run("n2", "cibadmin", *arguments)
+        assert [tokens.list_tokens(cluster.layout.root(node)) for node in cluster.layout.nodes] == [expected] * 3
+    cluster.settle()
+
+
 def test_tokens_work_while_the_cib_hangs(cluster, mgmtd, secret):
     pid = cluster.pid_of("n1", "cib")
     assert pid

@@ -82,6 +82,16 @@ def test_invalid_tokens(root, name, role, lifetime):
     assert error.value.code == Exit.USAGE
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="changing the user needs root")
+def test_only_root_creates_tokens(root):
+    os.seteuid(65534)
+    try:
+        with pytest.raises(ClientError, match="only root"):
+            create_token(root, "mine", "admin")
+    finally:
+        os.seteuid(0)
+
+
 def test_the_network_needs_a_certificate(root):
     anywhere = Address("0.0.0.0", 5560)
     require_tls_beyond_loopback(Address("::1", 5560), None)
