@@ -14,9 +14,11 @@ from msgspec import Struct
 
 from ha.cib.io.glance import newest_xml
 from ha.cib.io.layout import SharedMemoryError
+from ha.cib.msg import Version
 from ha.client.health.model import Answers, Evidence, Placement, Silent
 from ha.client.health.placement import placement_of
 from ha.client.health.probe import probe
+from ha.client.health.verdict import admission, dc_version
 from ha.client.source.generation import cib_generation
 from ha.mgmtd.blocking import SharedCall, Threads
 from ha.pe.model.document import CibError
@@ -28,7 +30,6 @@ EVIDENCE_EXPIRY_S = 0.75
 """Counted from the start of the probe. It is exceeded if this process was frozen meanwhile."""
 PLACEMENT_LAG_S = 1.0
 """For how long checks may use the previous CIB while a large new one is being read."""
-PLACEMENT_WAIT_S = 0.02
 PLACEMENT_EXPIRY_S = 60.0
 """Date rules can change the meaning of an unchanged CIB."""
 POLL_S = 0.1
@@ -45,11 +46,19 @@ class _Probed(Struct, frozen=True):
 class _Read(Struct):
     placement: Placement | None
     generation: int
-    membership: object
-    """The membership that was probed before the CIB was read."""
     began_s: float
     current_s: float
     """When this was last known to be the newest CIB."""
+
+
+class _Admission(Struct):
+    """What is known since this node last joined. Replacing it discards every CIB that was read before."""
+
+    key: object
+    dc_version: Version | None = None
+    """The first version of the DC that was seen. This node's CIB has to reach it once."""
+    has_caught_up: bool = False
+    latest: _Read | None = None
 
 
 def _now_s() -> float:
@@ -66,8 +75,7 @@ class Health:
         self._probing = SharedCall(self._probe)
         self._reading = SharedCall(self._read)
         self._probed: _Probed | None = None
-        self._latest: _Read | None = None
-        self._membership: object = None
+        self._admission = _Admission(None)
         self._asked_s = 0.0
         self._poller: asyncio.Task[None] | None = None
 
@@ -79,15 +87,13 @@ class Health:
         self._asked_s = _now_s()
         if self._poller is None or self._poller.done():
             self._poller = asyncio.create_task(self._poll())
-        if self._is_current():
-            return evidence, self._placement()
-        await asyncio.wait([self._reading.start()], timeout=PLACEMENT_WAIT_S)
-        for _ in range(2):  # a reading that was in progress may have begun too early
-            if not self._is_usable():
-                await self._reading.result()
-        evidence = await self._evidence()
-        is_same_membership = self._latest is not None and self._latest.membership == self._membership
-        return evidence, self._placement() if is_same_membership else None
+        if self._admission.dc_version is not None and not self._is_current():
+            for _ in range(2):  # a reading that is in progress may have begun too early
+                if not self._is_usable():
+                    await self._reading.result()
+            evidence = await self._evidence()
+        latest = self._admission.latest
+        return evidence, latest.placement if latest and self._admission.has_caught_up else None
 
     async def _evidence(self) -> Evidence:
         probed = self._probed
@@ -97,12 +103,9 @@ class Health:
             return probed.evidence
         return Silent("the check took too long to be trusted: this node is overloaded or was frozen")
 
-    def _placement(self) -> Placement | None:
-        return self._latest.placement if self._latest else None
-
     def _is_current(self) -> bool:
-        latest, now_s = self._latest, _now_s()
-        if latest is None or latest.membership != self._membership or now_s - latest.began_s > PLACEMENT_EXPIRY_S:
+        latest, now_s = self._admission.latest, _now_s()
+        if latest is None or now_s - latest.began_s > PLACEMENT_EXPIRY_S:
             return False
         if latest.generation != cib_generation(self._root):
             return False
@@ -110,33 +113,34 @@ class Health:
         return True
 
     def _is_usable(self) -> bool:
-        latest = self._latest
-        if latest is None or latest.membership != self._membership:
-            return False
+        latest = self._admission.latest
+        if latest is None or not self._admission.has_caught_up:
+            return self._is_current()
         return self._is_current() or _now_s() - latest.current_s <= PLACEMENT_LAG_S
 
     async def _poll(self) -> None:
         """Read each new CIB while checks keep coming, so that a check rarely waits for that."""
         while _now_s() - self._asked_s < POLL_AFTER_CHECK_S:
-            if not self._is_current():
+            if self._admission.dc_version is not None and not self._is_current():
                 await self._reading.result()
             await asyncio.sleep(POLL_S)
 
     async def _probe(self) -> _Probed:
         began_s = _now_s()
-        evidence = await self._threads.run(probe, self._root)
+        evidence = await self._threads.run(probe, self._root, awaits_dc=self._admission.dc_version is None)
         if isinstance(evidence, Answers):
-            # A CIB that was read before this node joined, or before its quorum changed, may be a partition's.
-            view = evidence.membership.view
-            own = view and [member for member in view.members if member.node == evidence.crmd.node]
-            self._membership = view and (own, view.id if not view.quorate else None, evidence.crmd.dc != "")
+            key = admission(evidence)
+            if key != self._admission.key or self._admission.dc_version is None:
+                self._admission = _Admission(key, dc_version(evidence))
         self._probed = _Probed(evidence, began_s)
         return self._probed
 
     async def _read(self) -> None:
-        began_s, membership, generation = _now_s(), self._membership, cib_generation(self._root)
+        began_s, known, generation = _now_s(), self._admission, cib_generation(self._root)
         placement = await self._threads.run(_read_placement, self._root)
-        self._latest = _Read(placement, generation, membership, began_s, began_s)
+        known.latest = _Read(placement, generation, began_s, began_s)
+        if placement is not None and known.dc_version is not None and placement.version >= known.dc_version:
+            known.has_caught_up = True
 
 
 def _read_placement(root: Root) -> Placement | None:

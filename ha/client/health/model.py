@@ -6,6 +6,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from ha.ccm.msg import MembershipEvent
+from ha.cib.msg import Version
 from ha.crm.msg import State
 from ha.haresources.msg import Holding
 from ha.lrm.msg import Activity
@@ -51,3 +52,4 @@ class Placement(Struct, frozen=True):
     """no-quorum-policy is ignore, and no lost node still has to be fenced."""
     resources: dict[str, tuple[Part, ...]]
     """The primitives that each configured id stands for."""
+    version: Version

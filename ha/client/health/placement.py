@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ha.cib.model.version import version_of
 from ha.client.health.model import Part, Placement
 from ha.pe.core.kinds.clone import Clone
 from ha.pe.model.cluster import Cluster
@@ -32,7 +33,8 @@ def placement_of(cluster: Cluster, node_name: str) -> Placement:
     for bundle in (each for each in cluster.resources if each.is_bundle):
         resources[bundle.xml_id] = ()  # its service runs in a container, which this node's lrmd does not manage
     is_fencing_due = cluster.fencing_enabled and any(each.unclean for each in cluster.nodes)
-    return Placement(_node_objection(node), cluster.no_quorum_policy == "ignore" and not is_fencing_due, resources)
+    ignores_quorum = cluster.no_quorum_policy == "ignore" and not is_fencing_due
+    return Placement(_node_objection(node), ignores_quorum, resources, version_of(cluster.document.root))
 
 
 def _node_objection(node: Node | None) -> str:

@@ -24,8 +24,11 @@ PROBE_TIMEOUT_MS = 500
 M = TypeVar("M", bound=Message)
 
 
-def probe(root: Root) -> Evidence:
-    """Return new evidence. The connections last only for this call, so a frozen caller blocks no worker."""
+def probe(root: Root, *, awaits_dc: bool) -> Evidence:
+    """Return new evidence. With `awaits_dc`, wait for the DC's answer even if enough other members have confirmed.
+
+    The connections last only for this call, so a frozen caller blocks no worker.
+    """
     questions = _Questions(root)
     try:
         questions.ask("heartbeat", GetNodes(), Nodes)
@@ -37,7 +40,7 @@ def probe(root: Root) -> Evidence:
         with questions.connect("crmd") as crmd:
             own = crmd.ask(GetState(request_id=crmd.new_request_id()), questions.left_ms())
             assert isinstance(own, State), own
-            witnesses = questions.witnesses(crmd, membership.view, own) if membership.view else ()
+            witnesses = questions.witnesses(crmd, membership.view, own, awaits_dc) if membership.view else ()
     except TimedOut:
         return Silent(f"{questions.worker} on this node does not answer within {PROBE_TIMEOUT_MS} ms")
     except NotConnected as error:
@@ -68,17 +71,19 @@ class _Questions:
             raise NotConnected(f"{worker} answered {type(answer).__name__}: is it another version?")
         return answer
 
-    def witnesses(self, crmd: Connection, view: View, own: State) -> tuple[State, ...]:
+    def witnesses(self, crmd: Connection, view: View, own: State, awaits_dc: bool) -> tuple[State, ...]:
         """Ask all other members, and wait only until enough have confirmed: one may just have died."""
         others = [name for name in view.names() if name != own.node]
         for name in others:
             crmd.send(GetState(request_id=crmd.new_request_id(), node=name))
         answers: list[State] = []
-        while len(answers) < len(others) and not is_confirmed(view, own, answers):
+        awaited = {own.dc} & set(others) if awaits_dc else set()
+        while len(answers) < len(others) and (awaited or not is_confirmed(view, own, answers)):
             try:
                 answer = crmd.receive(self.left_ms())
             except TimedOut:
                 break
             assert isinstance(answer, State), answer
             answers.append(answer)
+            awaited.discard(answer.node)
         return tuple(answers)

@@ -6,11 +6,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ha.ccm.msg import View
+from ha.cib.msg import Version
 from ha.client.health.model import Answers, Evidence, Part, Placement, Silent
 from ha.client.names import unknown_name
 from ha.crm.msg import State
 from ha.haresources.msg import Holding
 
+_DC_AT_WORK = ("S_POLICY_ENGINE", "S_TRANSITION_ENGINE", "S_IDLE")
 _NOT_JOINED = ("S_STARTING", "S_PENDING", "S_ELECTION", "S_STOPPING", "S_TERMINATE")
 
 
@@ -26,8 +28,25 @@ def is_confirmed(view: View, own: State, witnesses: Iterable[State]) -> bool:
     return agreeing >= set(view.names()) or view.has_majority(agreeing)
 
 
+def admission(answers: Answers) -> object:
+    """Return a value that changes whenever this node may have missed changes: it has rejoined, or has no quorum."""
+    view = answers.membership.view
+    if view is None:
+        return None
+    return [each for each in view.members if each.node == answers.crmd.node], None if view.quorate else view.id
+
+
+def dc_version(answers: Answers) -> Version | None:
+    """Return the version of the DC's CIB, if the DC has answered and has merged the state of all members."""
+    view = answers.membership.view
+    for each in (answers.crmd, *answers.witnesses):
+        if each.node == answers.crmd.dc and each.fsm in _DC_AT_WORK and view and each.view in (None, view.id):
+            return each.version
+    return None
+
+
 def node_objection(evidence: Evidence, placement: Placement | None) -> str:
-    """Return why this node must not get requests. `placement` is None if the CIB is not needed or cannot be read."""
+    """Return why this node must not get requests. `placement` is None without an up-to-date CIB."""
     if isinstance(evidence, Silent):
         return evidence.cause
     if isinstance(evidence, Holding):
@@ -43,7 +62,7 @@ def node_objection(evidence: Evidence, placement: Placement | None) -> str:
         return f"this node follows no DC: its crmd is in state {crmd.fsm}"
     if not is_confirmed(view, crmd, evidence.witnesses):
         return "too few members confirm that this node is in the cluster"
-    return "the CIB of this node cannot be read" if placement is None else placement.objection
+    return "this node has no up-to-date CIB yet" if placement is None else placement.objection
 
 
 def resource_objection(evidence: Evidence, placement: Placement | None, resource: str, *, promoted: bool) -> str:
