@@ -66,10 +66,10 @@ class ClusterPlayer(Player):
         self.cib.set_node(name, up=True)
 
     def _end_recurring(self, action: Element, node: str) -> None:
-        """The executor runs no monitor of what it has stopped, and says so."""
+        """The executor runs no monitor of what it has stopped. A monitor's last failure stays: on-fail depends on it."""
         for history in self._histories(action, node):
             for op in history.findall("lrm_rsc_op"):
-                if op.get("interval", "0") != "0":
+                if op.get("interval", "0") != "0" and not _is_failure(op):
                     history.remove(op)
 
     def _histories(self, action: Element, node: str) -> list[Element]:
@@ -89,7 +89,7 @@ class ClusterPlayer(Player):
         interval, task = attributes.get("CRM_meta_interval"), attributes.get("CRM_meta_operation")
         for history in self._histories(action, node):
             for op in history.findall("lrm_rsc_op"):
-                if op.get("interval") == interval and op.get("operation") == task:
+                if op.get("interval") == interval and op.get("operation") == task and not _is_failure(op):
                     history.remove(op)
 
     def _clear_failures(self, action: Element, node: str) -> None:
@@ -105,8 +105,12 @@ class ClusterPlayer(Player):
                 parent.remove(pair)
         for history in self._histories(action, node):
             for op in history.findall("lrm_rsc_op"):
-                if str(op.get("id")).endswith(LAST_FAILURE):
+                if _is_failure(op):
                     history.remove(op)
+
+
+def _is_failure(op: Element) -> bool:
+    return str(op.get("id")).endswith(LAST_FAILURE)
 
 
 def _failure_attributes(state: Element) -> dict[str, list[Element]]:
