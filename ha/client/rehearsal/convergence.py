@@ -90,9 +90,6 @@ def _assume_scores(cib: EditedCib, cluster: Cluster, performed: list[Performed])
         node = None if part.assigned is None else part.assigned.node
         if node is None or not part.top.promotable or (part.xml_id, node.name) not in started:
             continue
-        container = node.remote.launcher if node.remote is not None else None
-        if container is not None and container.assigned and part.meta.get("container-attribute-target") == "host":
-            node = container.assigned.node
         name = promotion_attribute(part.printable_id)
         if name not in node.attributes:
             cib.set_transient(cib.node_state(node.name), name, str(ASSUMED_PROMOTION_SCORE))
