@@ -6,7 +6,6 @@ from __future__ import annotations
 from lxml import etree
 from lxml.etree import _Element as Element
 from msgspec import Struct
-from msgspec.structs import replace
 
 from ha.apphbd.daemon import read_settings as read_apphbd_settings
 from ha.cib.language.node_names import node_key
@@ -103,7 +102,7 @@ def _bring_up(cib: EditedCib, nodes: tuple[str, ...], *, is_live: bool, is_form:
     """Put online the nodes that a file has added, or all nodes of a CIB without status. Return the assumptions."""
     known = {node_key(state.get("uname", "")) for state in cib.status.iterchildren("node_state")}
     new = [name for name in nodes if node_key(name) not in known]
-    if not new or (known and not is_form) or (is_live and not is_form):
+    if not new or (not is_form and (known or is_live)):
         return []
     for name in new:
         cib.set_node(name, up=True)
@@ -124,8 +123,11 @@ def _settings(root: Root | None, nodes: tuple[str, ...]) -> tuple[Settings, list
         ha_cf, apphbd = load_ha_cf(root), read_apphbd_settings(root)
     except (HaCfError, ConfigError) as error:
         raise ClientError(Exit.CONFIGURATION, f"cannot read this node's votes and times: {error}") from error
-    timing = Timing(deadtime_ms=ha_cf.deadtime_ms, tie_breaker_wait_ms=ha_cf.tie_breaker_wait_ms)
-    timing = replace(timing, watchdog_timeout_ms=apphbd.watchdog_timeout_ms)
+    timing = Timing(
+        deadtime_ms=ha_cf.deadtime_ms,
+        tie_breaker_wait_ms=ha_cf.tie_breaker_wait_ms,
+        watchdog_timeout_ms=apphbd.watchdog_timeout_ms,
+    )
     votes = {name: ha_cf.weights.get(name, 1) for name in (*ha_cf.nodes, *votes)}
     has_tie_breaker = ha_cf.tie_breaker is not None
     return Settings(votes, timing, has_tie_breaker), ["the tie-breaker is reachable"] if has_tie_breaker else []
