@@ -66,7 +66,7 @@ class ClusterPlayer(Player):
         self.cib.set_node(name, up=True)
 
     def _end_recurring(self, action: Element, node: str) -> None:
-        """The executor runs no monitor of what it has stopped. A monitor's last failure stays: on-fail depends on it."""
+        """The executor runs no monitor of what it has stopped. The last failure stays: on-fail depends on it."""
         for history in self._histories(action, node):
             for op in history.findall("lrm_rsc_op"):
                 if op.get("interval", "0") != "0" and not _is_failure(op):
