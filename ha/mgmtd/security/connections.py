@@ -9,6 +9,7 @@ certificate.
 from __future__ import annotations
 
 import asyncio
+import asyncio.sslproto
 import contextlib
 import logging
 import socket
@@ -30,12 +31,15 @@ log = logging.getLogger(__name__)
 ACCEPT_BATCH = 32
 """Far below MAX_CONNECTIONS, so that a new connection is read before later ones can displace it."""
 LISTEN_QUEUE = 2048
+TLS_BUFFER_BYTES = 32 * 1024
+"""asyncio's default would take 64 MiB for MAX_CONNECTIONS silent connections."""
 
 
 class LimitedServer(uvicorn.Server):
     """`options` are uvicorn's."""
 
     def __init__(self, app: Any, tls: Tls | None, **options: Any) -> None:
+        asyncio.sslproto.SSLProtocol.max_size = TLS_BUFFER_BYTES  # type: ignore[misc, unused-ignore]
         self._tls = tls
         table = _Table()
 
