@@ -7,7 +7,7 @@ import asyncio
 import functools
 from collections.abc import Callable, Coroutine, Hashable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Generic, ParamSpec, TypeVar
+from typing import Any, Generic, ParamSpec, TypeVar
 
 from ha.mgmtd.errors import ApiError
 
@@ -22,7 +22,7 @@ class Threads:
         self._name = name
         self._pool = ThreadPoolExecutor(count, name)
         self._capacity = count + max_waiting
-        self._pending: set[asyncio.Future[object]] = set()
+        self._pending: set[asyncio.Future[Any]] = set()
 
     async def run(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Return the function's result. The call completes even if the request is cancelled.
@@ -33,8 +33,8 @@ class Threads:
             cause = f"{self._capacity} {self._name} are already pending; try again"
             raise ApiError(503, "busy", cause, {"Retry-After": "1"})
         future = asyncio.get_running_loop().run_in_executor(self._pool, functools.partial(function, *args, **kwargs))
-        self._pending.add(future)  # type: ignore[arg-type]
-        future.add_done_callback(self._pending.discard)  # type: ignore[arg-type]
+        self._pending.add(future)
+        future.add_done_callback(self._pending.discard)
         return await asyncio.shield(future)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import argparse
 import errno
+import gc
 import logging
 import signal
 import socket
@@ -76,6 +77,7 @@ def serve(root: Root, listen: str | None = None, playground: Path | None = None)
         settings = replace(settings, listen=Address(address.host, listener.getsockname()[1]))
         tls = Tls(files) if files else None
         server = _Server(create_app(node, settings, tls), tls)
+        gc.freeze()  # keeps the collection after each reading of the CIB short
         sys.setswitchinterval(THREAD_SWITCH_S)
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, _exit)  # uvicorn raises the signal again after its shutdown

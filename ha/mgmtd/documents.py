@@ -6,6 +6,7 @@ An agent may repeat a password in its exit reason, which then appears in problem
 
 from __future__ import annotations
 
+import gc
 from collections.abc import Collection, Sequence
 
 import msgspec
@@ -85,6 +86,7 @@ def _require_crm(root: Root) -> None:
 
 
 def _encoded(root: Root, document: object) -> bytes:
+    gc.collect()  # the scheduler's model of the CIB is large and cyclic
     try:
         cib = newest_xml(root)
     except SharedMemoryError:

@@ -7,6 +7,7 @@ However many checks arrive, one probe runs at a time, and its result is reused f
 from __future__ import annotations
 
 import asyncio
+import gc
 import logging
 import time
 
@@ -150,3 +151,5 @@ def _read_placement(root: Root) -> Placement | None:
     except (SharedMemoryError, CibError) as error:
         log.warning("health checks fail because the CIB cannot be read: %s", error)
         return None
+    finally:
+        gc.collect()  # the scheduler's model of the CIB is large and cyclic

@@ -5,7 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ha.cib.model.version import version_of
+from ha.cib.language.values import integer
+from ha.cib.model.version import COUNTERS
+from ha.cib.msg import Version
 from ha.client.health.model import Part, Placement
 from ha.pe.core.kinds.clone import Clone
 from ha.pe.model.cluster import Cluster
@@ -34,7 +36,8 @@ def placement_of(cluster: Cluster, node_name: str) -> Placement:
         resources[bundle.xml_id] = ()  # its service runs in a container, which this node's lrmd does not manage
     is_fencing_due = cluster.fencing_enabled and any(each.unclean for each in cluster.nodes)
     ignores_quorum = cluster.no_quorum_policy == "ignore" and not is_fencing_due
-    return Placement(_node_objection(node), ignores_quorum, resources, version_of(cluster.document.root))
+    version = Version(*(integer(cluster.document.root.get(name)) or 0 for name in COUNTERS))
+    return Placement(_node_objection(node), ignores_quorum, resources, version)
 
 
 def _node_objection(node: Node | None) -> str:

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import functools
 import time
 from typing import TypeVar
 
@@ -13,6 +14,7 @@ from ha.crm.msg import GetState, State
 from ha.haresources.msg import GetHolding, Holding
 from ha.heartbeat.msg import GetNodes, Nodes
 from ha.ipc.client import Connection, NotConnected, TimedOut
+from ha.ipc.dialect import Dialect
 from ha.lrm.msg import Activities, GetActivities
 from ha.machine import Message
 from ha.rmd.io.mode import haresources_mode
@@ -22,6 +24,7 @@ PROBE_TIMEOUT_MS = 500
 """For all questions together."""
 
 M = TypeVar("M", bound=Message)
+_dialect = functools.cache(Dialect)
 
 
 def probe(root: Root, *, awaits_dc: bool) -> Evidence:
@@ -62,7 +65,9 @@ class _Questions:
 
     def connect(self, worker: str) -> Connection:
         self.worker = worker
-        return Connection.open(self._root, worker, program="health", timeout_ms=self.left_ms())
+        return Connection.open(
+            self._root, worker, program="health", timeout_ms=self.left_ms(), dialect=_dialect(worker)
+        )
 
     def ask(self, worker: str, question: Message, kind: type[M]) -> M:
         with self.connect(worker) as link:
