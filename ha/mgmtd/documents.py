@@ -6,6 +6,7 @@ An agent may repeat a password in its exit reason, which then appears in problem
 
 from __future__ import annotations
 
+import contextlib
 import gc
 from collections.abc import Collection, Sequence
 
@@ -87,9 +88,13 @@ def _require_crm(root: Root) -> None:
 
 def _encoded(root: Root, document: object) -> bytes:
     gc.collect()  # the scheduler's model of the CIB is large and cyclic
-    try:
-        cib = newest_xml(root)
-    except SharedMemoryError:
-        cib = read_cib(root, "mgmtd")
-    secrets = secrets_of(parse_own(cib)) if cib else set()
+    secrets = set() if haresources_mode(root) else secrets_of(parse_own(_cib(root)))
     return msgspec.json.encode(masked(msgspec.to_builtins(document), secrets) if secrets else document)
+
+
+def _cib(root: Root) -> bytes:
+    """Raises ClientError if there is no CIB: without it, nobody knows what to mask."""
+    with contextlib.suppress(SharedMemoryError):
+        if cib := newest_xml(root):
+            return cib
+    return read_cib(root, "mgmtd")
