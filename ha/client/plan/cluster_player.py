@@ -12,6 +12,7 @@ from functools import cached_property
 from lxml.etree import _Element as Element
 
 from ha.cib.language.history import LAST_FAILURE
+from ha.pe.simulate.edited_cib import PROGRAM
 from ha.pe.simulate.play import Player
 
 
@@ -33,6 +34,8 @@ class ClusterPlayer(Player):
             self._lose(str(down.get("id")))
         if action.tag == "pseudo_event" or node is None:
             return
+        if task in ("start", "reload", "reload-agent"):
+            self._drop_old_digests(action, node)
         if task == "do_shutdown":
             self.cib.set_node(node, up=False)
             self.cib.forget_node(node)
@@ -64,6 +67,14 @@ class ClusterPlayer(Player):
         name = str(primitive.get("id"))
         self.cib.forget_node(name)
         self.cib.set_node(name, up=True)
+
+    def _drop_old_digests(self, action: Element, node: str) -> None:
+        """A simulated result replaces only op-digest. The other digests would still describe the old parameters."""
+        for history in self._histories(action, node):
+            for op in history.iterchildren("lrm_rsc_op"):
+                if op.get("crm-debug-origin") == PROGRAM:
+                    for name in ("op-force-restart", "op-restart-digest", "op-secure-params", "op-secure-digest"):
+                        op.attrib.pop(name, "")
 
     def _end_recurring(self, action: Element, node: str) -> None:
         """The executor runs no monitor of what it has stopped. The last failure stays: on-fail depends on it."""
