@@ -171,9 +171,11 @@ def _reasons(
         return (*obstacles, Reason(text, "add a node, or a tie_breaker to ha.cf if half of the votes are left"))
     if outcome.result == "blocked" and obstacles:
         return tuple(obstacles)
-    return reasons_of(judged, parts, lost) or (
-        Reason("no remaining node can run it", f"ha explain {outcome.resource}"),
-    )
+    if reasons := reasons_of(judged, parts, lost):
+        return reasons
+    is_managed = all(part.managed for part in parts)
+    text = "no remaining node can run it" if is_managed else "it is not managed, so the cluster does not recover it"
+    return (Reason(text, f"ha explain {outcome.resource}"),)
 
 
 def _with_outcomes(case: Case, outcomes: Sequence[Outcome]) -> Case:

@@ -66,6 +66,7 @@ def read_source(root: Root, content: Form | bytes | None) -> Source:
     edited = EditedCib(etree.tostring(cib))
     etree.strip_elements(edited.root, etree.Comment)
     etree.strip_attributes(edited.status, *pledges.ATTRIBUTES)  # an idle cluster's commitments match its configuration
+    _complete_history(edited.status)
     nodes = _cluster_nodes(edited.root)
     if not nodes:
         remedy = "list them in the file, in YAML as `nodes: {alpha: {}, beta: {}}`"
@@ -90,6 +91,13 @@ def _parsed(xml: bytes) -> Element:
     if element.tag != "cib" or element.find("configuration") is None:
         raise ClientError(Exit.DATA_ERROR, f"invalid XML <{element.tag!s}>: expected a <cib> with a <configuration>")
     return element
+
+
+def _complete_history(status: Element) -> None:
+    """Add `on_node` to the entries of old CIBs. Without it, the scheduler cannot tell that simulated ones are newer."""
+    for state in status.iterchildren("node_state"):
+        for entry in state.iter("lrm_rsc_op"):
+            entry.set("on_node", entry.get("on_node") or state.get("uname", ""))
 
 
 def _cluster_nodes(cib: Element) -> tuple[str, ...]:

@@ -78,10 +78,20 @@ class TimedPlayer(ClusterPlayer):
             if operation not in ("cancel", "delete"):
                 end = self._after(end, action, self._durations.get((resource, operation)))
             self.performed.append(Performed(operation, resource, node, end))
-        elif action.tag == "crm_event" and operation != "stonith":
+        elif action.tag == "crm_event":
+            if operation == "stonith":
+                self._unfence(action, node)
             self.performed.append(Performed(operation, "", node, end))
         self._ends[str(action.get("id"))] = end
         super()._do(action)
+
+    def _unfence(self, action: Element, node: str) -> None:
+        """Record what the controller records, or the node would be unfenced in every transition."""
+        state = self.cib.node_state(node)
+        self.cib.set_transient(state, "#node-unfenced", "1")
+        for name in ("all", "secure"):
+            if (digests := _meta(action, f"digests_{name}")) is not None:
+                self.cib.set_transient(state, f"#digests-{name}", digests)
 
     @staticmethod
     def _after(begin: Elapsed, action: Element, measured_ms: int | None) -> Elapsed:

@@ -100,6 +100,26 @@ def test_measured_times_come_from_the_status(source_of):
     assert of(Stage(settle(recorded, source.settings, NOW_S)).play(Fault(("n1",)))).recovery.measured_ms == 700
 
 
+def test_an_old_history_without_node_names_converges(source_of, short_path):
+    source = source_of(sections())
+    probe = '<lrm_rsc_op id="web_monitor_0" operation="monitor" interval="0" call-id="1" op-status="0" rc-code="7"/>'
+    history = f'<lrm><lrm_resources><lrm_resource id="web">{probe}</lrm_resource></lrm_resources></lrm>'
+    old = source.cib.replace(b'"crm_simulate"/>', f'"old">{history}</node_state>'.encode())
+    assert old != source.cib
+    baseline = settle(read_source(Root.choose(str(short_path)), old).cib, source.settings, NOW_S)
+    assert (baseline.warnings, baseline.resources[-1].nodes) == ((), ("n1",))
+
+
+def test_a_changed_parameter_restarts_a_resource_once(source_of):
+    source = source_of(sections(resources={"web": {**DUMMY, "params": {"state": "/old"}}}))
+    idle = settle(source.cib, source.settings, NOW_S).cib
+    digest = b'op-force-restart=" state " op-restart-digest="0123"'
+    changed = idle.replace(b'"/old"', b'"/new"').replace(b'id="web_last_0"', b'id="web_last_0" ' + digest)
+    baseline = settle(changed, source.settings, NOW_S)
+    assert baseline.warnings == ()
+    assert "1 of its resources" in baseline.assumptions[0]
+
+
 def test_a_stopped_resource_names_its_constraint(play):
     case = play("n1", constraints=ONLY_ON_N1)
     assert (of(case).result, of(case).recovery, case.is_problem) == ("stopped", None, True)
@@ -143,6 +163,7 @@ def test_recovery_is_blocked_while_the_node_may_run_resources(play, given, text)
     ("given", "fencing_ms"),
     [
         ({"nodes": NODES[:2]}, 62_000),
+        ({"fencing": {"devices": {"power": {**power(), "meta": {"provides": "unfencing"}}}}}, 60_000),
         ({"fencing": {"devices": {"power": power(pcmk_delay_max="5s", pcmk_reboot_timeout="10s")}}}, 15_000),
         ({"fencing": {}, "options": {"stonith-watchdog-timeout": "30s"}}, 30_000),
         ({"fencing": {}, "options": {"stonith-enabled": False}}, 23_500),
@@ -152,6 +173,7 @@ def test_recovery_is_blocked_while_the_node_may_run_resources(play, given, text)
 def test_the_wait_before_recovery(play, given, fencing_ms):
     case = play("n1", **given)
     assert (of(case).result, of(case).recovery.fencing_ms) == ("moved", fencing_ms)
+    assert not case.is_problem
 
 
 @pytest.mark.parametrize(
