@@ -32,6 +32,8 @@ from ha.playground import layout
 from ha.root import Root, RootError
 
 SHUTDOWN_TIMEOUT_S = 2
+STALLED_CLIENT_TIMEOUT_MS = 30_000
+"""The kernel drops a client that accepts no data for so long, which frees its event stream."""
 THREAD_SWITCH_S = 0.0005
 """While a thread reads a large CIB, each system call of a health check waits this long for the interpreter."""
 
@@ -107,7 +109,13 @@ def _exit(_number: int, _frame: object) -> None:
 def _listening(address: Address) -> socket.socket:
     family = socket.AF_INET6 if ":" in address.host else socket.AF_INET
     try:
-        return socket.create_server((address.host, address.port), family=family, dualstack_ipv6=address.host == "::")
+        listener = socket.create_server(
+            (address.host, address.port), family=family, dualstack_ipv6=address.host == "::"
+        )
     except OSError as error:
         cause = _BIND_REMEDIES.get(error.errno or 0, error.strerror)
         raise ClientError(Exit.UNAVAILABLE, f"cannot listen on {address}: {cause}") from error
+    # Connections inherit both options. Without the first, each body waits 40 ms for the header's acknowledgement.
+    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, STALLED_CLIENT_TIMEOUT_MS)
+    return listener
