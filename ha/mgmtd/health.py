@@ -18,7 +18,7 @@ from ha.cib.io.layout import SharedMemoryError
 from ha.cib.msg import Version
 from ha.client.health.model import Answers, Evidence, Placement, Silent
 from ha.client.health.placement import placement_of
-from ha.client.health.probe import probe
+from ha.client.health.probe import Prober
 from ha.client.health.verdict import admission, dc_version
 from ha.client.source.generation import cib_generation
 from ha.mgmtd.blocking import SharedCall, Threads
@@ -73,6 +73,7 @@ class Health:
     def __init__(self, root: Root) -> None:
         self._root = root
         self._threads = Threads("health", count=2, max_waiting=0)
+        self._prober = Prober(root)
         self._probing = SharedCall(self._probe)
         self._reading = SharedCall(self._read)
         self._probed: _Probed | None = None
@@ -128,7 +129,7 @@ class Health:
 
     async def _probe(self) -> _Probed:
         began_s = _now_s()
-        evidence = await self._threads.run(probe, self._root, awaits_dc=self._admission.dc_version is None)
+        evidence = await self._threads.run(self._prober.probe, awaits_dc=self._admission.dc_version is None)
         if isinstance(evidence, Answers):
             key = admission(evidence)
             if key != self._admission.key or self._admission.dc_version is None:
