@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import io
+import signal
 from pathlib import Path
 
 import click
@@ -42,10 +43,13 @@ def rehearse(root: Root, file: Path | None, lose: int, everything: bool, as_json
        78  the file names an unknown node, resource or the like
     """
     content = None if file is None else _content(file)
-    with terminal.progress("rehearsing") as show:
-        report = run.rehearse(
-            root, content, lose=lose, on_progress=lambda done, total: show(f"rehearsing: {done} of {total} cases")
-        )
+    try:
+        with terminal.progress("rehearsing") as show:
+            report = run.rehearse(
+                root, content, lose=lose, on_progress=lambda done, total: show(f"rehearsing: {done} of {total} cases")
+            )
+    except KeyboardInterrupt:
+        raise SystemExit(128 + signal.SIGINT) from None  # click would exit with 1, which is a verdict here
     if as_json:
         terminal.print_json(report)
     else:
