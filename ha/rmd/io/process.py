@@ -32,7 +32,7 @@ from ha.rmd.io import child, evidence
 from ha.rmd.io.loading import LoadError, load
 from ha.rmd.io.notify import NotifySocket
 from ha.rmd.io.systemd import VARIABLES as SYSTEMD_VARIABLES
-from ha.rmd.model import APPHBD, HEARTBEAT, Escalation, Recovery, recovery, worker_function
+from ha.rmd.model import APPHBD, HEARTBEAT, MGMTD, Escalation, Recovery, recovery, worker_function
 from ha.root import Root
 
 if TYPE_CHECKING:
@@ -45,6 +45,9 @@ EXITS_FOR_GOOD = frozenset({71, 78})
 its first start is not started again: it would say the same."""
 
 MAX_LAST_WORDS_BYTES = 1000
+
+MGMTD_RETRY_MS = 5_000
+"""The pause after a failed start of mgmtd. Each try costs a second of CPU time, which the workers may need."""
 
 
 class Worker(Subprocess):
@@ -315,8 +318,8 @@ class Worker(Subprocess):
         verdict = self.restarts.died(now - self.forked_at, now)
         if verdict.exceeded and self._escalate():
             return
-        if verdict.delay_ms:
-            self.restart_at = now + verdict.delay_ms
+        if delay_ms := (MGMTD_RETRY_MS if self.name == MGMTD and not self.ready_ms else verdict.delay_ms):
+            self.restart_at = now + delay_ms
             if self.state == ProcessStates.EXITED:
                 self.change_state(ProcessStates.BACKOFF)
         supervisor.restart_dependants(self)

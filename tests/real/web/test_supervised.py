@@ -128,9 +128,11 @@ def test_a_crash_loop_leaves_the_node_well(node, enabled):
 def test_a_shutdown_does_not_wait_for_a_frozen_mgmtd_and_a_boot_starts_it(node, enabled):
     pid = status(node)["pid"]
     os.kill(pid, signal.SIGSTOP)
+    log = node.layout.root("n1").log_dir / "rmd.log"
+    earlier = log.read_text()
     node.run("n1", "rmd", "--stop")
     assert not alive(pid)
-    assert "killing 'mgmtd'" not in (node.layout.root("n1").log_dir / "rmd.log").read_text()  # after stopwaitsecs
+    assert "killing 'mgmtd'" not in log.read_text().removeprefix(earlier)  # after stopwaitsecs
     node.order("reboot n1")
     await_other(node, pid)
     assert serves(enabled)
