@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 
 from ha.cli.render import terminal
@@ -82,7 +83,7 @@ def _change(outcome: Outcome) -> str:
     before, after = outcome.before, outcome.after
     if outcome.result == "promoted" or (outcome.result in DOWN and after):
         before, after = outcome.promoted_before, outcome.promoted_after
-    gone, new = [each for each in before if each not in after], [each for each in after if each not in before]
+    gone, new = Counter(before) - Counter(after), Counter(after) - Counter(before)
     if gone and new:
         return f"{_listed(gone, _SHORT_LIST)} -> {_listed(new, _SHORT_LIST)}"
     return f"was on {_listed(gone, _SHORT_LIST)}" if gone else f"on {_listed(new or after, _SHORT_LIST)}"
