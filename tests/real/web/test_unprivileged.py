@@ -86,6 +86,7 @@ def start_node_with_an_incident():
     ha("cluster", "start")
     subprocess.run(["crm_resource", "--fail", "--resource", "app", "--node", "solo"], check=True)
     subprocess.run(["crm_resource", "--wait"], check=True)
+    subprocess.run(["ha", "fencing", "drill"], check=False)  # any result will do
 
 
 def exercise(client):
@@ -99,8 +100,7 @@ def exercise(client):
         ask("GET", path)
     assert ask("GET", "/v1/status").json()["problems"] == printed("status")["problems"]
     assert "app" in ask("GET", "/v1/timeline").text
-    fencing = printed("fencing", "status")
-    assert ask("GET", "/v1/fencing").json().keys() >= fencing.keys()
+    assert [drill["device"] for drill in ask("GET", "/v1/fencing").json()["drills"]] == ["power"]
     families = [{line for line in text.splitlines() if line.startswith("# TYPE")}
                 for text in (ask("GET", "/metrics").text, ha("metrics"))]  # fmt: skip
     assert len(families[0]) >= len(families[1])
@@ -109,7 +109,7 @@ def exercise(client):
         ask("POST", f"/v1/{path}")
     exported = ask("GET", "/v1/config")
     changed = exported.text.replace("resources:\n", "resources:\n  other: {agent: Dummy}\n")
-    assert ask("POST", "/v1/plan", content=changed).json()["changes"]
+    assert "other" in ask("POST", "/v1/plan", content=changed).text
     ask("PUT", "/v1/config", content=changed, headers={"If-Match": exported.headers["ETag"]})
     assert "other" in ha("config", "export")
     wait_for(lambda: "tester" in ha("log", "show"), "the changes are logged with the token's name")
