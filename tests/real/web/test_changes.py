@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The routes that change a real cluster: verbs, plans and the configuration."""
 
+import contextlib
 import json
 import os
 import signal
 from concurrent.futures import ThreadPoolExecutor
+from http.client import HTTPConnection
+from pathlib import Path
 
 import pytest
 
@@ -143,3 +146,24 @@ def test_a_restart_outlives_mgmtd_and_a_deletion_its_request(api, cluster, token
     assert answer(put(api, CONFIGURATION, timeout=1), 202)["outcome"] == "pending"
     wait_for(lambda: '"slow"' not in stored(cluster), "the deletion")
     assert not cluster.where("slow")
+
+
+def test_one_rehearsal_runs_at_a_time_and_ends_with_its_client(api, mgmtd, token):
+    def jobs():
+        return Path(f"/proc/{mgmtd.process.pid}/task/{mgmtd.process.pid}/children").read_text().split()
+
+    wait_for(lambda: not jobs(), "the end of earlier jobs")
+    large = "resources:\n" + "".join(f"  r{number}: {{agent: Dummy}}\n" for number in range(400))
+    with contextlib.closing(HTTPConnection("127.0.0.1", mgmtd.port)) as first:
+        first.request("POST", "/v1/rehearse", large, {"Authorization": f"Bearer {token}"})
+        wait_for(lambda: (api.get("/v1/rehearse").json()["running"] or {}).get("total"), "progress")
+        (job,) = jobs()
+        assert "alice" in answer(api.post("/v1/rehearse"), 409)["cause"]
+    wait_for(lambda: not Path(f"/proc/{job}").exists(), "the end of the rehearsal")
+    assert api.get("/v1/rehearse").json() == {"running": None, "last": None}
+
+    text = api.get("/v1/config").text + "expect: [{lose: any-node, running: [web]}]\n"
+    report = answer(api.post("/v1/rehearse?lose=2", content=text))
+    assert [each["passed"] for each in report["expectations"]] == [True]
+    assert max(len(case["nodes"]) for case in report["cases"]) == 2
+    assert api.get("/v1/rehearse").json()["last"]["result"] == report

@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Every route of the application, with every role and with no token; and requests made from /openapi.json."""
+
+import re
+import subprocess
+import sys
+
+import pytest
+
+from ha.client.roles import Role
+from ha.client.tokens import create_token
+from ha.mgmtd.app import create_app
+from ha.mgmtd.node import Node
+from ha.mgmtd.settings import Settings
+from tests.real.waiting import wait_for
+
+CALLERS = [None, "viewer", "operator", "admin"]
+"""Each may do all that those before it may."""
+
+# The least role, and the status of a request that is let in. No request changes anything: "nosuch" does not exist.
+ROUTES = {
+    "GET /": (None, 200),
+    "GET /console/{name}": (None, 404),
+    "GET /openapi.json": (None, 200),
+    "GET /metrics": (None, 200),
+    "GET /health": (None, 200),
+    "GET /health/resources/{id}": (None, 503),
+    "POST /v1/session": (None, 400),
+    "GET /v1/session": ("viewer", 200),
+    "DELETE /v1/session": ("viewer", 204),
+    **{f"GET /v1/{name}": ("viewer", 200) for name in ("status", "links", "events", "timeline", "fencing", "config")},
+    **{f"GET /v1/resources/{{id}}/{name}": ("viewer", 404) for name in ("explain", "dependencies")},
+    **{
+        f"POST /v1/resources/{{name}}/{verb}": ("operator", 404)
+        for verb in ("start", "stop", "restart", "move", "clear", "cleanup")
+    },
+    **{f"POST /v1/nodes/{{name}}/{verb}": ("operator", 404) for verb in ("standby", "online", "maintenance")},
+    "GET /v1/playground": ("operator", 200),
+    "POST /v1/playground/partition": ("operator", 400),
+    "POST /v1/playground/heal": ("operator", 200),
+    **{
+        f"POST /v1/playground/nodes/{{name}}/{verb}": ("operator", 404)
+        for verb in ("power-off", "power-on", "freeze", "thaw")
+    },
+    "POST /v1/plan": ("admin", 422),
+    "PUT /v1/config": ("admin", 428),
+    "GET /v1/rehearse": ("admin", 200),
+    "POST /v1/rehearse": ("admin", 200),
+}
+NOT_IN_THE_DOCUMENT = {"GET /", "GET /console/{name}", "GET /openapi.json"}
+
+
+@pytest.fixture(scope="module")
+def tokens(cluster, mgmtd):
+    made = {str(role): create_token(cluster.layout.root("n1"), f"the-{role}", role) for role in Role}
+    with mgmtd.client(made["admin"]) as client:
+        wait_for(lambda: client.get("/v1/status").status_code == client.get("/health").status_code == 200, "mgmtd")
+    return made
+
+
+def test_the_table_lists_every_route(cluster):
+    app = create_app(Node(cluster.layout.root("n1"), cluster.layout), Settings())
+    served = {f"{method} {route.path_format}" for route in app.routes for method in route.methods - {"OPTIONS"}}
+    assert served == set(ROUTES)
+
+
+@pytest.mark.parametrize("route", ROUTES)
+def test_a_route_admits_its_role_and_the_higher_ones(mgmtd, tokens, route):
+    least, admitted = ROUTES[route]
+    method, path = re.sub(r"\{\w+\}", "nosuch", route).split()
+    found = []
+    for caller in CALLERS:
+        with mgmtd.client(tokens.get(caller, "")) as client, client.stream(method, path) as response:
+            found.append(response.status_code)
+    refused = CALLERS.index(least)
+    assert found == [401, 403, 403][:refused] + [admitted] * (len(CALLERS) - refused)
+
+
+def test_the_document_names_each_route_with_its_role(mgmtd):
+    with mgmtd.client() as client:
+        paths = client.get("/openapi.json").json()["paths"]
+    described = {f"{method.upper()} {path}": each["security"] for path in paths for method, each in paths[path].items()}
+    wanted = {route: [{"bearer": [role]}] if role else [] for route, (role, _) in ROUTES.items()}
+    assert described == {route: security for route, security in wanted.items() if route not in NOT_IN_THE_DOCUMENT}
+
+
+@pytest.mark.parametrize("examples", [3, pytest.param(60, marks=pytest.mark.slow)])
+def test_schemathesis_finds_no_server_error(mgmtd, tokens, tmp_path, examples):
+    """/health answers 503 by design, /v1/events never ends, and the playground's routes would stop the cluster."""
+    checks = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"
+    run = subprocess.run(
+        [
+            sys.executable, "-m", "schemathesis.cli", "run", f"{mgmtd.url}/openapi.json", "--seed=1",
+            f"--max-examples={examples}", "--phases=fuzzing" if examples < 10 else "--phases=examples,coverage,fuzzing",
+            f"--checks={checks}", f"--header=Authorization: Bearer {tokens['admin']}", "--rate-limit=40/s",
+            "--exclude-path-regex=^/(health/|v1/events|v1/playground/)", "--request-timeout=120", "--no-color",
+        ],
+        cwd=tmp_path, capture_output=True, text=True, check=False, env={"NO_PROXY": "*"},
+    )  # fmt: skip
+    assert run.returncode == 0, run.stdout + run.stderr
+    assert "Traceback" not in mgmtd.log.read_text()
