@@ -8,7 +8,7 @@ from typing import Annotated, Any
 from litestar import Request, Response
 from litestar.di import Provide
 from litestar.openapi import ResponseSpec
-from litestar.params import Parameter
+from litestar.params import HeaderParameter, QueryParameter
 from msgspec import Struct
 
 from ha.mgmtd.errors import ApiError, Failure
@@ -20,7 +20,7 @@ DEFAULT_WAIT_S = 60
 MAX_WAIT_S = 600
 
 AnyRequest = Request[Any, Any, Any]
-IfMatch = Annotated[str | None, Parameter(header="If-Match", description="The ETag of the configuration or a plan.")]
+IfMatch = Annotated[str | None, HeaderParameter(name="If-Match", description="The ETag of a plan or of /v1/config.")]
 
 PLAN_ANSWERS = {
     409: ResponseSpec(Failure, description="Refused, or another change is in progress.", generate_examples=False),
@@ -44,9 +44,9 @@ class Mode(Struct, frozen=True):
 
 async def _mode(
     request: AnyRequest,
-    dry_run: Annotated[bool, Parameter(description="Return the plan, and change nothing.")] = False,
-    wait: Annotated[bool, Parameter(description="Wait until the cluster is idle.")] = True,
-    timeout: Annotated[int, Parameter(ge=1, le=MAX_WAIT_S, description="Seconds to wait.")] = DEFAULT_WAIT_S,
+    dry_run: Annotated[bool, QueryParameter(description="Return the plan, and change nothing.")] = False,
+    wait: Annotated[bool, QueryParameter(description="Wait until the cluster is idle.")] = True,
+    timeout: Annotated[int, QueryParameter(ge=1, le=MAX_WAIT_S, description="Seconds to wait.")] = DEFAULT_WAIT_S,
     if_match: IfMatch = None,
 ) -> Mode:
     refuse_other_parameters(request, "dry_run", "wait", "timeout")

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from litestar import Response, Router, get, post, put
+from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 
 from ha.client.roles import Role
@@ -44,7 +45,7 @@ def configuration_routes(node: Node, changes: Changes) -> Router:
         "/v1/config", summary="Apply a configuration; a mask keeps the stored value", opt=needs(Role.ADMIN),
         dependencies=changing.MODE, responses=_PUT_ANSWERS, operation_class=YamlBody,
     )  # fmt: skip
-    async def apply(request: AnyRequest, mode: Mode) -> Response[Change]:
+    async def apply(request: AnyRequest, mode: NamedDependency[Mode]) -> Response[Change]:
         if mode.if_match is None and not mode.dry_run:
             cause = "If-Match is missing; send the ETag of GET /v1/config, so that no other change is overwritten"
             raise ApiError(428, "precondition-required", cause)

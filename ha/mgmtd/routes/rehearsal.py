@@ -9,7 +9,7 @@ from typing import Annotated, cast
 
 from litestar import Router, get, post
 from litestar.openapi import ResponseSpec
-from litestar.params import Parameter
+from litestar.params import QueryParameter
 from msgspec import Struct
 
 from ha.client.rehearsal.model import Report
@@ -22,7 +22,7 @@ from ha.mgmtd.openapi import OptionalYamlBody
 from ha.mgmtd.routes.changing import AnyRequest, refuse_other_parameters
 from ha.mgmtd.security.access import caller_of, needs
 
-Lose = Annotated[int, Parameter(ge=1, le=32, description="The most nodes that are lost at once.")]
+Lose = Annotated[int, QueryParameter(ge=1, le=32, description="The most nodes that are lost at once.")]
 
 _ANSWERS = {
     409: ResponseSpec(Failure, description="Another rehearsal is running.", generate_examples=False),

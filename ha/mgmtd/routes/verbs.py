@@ -4,9 +4,10 @@
 from typing import Annotated
 
 from litestar import Response, Router, post
+from litestar.di import NamedDependency
 from litestar.handlers import HTTPRouteHandler
-from litestar.params import Parameter
-from msgspec import Struct, field
+from litestar.params import FromPath, JSONBody
+from msgspec import Meta, Struct, field
 from msgspec.structs import asdict
 
 from ha.client.roles import Role
@@ -24,7 +25,7 @@ class NoOptions(Struct, forbid_unknown_fields=True):
 class OnNode(NoOptions):
     """Limits the verb to one node."""
 
-    node: Annotated[str, Parameter(min_length=1)] | None = None
+    node: Annotated[str, Meta(min_length=1)] | None = None
 
 
 class MoveOptions(OnNode):
@@ -63,7 +64,11 @@ def _route(changes: Changes, kind: str, verb: Verb, options: type[NoOptions], su
         f"/v1/{kind}/{{name:str}}/{verb}", status_code=200, summary=summary, operation_id=verb,
         responses=CHANGE_ANSWERS, operation_class=OptionalBody,
     )  # fmt: skip
-    async def handle(name: str, mode: Mode, data: options | None = None) -> Response[Change]:  # type: ignore[valid-type]
+    async def handle(
+        name: FromPath[str],
+        mode: NamedDependency[Mode],
+        data: JSONBody[options | None] = None,  # type: ignore[valid-type]
+    ) -> Response[Change]:
         return await carry_out(changes, Operation(verb, name, **({} if data is None else asdict(data))), mode)
 
     return handle

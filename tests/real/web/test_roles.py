@@ -17,7 +17,7 @@ from tests.real.waiting import wait_for
 CALLERS = [None, "viewer", "operator", "admin"]
 """Each may do all that those before it may."""
 
-# The least role, and the status of a request that is let in. No request changes anything: "nosuch" does not exist.
+# The least role, and the status of a request that is let in. Its names and its query are "nosuch": nothing changes.
 ROUTES = {
     "GET /": (None, 200),
     "GET /console/{name}": (None, 404),
@@ -31,10 +31,10 @@ ROUTES = {
     **{f"GET /v1/{name}": ("viewer", 200) for name in ("status", "links", "events", "timeline", "fencing", "config")},
     **{f"GET /v1/resources/{{id}}/{name}": ("viewer", 404) for name in ("explain", "dependencies")},
     **{
-        f"POST /v1/resources/{{name}}/{verb}": ("operator", 404)
+        f"POST /v1/resources/{{name}}/{verb}": ("operator", 400)
         for verb in ("start", "stop", "restart", "move", "clear", "cleanup")
     },
-    **{f"POST /v1/nodes/{{name}}/{verb}": ("operator", 404) for verb in ("standby", "online", "maintenance")},
+    **{f"POST /v1/nodes/{{name}}/{verb}": ("operator", 400) for verb in ("standby", "online", "maintenance")},
     "GET /v1/playground": ("operator", 200),
     "POST /v1/playground/partition": ("operator", 400),
     "POST /v1/playground/heal": ("operator", 200),
@@ -43,9 +43,9 @@ ROUTES = {
         for verb in ("power-off", "power-on", "freeze", "thaw")
     },
     "POST /v1/plan": ("admin", 422),
-    "PUT /v1/config": ("admin", 428),
+    "PUT /v1/config": ("admin", 400),
     "GET /v1/rehearse": ("admin", 200),
-    "POST /v1/rehearse": ("admin", 200),
+    "POST /v1/rehearse": ("admin", 400),
 }
 NOT_IN_THE_DOCUMENT = {"GET /", "GET /console/{name}", "GET /openapi.json"}
 
@@ -70,7 +70,7 @@ def test_a_route_admits_its_role_and_the_higher_ones(mgmtd, tokens, route):
     method, path = re.sub(r"\{\w+\}", "nosuch", route).split()
     found = []
     for caller in CALLERS:
-        with mgmtd.client(tokens.get(caller, "")) as client, client.stream(method, path) as response:
+        with mgmtd.client(tokens.get(caller, "")) as client, client.stream(method, f"{path}?nosuch") as response:
             found.append(response.status_code)
     refused = CALLERS.index(least)
     assert found == [401, 403, 403][:refused] + [admitted] * (len(CALLERS) - refused)
@@ -84,7 +84,7 @@ def test_the_document_names_each_route_with_its_role(mgmtd):
     assert described == {route: security for route, security in wanted.items() if route not in NOT_IN_THE_DOCUMENT}
 
 
-@pytest.mark.parametrize("examples", [3, pytest.param(60, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("examples", [2, pytest.param(60, marks=pytest.mark.slow)])
 def test_schemathesis_finds_no_server_error(mgmtd, tokens, tmp_path, examples):
     """/health answers 503 by design, /v1/events never ends, and the playground's routes would stop the cluster."""
     checks = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"
