@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Any
 
 import msgspec
@@ -31,20 +30,20 @@ _ERRORS_WITH_ROLE = {
 }
 
 
-@dataclass
 class OptionalBody(Operation):
     """The `operation_class` of a route whose JSON body may be left out."""
 
-    def __post_init__(self) -> None:
+    def __init__(self, **fields: Any) -> None:
+        super().__init__(**fields)
         assert isinstance(self.request_body, RequestBody)
         self.request_body.required = False
 
 
-@dataclass
 class YamlBody(Operation):
     """The `operation_class` of a route that takes a configuration."""
 
-    def __post_init__(self) -> None:
+    def __init__(self, **fields: Any) -> None:
+        super().__init__(**fields)
         text = OpenAPIMediaType(schema=Schema(type=OpenAPIType.STRING), example=_EXAMPLE)
         content = {
             YAML: text,
@@ -54,12 +53,11 @@ class YamlBody(Operation):
         self.request_body = RequestBody(content, "The YAML form; `ha config schema` describes it.", required=True)
 
 
-@dataclass
 class OptionalYamlBody(YamlBody):
     """The `operation_class` of a route that takes a configuration, or else uses the live one."""
 
-    def __post_init__(self) -> None:
-        super().__post_init__()
+    def __init__(self, **fields: Any) -> None:
+        super().__init__(**fields)
         assert isinstance(self.request_body, RequestBody)
         self.request_body.required = False
 

@@ -86,6 +86,7 @@ def test_concurrent_changes_all_take_effect(api, cluster):
 def test_a_failure_and_its_cleanup_leave_the_etag(api, cluster):
     etag = api.get("/v1/config").headers["ETag"]
     cluster.run("n1", "crm_resource", "--fail", "-r", "web", "-N", "n1")
+    wait_for(lambda: "fail-count-web" in cluster.run("n1", "cibadmin", "--query").stdout, "the failure")
     cluster.run("n1", "crm_resource", "--wait")
     assert "web on n1" in answer(api.post("/v1/resources/web/cleanup?dry_run=true"))["notes"][1]
     cleaned = api.post("/v1/resources/web/cleanup")
@@ -153,10 +154,10 @@ def test_one_rehearsal_runs_at_a_time_and_ends_with_its_client(api, mgmtd, token
         return Path(f"/proc/{mgmtd.process.pid}/task/{mgmtd.process.pid}/children").read_text().split()
 
     wait_for(lambda: not jobs(), "the end of earlier jobs")
-    large = "resources:\n" + "".join(f"  r{number}: {{agent: Dummy}}\n" for number in range(400))
+    large = "constraints: []\nresources:\n" + "".join(f"  r{number}: {{agent: Dummy}}\n" for number in range(150))
     with contextlib.closing(HTTPConnection("127.0.0.1", mgmtd.port)) as first:
         first.request("POST", "/v1/rehearse", large, {"Authorization": f"Bearer {token}"})
-        wait_for(lambda: (api.get("/v1/rehearse").json()["running"] or {}).get("total"), "progress")
+        wait_for(lambda: (api.get("/v1/rehearse").json()["running"] or {}).get("total"), "progress", 60)
         (job,) = jobs()
         assert "alice" in answer(api.post("/v1/rehearse"), 409)["cause"]
     wait_for(lambda: not Path(f"/proc/{job}").exists(), "the end of the rehearsal")

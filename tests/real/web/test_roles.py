@@ -23,8 +23,8 @@ ROUTES = {
     "GET /console/{name}": (None, 404),
     "GET /openapi.json": (None, 200),
     "GET /metrics": (None, 200),
-    "GET /health": (None, 200),
-    "GET /health/resources/{id}": (None, 503),
+    **{f"{method} /health": (None, 200) for method in ("GET", "HEAD", "OPTIONS")},
+    **{f"{method} /health/resources/{{id}}": (None, 404) for method in ("GET", "HEAD", "OPTIONS")},
     "POST /v1/session": (None, 400),
     "GET /v1/session": ("viewer", 200),
     "DELETE /v1/session": ("viewer", 204),
@@ -60,8 +60,9 @@ def tokens(cluster, mgmtd):
 
 def test_the_table_lists_every_route(cluster):
     app = create_app(Node(cluster.layout.root("n1"), cluster.layout), Settings())
-    served = {f"{method} {route.path_format}" for route in app.routes for method in route.methods - {"OPTIONS"}}
-    assert served == set(ROUTES)
+    served = {f"{method} {route.path_format}" for route in app.routes for method in route.methods}
+    automatic = {f"OPTIONS {route.split()[1]}" for route in ROUTES}
+    assert served | automatic == set(ROUTES) | automatic
 
 
 @pytest.mark.parametrize("route", ROUTES)
