@@ -9,7 +9,7 @@ import { may, store } from "./store.js";
 
 const ACTIONS = {
   resources: {
-    move: { label: "Move", about: "Move it to another node. It stays there until the move expires or is cleared." },
+    move: { label: "Move", about: "Move it to another node, until the move expires or is cleared." },
     start: { label: "Start", about: "Let the cluster run it." },
     stop: { label: "Stop", about: "Stop it and what depends on it, and keep it stopped.", kind: "danger" },
     restart: { label: "Restart", about: "Stop it and what depends on it, then start them again.", kind: "danger" },

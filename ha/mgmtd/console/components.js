@@ -86,9 +86,10 @@ export function resourceLink(id) {
   return h("a", { href: url`#/resources/${id}` }, id);
 }
 
-/** Return `text` with its `quoted commands` as code. */
+/** Return `text` with commands as code: those in `backquotes`, and an `ha` command that ends it after a colon. */
 export function prose(text) {
-  return text.split(/`([^`]+)`/).map((part, index) => (index % 2 ? h("code", null, part) : part));
+  const parts = text.replace(/: (ha [^`,;:()]+)$/, ": `$1`").split(/`([^`]+)`/);
+  return parts.map((part, index) => (index % 2 ? h("code", null, part) : part));
 }
 
 /** Open a modal dialog and return {dialog, body, footer}. Closing removes it and restores the focus. */

@@ -20,7 +20,7 @@ const OUTAGES = {
 };
 
 function connectionBadge(signal) {
-  const element = h("span");
+  const element = h("span", { class: "row" });
   subscribe("connection", ({ state }) => fill(element, badge(...CONNECTION_BADGES[state])), signal);
   return element;
 }

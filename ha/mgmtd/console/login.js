@@ -7,7 +7,7 @@ import { fill, h } from "./dom.js";
 /** Show the form. `logIn(token)` rejects with the error to show. `reason` is why the user must log in again. */
 export function showLogin(container, logIn, reason) {
   const token = h("input", { type: "password", name: "token", required: true, autocomplete: "current-password" });
-  const message = h("div", { hidden: !reason, role: "alert" }, reason && notice("warning", reason));
+  const message = h("div", { hidden: !reason }, reason && h("div", { role: "alert" }, notice("warning", reason)));
 
   async function submit(event) {
     event.preventDefault();

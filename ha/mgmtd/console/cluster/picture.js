@@ -7,6 +7,7 @@ import { h } from "../dom.js";
 import { count } from "../format.js";
 import { icon } from "../icons.js";
 import { may } from "../store.js";
+import { urgency } from "./placement.js";
 
 function actionsButton(collection, name, place = "") {
   return may("operator") && button(icon("more"), () => chooseAction(collection, name), {
@@ -30,7 +31,8 @@ function focusPlace(resource, place) {
 
 function stateLabel(state, isOverdue) {
   if (state === "started") return h("span", { class: "visually-hidden" }, state);
-  return isOverdue ? badge("error", "stopped, should run") : stateBadge(state);
+  if (state === "promoted") return stateBadge(state);
+  return h("span", { class: "state-word" }, isOverdue ? "stopped, should run" : state);
 }
 
 function resourceRow({ resource, state }, place) {
@@ -39,7 +41,7 @@ function resourceRow({ resource, state }, place) {
   const isOverdue = state === "stopped" && wanted > 0;
   return h("li", { class: `resource ${isOverdue ? "error" : tone}`, "data-key": id },
     icon(isOverdue ? "error" : symbol),
-    h("div", { class: "resource-text", title: [agent, description].filter(Boolean).join("\n") },
+    h("div", { class: "resource-text", title: [id, agent, description].filter(Boolean).join("\n") },
       link(id, focusPlace(resource, place)),
       stateLabel(state, isOverdue),
       !managed && badge("warning", "unmanaged", "pause"),
@@ -58,6 +60,12 @@ function unitItem({ group, instances }, place) {
     h("ul", { class: "plain", "aria-label": `Members of ${group}` }, rows));
 }
 
+/** Return the `number` most urgent members of a group, in the group's order. */
+function mostUrgent(instances, number) {
+  const chosen = new Set(instances.toSorted((one, other) => urgency(one) - urgency(other)).slice(0, number));
+  return instances.filter((instance) => chosen.has(instance));
+}
+
 /** Return the first `limit` resources, or all of them, with a button that switches between the two. */
 export function resourceList(units, place, { limit, isExpanded, toggle }) {
   const total = units.reduce((sum, unit) => sum + unit.instances.length, 0);
@@ -65,7 +73,7 @@ export function resourceList(units, place, { limit, isExpanded, toggle }) {
   let room = isExpanded ? total : limit;
   for (const unit of units) {
     if (room <= 0) break;
-    shown.push({ ...unit, instances: unit.instances.slice(0, room) });
+    shown.push({ ...unit, instances: mostUrgent(unit.instances, room) });
     room -= unit.instances.length;
   }
   return [
@@ -92,9 +100,24 @@ function uplink(name, links) {
   return h("p", { class: `uplink ${tone}` }, h("span", null, text));
 }
 
+function stateOf(node) {
+  return node.lost && node.state === "offline" ? "lost" : node.state;
+}
+
+/** Return all nodes of a large cluster at a glance. `choose(name)` is called for a click on one. */
+export function overview(nodes, choose) {
+  return h("ul", { class: "plain overview", "aria-label": "Overview of the nodes" }, nodes.map((node) => {
+    const state = stateOf(node);
+    const { tone, symbol } = lookOf(state);
+    const word = h("span", { class: state === "online" ? "visually-hidden" : "state-word" }, state);
+    return h("li", { class: tone, "data-key": node.name },
+      button([icon(symbol), h("span", null, `${node.name} `, word)], () => choose(node.name), { kind: "small" }));
+  }));
+}
+
 /** Return one node with its connection to the network. `content` is its resources, `footer` the playground's buttons. */
 export function nodeItem(node, { isDc, links, content, footer }) {
-  const state = node.lost && node.state === "offline" ? "lost" : node.state;
+  const state = stateOf(node);
   return h("li", { class: "station", "data-key": node.name },
     uplink(node.name, links),
     h("section", { class: `node ${lookOf(state).tone}`, "aria-label": `Node ${node.name}` },

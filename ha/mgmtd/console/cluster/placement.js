@@ -4,7 +4,7 @@
 const STATE_ORDER = ["blocked", "failed", "unknown", "starting", "stopping"];
 
 /** Return a test for texts that contain every word of `filter`, in any case. */
-export function matcher(filter) {
+function matcher(filter) {
   const words = filter.toLowerCase().split(/\s+/).filter(Boolean);
   return (...texts) => {
     const text = texts.join(" ").toLowerCase();
@@ -13,7 +13,7 @@ export function matcher(filter) {
 }
 
 /** A lower number is shown earlier, so that trouble is never behind "Show more". */
-function urgency({ state, resource }) {
+export function urgency({ state, resource }) {
   if (STATE_ORDER.includes(state)) return STATE_ORDER.indexOf(state);
   return STATE_ORDER.length + (resource.running < resource.wanted ? 0 : 1);
 }

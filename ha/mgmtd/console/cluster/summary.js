@@ -31,7 +31,7 @@ export function figures(status) {
   const nodeTone = nodes.some((node) => node.lost) ? "error" : online < nodes.length ? "warning" : "ok";
   const wanted = resources.filter((resource) => resource.wanted > 0);
   const running = wanted.filter((resource) => !isMissing(resource)).length;
-  return h("dl", { class: "figures" },
+  return h("dl", { class: "vitals" },
     mode === "crm" && [
       figure("Quorum", quorum ? "ok" : "error", quorum ? "Yes" : "No"),
       figure("Coordinator (DC)", dc ? "ok" : "warning", dc ?? "None"),

@@ -5,7 +5,7 @@ import { badge, empty, loading } from "../components.js";
 import { announce, h, patch, recoverFocus } from "../dom.js";
 import { count } from "../format.js";
 import { may, store, subscribe } from "../store.js";
-import { nodeItem, pingNodes, resourceList } from "./picture.js";
+import { nodeItem, overview, pingNodes, resourceList } from "./picture.js";
 import { arrange } from "./placement.js";
 import { Playground } from "./playground.js";
 import { activity, figures, health, problemsCard } from "./summary.js";
@@ -69,13 +69,18 @@ class ClusterView {
     return resourceList(units, place, { limit, toggle, isExpanded: expanded.has(place) });
   }
 
+  setFilter(text) {
+    const input = this.container.querySelector("input[type=search]");
+    if (input.value !== text) input.value = text;
+    filter = text;
+    this.schedule();
+  }
+
   placement(status) {
     const { places, idle } = arrange(status, filter);
-    const limit = status.nodes.length > MANY_NODES ? LIMITS.manyNodes : LIMITS.fewNodes;
-    const oninput = (event) => {
-      filter = event.target.value;
-      this.schedule();
-    };
+    const isLarge = status.nodes.length > MANY_NODES;
+    const limit = isLarge && places.length > 1 ? LIMITS.manyNodes : LIMITS.fewNodes;
+    const oninput = (event) => this.setFilter(event.target.value);
     const nodes = places.map(({ node, units }) => nodeItem(node, {
       isDc: node.name === status.dc,
       links: store.links,
@@ -86,7 +91,8 @@ class ClusterView {
       h("div", { class: "page-header" },
         h("h2", null, "Nodes and resources"),
         h("input", { type: "search", "aria-label": "Filter", placeholder: "Filter by name, agent or state", value: filter, oninput })),
-      nodes.length > 0 && h("ul", { class: "plain network" }, nodes),
+      isLarge && overview(status.nodes, (name) => this.setFilter(filter === name ? "" : name)),
+      nodes.length > 0 && h("ul", { class: "plain network", "data-key": "network" }, nodes),
       pingNodes(store.links),
       idle.length > 0 && h("section", { class: "idle", "aria-label": "Not running" },
         h("h3", null, "Not running"), this.list(idle, IDLE_PLACE, LIMITS.idle)),

@@ -1,0 +1,190 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The console's frame and cluster view, in Chromium against a playground."""
+
+import re
+import signal
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.real.web.browsing import DESCRIPTION, scrolls_sideways
+
+pytestmark = pytest.mark.real
+
+PHONE = {"width": 375, "height": 700}
+
+
+def node(page, name):
+    return page.get_by_role("region", name=f"Node {name}", exact=True)
+
+
+def link(place, name):
+    return place.get_by_role("link", name=name, exact=True)
+
+
+def button(place, name):
+    return place.get_by_role("button", name=name, exact=True)
+
+
+def choose(page, subject, action):
+    button(page, f"Actions for {subject}").click()
+    page.get_by_role("dialog").get_by_role("button", name=re.compile(f"^{action}")).click()
+    return page.get_by_role("dialog")
+
+
+def large_status():
+    """32 nodes with 1,000 resources, some in groups, and some in trouble."""
+    names = [f"node-{number:02}" for number in range(32)]
+    resources = [
+        {"id": f"service-{number}", "state": "started", "nodes": [names[number // 4 % 32]], "promoted": [],
+         "agent": "ocf:heartbeat:Dummy", "parent": f"stack-{number // 4}" if number % 12 < 4 else None,
+         "running": 1, "wanted": 1, "managed": True}
+        for number in range(1000)
+    ]  # fmt: skip
+    resources[900].update(state="failed", running=0)
+    resources[901].update(id="a-very-long-name-" * 8)
+    for resource in resources[980:]:
+        resource.update(state="stopped", nodes=[], running=0, wanted=0)
+    return {
+        "cluster": "large", "quorum": True, "dc": names[0], "mode": "crm", "waiting": [], "resources": resources,
+        "nodes": [{"name": name, "state": "online", "flags": [], "lost": False} for name in names],
+        "problems": [{"severity": "warning", "text": f"problem {n}", "remedy": "`ha status`"} for n in range(9)],
+    }  # fmt: skip
+
+
+def show(page, status):
+    """Put a status into the page's store, as the event stream does, and wait until it is drawn."""
+    page.evaluate(
+        """async (status) => {
+          (await import("/console/store.js")).publish("status", status);
+          await new Promise(requestAnimationFrame);
+        }""",
+        status,
+    )
+
+
+def test_login_refuses_a_wrong_token_and_lasts_until_the_logout(console, page):
+    page.goto(console.url)
+    page.get_by_label("Token").fill("wrong")
+    page.keyboard.press("Enter")
+    expect(page.get_by_role("alert")).to_contain_text("Login failed")
+    console.log_in(page)
+    page.reload()
+    button(page, "Log out").click()
+    expect(page.get_by_label("Token")).to_be_focused()
+    page.reload()
+    expect(page.get_by_label("Token")).to_be_visible()
+
+
+def test_a_viewer_from_a_link_sees_users_text_as_text_and_no_actions(console, page):
+    page.goto(f"{console.url}/#token={console.token('viewer')}")
+    expect(node(page, "n1")).to_contain_text(DESCRIPTION)
+    assert page.url == f"{console.url}/#/"
+    expect(node(page, "n1").get_by_role("list", name="Members of web").get_by_role("link")).to_have_text(
+        ["vip", "site"]
+    )
+    expect(page.get_by_text("promoted", exact=True)).to_have_count(1)
+    expect(link(page.get_by_role("region", name="Not running"), "backup")).to_be_visible()
+    expect(node(page, "n1").locator("script, b")).to_have_count(0)
+    expect(page.get_by_role("main").get_by_role("button")).to_have_count(0)
+
+
+def test_a_revoked_token_ends_the_session(console, page):
+    console.log_in(page, "viewer", name="leaver")
+    console.ha("web", "token", "revoke", "leaver")
+    expect(page.get_by_role("alert")).to_contain_text("Your session has ended")
+    expect(node(page, "n1")).to_have_count(0)
+
+
+def test_a_frozen_server_is_shown_with_the_age_of_the_data(console, mgmtd, page):
+    console.log_in(page, "viewer")
+    banner = page.get_by_role("banner")
+    mgmtd.process.send_signal(signal.SIGSTOP)
+    try:
+        expect(banner).to_contain_text(re.compile(r"Connection lost\. This page shows data from \d+ s ago"))
+        expect(link(page, "vip")).to_be_visible()
+        expect(page.get_by_text("Healthy", exact=True)).to_have_count(0)
+    finally:
+        mgmtd.process.send_signal(signal.SIGCONT)
+    expect(banner).to_contain_text("Live")
+    expect(banner).not_to_contain_text("Connection lost")
+
+
+def test_a_large_cluster_shows_trouble_first_and_updates_keep_the_users_place(console, page):
+    console.log_in(page)
+    status = large_status()
+    show(page, status)
+    expect(node(page, "node-01").get_by_role("listitem").first).to_contain_text("failed")
+    page.get_by_text("6 more").click()
+    page.get_by_label("Filter").press_sequentially("service-4")
+    show(page, {**status, "problems": status["problems"][1:]})
+    page.keyboard.type("99")
+    expect(page.get_by_role("main").get_by_role("link")).to_have_text(["service-499"])
+    expect(page.get_by_text("problem 8")).to_be_visible()
+
+    page.get_by_label("Filter").clear()
+    link(page, "service-100").focus()
+    scrolled = page.evaluate("scrollY")
+    status["resources"][100]["nodes"] = ["node-24"]
+    show(page, {**status, "problems": status["problems"][1:]})
+    expect(link(node(page, "node-24"), "service-100")).to_be_focused()
+    assert page.evaluate("scrollY") == scrolled > 0
+
+    page.get_by_role("list", name="Overview of the nodes").get_by_role("button", name="node-17").click()
+    expect(page.get_by_role("heading", level=3)).to_have_text(["node-17"])
+    page.get_by_label("Filter").clear()
+    page.set_viewport_size(PHONE)
+    expect(node(page, "node-01")).to_be_visible()
+    assert not scrolls_sideways(page)
+
+
+def test_a_plan_is_made_again_if_the_configuration_changes_before_it_is_confirmed(console, page):
+    console.log_in(page, "operator")
+    dialog = choose(page, "backup", "Start")
+    expect(button(dialog, "Confirm")).to_be_enabled()
+    console.ha("option", "set", "cluster-recheck-interval=14min")
+    button(dialog, "Confirm").click()
+    expect(dialog).to_contain_text("The configuration has changed")
+    expect(button(dialog, "Confirm")).to_be_enabled()
+    page.keyboard.press("Escape")
+    expect(button(page.get_by_role("region", name="Not running"), "Actions for backup")).to_be_focused()
+
+
+def test_a_failover_is_watched_and_undone_by_a_confirmed_plan(console, page):
+    console.log_in(page, "operator")
+    expect(link(node(page, "n1"), "vip")).to_be_visible()
+    button(page, "Power off n1").click()
+    expect(link(node(page, "n2").or_(node(page, "n3")), "vip")).to_be_visible()
+    expect(page.get_by_role("region", name="Problems")).to_contain_text("n1")
+
+    link(page, "Incidents").click()
+    page.locator("main a[href^='#/incidents/']", has_text="n1").first.click()
+    expect(page).to_have_url(re.compile(r"#/incidents/\d+$"))
+    expect(page.get_by_role("main")).to_contain_text("vip")
+
+    link(page.get_by_role("navigation", name="Views"), "Cluster").click()
+    button(page, "Power on n1").click()
+    expect(node(page, "n1").get_by_text("online", exact=True)).to_be_visible()
+    console.cluster.settle()
+    dialog = choose(page, "web", "Move")
+    dialog.get_by_label("To node").select_option("n1")
+    expect(dialog.get_by_role("row").filter(has_text=re.compile("startvipn1"))).to_be_visible()
+    assert "vip" not in console.ha("resource", "list", "--node", "n1")
+    button(dialog, "Confirm").click()
+    expect(dialog).to_contain_text("Done")
+    button(dialog, "Close").click()
+    expect(link(node(page, "n1"), "vip")).to_be_visible()
+    expect(button(page, "Actions for web")).to_be_focused()
+
+
+@pytest.mark.slow
+def test_stale_state_is_shown_until_a_node_answers_again(console, page):
+    console.log_in(page, "operator")
+    banner = page.get_by_role("banner")
+    for name in console.cluster.layout.nodes:
+        button(page, f"Power off {name}").click()
+    expect(banner).to_contain_text(re.compile(r"state is not available.*shows data from"))
+    for name in console.cluster.layout.nodes:
+        button(page, f"Power on {name}").click()
+    expect(banner).to_contain_text("Live")
+    console.cluster.settle()
