@@ -45,11 +45,8 @@ class YamlBody(Operation):
     def __init__(self, **fields: Any) -> None:
         super().__init__(**fields)
         text = OpenAPIMediaType(schema=Schema(type=OpenAPIType.STRING), example=_EXAMPLE)
-        content = {
-            YAML: text,
-            "text/plain": text,
-            "application/json": OpenAPIMediaType(Schema(type=OpenAPIType.OBJECT)),
-        }
+        parsed = OpenAPIMediaType(Schema(type=OpenAPIType.OBJECT))
+        content = {YAML: parsed, "text/plain": text, "application/json": parsed}
         self.request_body = RequestBody(content, "The YAML form; `ha config schema` describes it.", required=True)
 
 
@@ -95,4 +92,12 @@ def _complete(document: dict[str, Any], routes: list[HTTPRoute]) -> None:
             if role:
                 errors |= _ERRORS_WITH_ROLE
                 operation["description"] = f"{operation.get('description', '')} Needs the role {role}.".lstrip()
+            _correct_bodies(operation["responses"])
             operation["responses"] |= {code: {"description": text, "content": content} for code, text in errors.items()}
+
+
+def _correct_bodies(responses: dict[str, Any]) -> None:
+    """Litestar gives a 204 a body, and describes YAML as a string, where OpenAPI describes the parsed document."""
+    responses.get("204", {}).pop("content", None)
+    if YAML in (content := responses.get("200", {}).get("content", {})):
+        content[YAML] = {"schema": {"type": "object"}}

@@ -19,7 +19,7 @@ from tests.real.web.server import serving
 PASSWORD = "correct-horse"
 CONFIGURATION = f"""\
 resources:
-  web: {{agent: Dummy}}
+  web: {{agent: Dummy, monitor: 1s}}
   mail: {{agent: Dummy, meta: {{api_token: {PASSWORD}}}}}
 constraints:
   - location: {{resource: web, node: n1, score: 50}}
@@ -85,7 +85,7 @@ def test_concurrent_changes_all_take_effect(api, cluster):
 
 def test_a_failure_and_its_cleanup_leave_the_etag(api, cluster):
     etag = api.get("/v1/config").headers["ETag"]
-    cluster.run("n1", "crm_resource", "--fail", "-r", "web", "-N", "n1")
+    cluster.run("n1", "crm_resource", "--force-stop", "-r", "web")
     wait_for(lambda: "fail-count-web" in cluster.run("n1", "cibadmin", "--query").stdout, "the failure")
     cluster.run("n1", "crm_resource", "--wait")
     assert "web on n1" in answer(api.post("/v1/resources/web/cleanup?dry_run=true"))["notes"][1]
