@@ -31,7 +31,7 @@ function select(name, options) {
 function moveFields() {
   const nodes = (store.status?.nodes ?? []).filter((node) => node.state === "online");
   return h("div", { class: "options" },
-    field("To node", select("node", [["", "Any other node"], ...nodes.map(({ name }) => [name, name])])),
+    field("To node", select("node", [["", "Any other"], ...nodes.map(({ name }) => [name, name])])),
     field("For", select("for", LIFETIMES)));
 }
 
