@@ -8,7 +8,7 @@ import { request } from "../api.js";
 import { badge, button, errorNotice, loading, notice, openDialog, pageHeader } from "../components.js";
 import { fill, h, patch } from "../dom.js";
 import { count } from "../format.js";
-import { planView } from "../plan.js";
+import { outcomeView, planView } from "../plan.js";
 import { may, store } from "../store.js";
 import { Editor } from "./editor.js";
 import { bullets } from "./parts.js";
@@ -119,7 +119,7 @@ class Edit {
     if (draft?.text === yaml) draft = null;
     if (this.signal.aborted) return;
     const unread = await this.reload().catch((error) => errorNotice(error, "Cannot load the new configuration"));
-    this.say(outcomeNotice(change), unread);
+    this.say(outcomeView(change), unread);
   }
 
   async showConflict() {
@@ -171,13 +171,6 @@ function changedLines(before, after) {
   const lines = [...only(before, after, "-"), ...only(after, before, "+")];
   if (lines.length > MAX_CHANGED_LINES) lines.splice(MAX_CHANGED_LINES, Infinity, `and ${lines.length - MAX_CHANGED_LINES} more`);
   return lines.join("\n") || "Only the order of lines has changed.";
-}
-
-function outcomeNotice({ outcome, failures, placements }) {
-  if (outcome === "failed") return notice("error", "The configuration is applied, but a resource has failed", bullets(failures));
-  if (outcome === "pending") return notice("info", "The configuration is applied, and the cluster is still working on it");
-  const moves = placements.map(({ resource, after }) => (after.length ? `${resource} runs on ${after.join(", ")}` : `${resource} is stopped`));
-  return notice("ok", "The configuration is applied", bullets(moves.slice(0, 10)), moves.length > 10 && h("p", null, `and ${moves.length - 10} more`));
 }
 
 function confirmIn(title, content, label, kind, confirmed) {

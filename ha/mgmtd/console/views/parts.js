@@ -6,7 +6,7 @@ import { h } from "../dom.js";
 
 /** Return a row of figures. Each is [label, value], or falsy to be left out. */
 export function figures(...pairs) {
-  return h("dl", { class: "figures" },
+  return h("dl", { class: "facts" },
     pairs.filter(Boolean).map(([label, value]) => h("div", null, h("dt", null, label), h("dd", null, value))));
 }
 
