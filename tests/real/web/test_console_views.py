@@ -204,7 +204,7 @@ def test_a_lost_node_appears_as_an_incident_and_in_the_fencing_history(console, 
     console.log_in(page, "viewer", "#/incidents")
     expect(page.get_by_text("No incidents")).to_be_visible()
     console.ha("fencing", "drill")
-    console.cluster.power_off("n1")
+    console.cluster.order("kill n1")
     expect(page.get_by_text(re.compile("Not running: .*pinned"))).to_be_visible()
     page.get_by_role("link", name="n1 lost").click()
     expect(page.get_by_role("group", name="Node n1")).to_contain_text(re.compile("lost.*unreachable.*fencing.*fenced"))
