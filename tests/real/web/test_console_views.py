@@ -61,7 +61,7 @@ def test_a_resource_shows_its_scores_and_links_to_its_dependencies(console, page
     expect(page.get_by_label("Scores on n1")).to_contain_text(re.compile(r"\+100.*location"))
 
     page.goto(f"{console.url}/#/resources/stor")
-    expect(page.get_by_role("alert").first).to_contain_text("did you mean 'store'")
+    expect(page.get_by_role("main").get_by_role("alert").first).to_contain_text("did you mean 'store'")
 
 
 def test_the_layout_has_no_overlap_even_with_a_cycle(console, page):
@@ -82,14 +82,14 @@ def test_a_rehearsal_puts_the_problem_first_and_gives_its_reason(console, page):
     console.log_in(page, "admin", "#/rehearsal")
     expect(page.get_by_text("No rehearsal yet")).to_be_visible()
     press(page, "Run rehearsal")
-    expect(page.get_by_text("Failed: the loss of a single node leaves a resource down")).to_be_visible()
+    expect(page.get_by_text("lose n1: leaves pinned down")).to_be_visible()
     matrix = page.get_by_role("table", name="Failures against resources")
     expect(matrix.get_by_role("rowheader").first).to_contain_text("pinned")
     first = matrix.get_by_role("button").first
     expect(first).to_contain_text(re.compile(r"lose n1.*problem.*≤ \d"))
     first.press("ArrowDown")
     page.keyboard.press("Enter")
-    expect(page.get_by_role("dialog")).to_contain_text(re.compile(r"pinned: lose n1.*stopped.*location"))
+    expect(page.get_by_role("dialog")).to_contain_text(re.compile(r"pinned after “lose n1”.*stopped.*location"))
     page.keyboard.press("Escape")
     assert_fits_a_phone(page)
 
@@ -152,7 +152,9 @@ def test_an_edit_is_applied_only_after_its_plan_is_confirmed(console, page):
     editor.fill(f"{before}\nresources:\n  extra: {{agnet: Dummy}}\n{after}")
     press(page, "Review plan")
     line = len(before.splitlines()) + 2
-    expect(page.get_by_role("alert")).to_contain_text(re.compile(f"Line {line}.*did you mean 'agent'"))
+    expect(page.get_by_role("main").get_by_role("alert")).to_contain_text(
+        re.compile(f"Line {line}.*did you mean 'agent'")
+    )
     expect(page.locator(".gutter mark")).to_have_text(f"✕ {line}")
 
     editor.fill(editor.input_value().replace("agnet", "agent"))
@@ -193,7 +195,7 @@ def test_a_view_that_cannot_load_gives_the_cause_and_retries(console, page):
     failure = {"error": "unavailable", "cause": "stonithd does not answer"}
     page.route("**/v1/fencing", lambda route: route.fulfill(status=503, json=failure))
     console.log_in(page, "viewer", "#/fencing")
-    expect(page.get_by_role("alert").filter(has_text="stonithd does not answer")).to_be_visible()
+    expect(page.get_by_role("main").get_by_role("alert").filter(has_text="stonithd does not answer")).to_be_visible()
     page.unroute("**/v1/fencing")
     press(page, "Refresh")
     expect(page.get_by_text("No node has been fenced")).to_be_visible()
@@ -204,13 +206,13 @@ def test_a_lost_node_appears_as_an_incident_and_in_the_fencing_history(console, 
     console.log_in(page, "viewer", "#/incidents")
     expect(page.get_by_text("No incidents")).to_be_visible()
     console.ha("fencing", "drill")
-    console.cluster.order("kill n1")
+    console.cluster.order("off n1")
     expect(page.get_by_text(re.compile("Not running: .*pinned"))).to_be_visible()
     page.get_by_role("link", name="n1 lost").click()
     expect(page.get_by_role("group", name="Node n1")).to_contain_text(re.compile("lost.*unreachable.*fencing.*fenced"))
     expect(page.get_by_role("list", name="Duration of each phase")).to_contain_text(re.compile(r"Fencing \d"))
     mark = page.get_by_role("group", name="Node n2").get_by_role("button").last
-    number = mark.inner_text().rstrip("+")
+    number = re.match(r"\d+", mark.inner_text())[0]
     mark.press("Enter")
     expect(page.get_by_role("region", name="Events").locator(":focus")).to_have_text(number)
     assert_fits_a_phone(page)

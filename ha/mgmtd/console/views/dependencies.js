@@ -12,7 +12,7 @@ import { bullets, someNames } from "./parts.js";
 const MAX_BOXES = 24;
 const MAX_MEMBERS = 6;
 const MAX_LABEL_LINES = 3;
-const BOX_WIDTH = 200;
+const BOX_WIDTH = 184;
 const HEAD_HEIGHT = 48;
 const MEMBER_HEIGHT = 26;
 const LINE_HEIGHT = 16;
@@ -42,6 +42,14 @@ export function dependencyView(id, { resources, edges }, states, pages) {
       h("summary", null, `As text (${count(edges.length, "relation")})`),
       bullets(pages.slice(edges).map(sentence)), pages.controls()),
   ];
+}
+
+/** Scroll a drawing that is larger than its frame to the resource's own box. */
+export function centreDrawing(container) {
+  const frame = container.querySelector(".graph");
+  if (!frame) return;
+  const [outer, box] = [frame, frame.querySelector(".current")].map((each) => each.getBoundingClientRect());
+  frame.scrollBy(box.x - outer.x + (box.width - outer.width) / 2, box.y - outer.y + (box.height - outer.height) / 2);
 }
 
 function isMandatory({ kind, score }) {
@@ -121,19 +129,19 @@ function boxShape({ id, kind, members, x, y, width, height }, current, stateById
     svg("a", { href: url`#/resources/${target}`, "aria-current": target === current ? "page" : null },
       svg("title", null, target), svg("rect", { x: 3, y: top + 3, width: width - 6, height: rowHeight - 6, rx: 6 }), texts);
   const stateText = (state, attributes, suffix = "") =>
-    svg("text", { class: `state ${lookOf(state.state).tone}`, ...attributes }, clip(state.state + suffix, 28));
+    svg("text", { class: `state ${lookOf(state.state).tone}`, ...attributes }, clip(state.state + suffix, 25));
   const rows = members.slice(0, MAX_MEMBERS).map((member, index) => {
     const top = HEAD_HEIGHT + index * MEMBER_HEIGHT;
     const state = stateById.get(member.id);
     return link(member.id, top - 2, MEMBER_HEIGHT + 2,
-      svg("text", { x: 12, y: top + 16 }, clip(member.id, 16)),
+      svg("text", { x: 12, y: top + 16 }, clip(member.id, 14)),
       state && stateText(state, { x: width - 12, y: top + 16, "text-anchor": "end" }));
   });
   const isCurrent = id === current || members.some((member) => member.id === current);
   return svg("g", { class: `box ${isCurrent ? "current" : ""}`, transform: `translate(${x - width / 2} ${y - height / 2})` },
     svg("rect", { width, height, rx: 9 }),
     link(id, 0, HEAD_HEIGHT,
-      svg("text", { class: "name", x: 12, y: 21 }, clip(id, 22)),
+      svg("text", { class: "name", x: 12, y: 21 }, clip(id, 19)),
       own ? stateText(own, { x: 12, y: 37 }, where) : svg("text", { class: "state", x: 12, y: 37 }, kind)),
     rows,
     members.length > MAX_MEMBERS

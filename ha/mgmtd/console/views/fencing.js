@@ -6,7 +6,7 @@ import { fill, h } from "../dom.js";
 import { duration } from "../format.js";
 import { keepLoaded } from "./loader.js";
 import { Pager } from "./paging.js";
-import { moment, recordTable, remedy } from "./parts.js";
+import { moment, recordTable, remedy, shortDuration } from "./parts.js";
 
 const WATCHDOG = "watchdog";
 /** The `device` that stonithd stores when an operator confirms that a node is off. */
@@ -31,13 +31,16 @@ export function mount(container, { signal }) {
 
 function notices({ disarmed_until_s: disarmedUntil, held, findings, enabled }) {
   const all = [
-    ...(disarmedUntil ? [notice("error", ["Fencing is disarmed until ", moment(disarmedUntil * 1000)], remedy("`ha fencing arm`"))] : []),
-    ...held.map((node) => notice("error", `fencing-mass-limit holds back the fencing of ${node}`, remedy(`\`ha fencing fence ${node}\``))),
+    ...(disarmedUntil ? [notice("error", ["Fencing is disarmed until ", moment(disarmedUntil * 1000)], remedy("ha fencing arm"))] : []),
+    ...held.map((node) => notice("error", `fencing-mass-limit holds back the fencing of ${node}`, remedy(`ha fencing fence ${node}`))),
     ...findings.map((finding) => notice("warning", finding.what, remedy(finding.remedy))),
   ];
-  if (all.length > 4) return [all.slice(0, 3), h("details", null, h("summary", null, `${all.length - 3} more problems`), h("div", { class: "stack" }, all.slice(3)))];
+  if (all.length > 4) {
+    const rest = h("div", { class: "stack" }, all.slice(3));
+    return [all.slice(0, 3), h("details", null, h("summary", null, `${all.length - 3} more problems`), rest)];
+  }
   if (all.length) return all;
-  if (!enabled) return notice("warning", "Fencing is disabled", remedy("`ha option set stonith-enabled=true`"));
+  if (!enabled) return notice("warning", "Fencing is disabled", remedy("ha option set stonith-enabled=true"));
   return notice("ok", "Every node can be fenced", h("p", null, "This is as much as a test can show without switching the power."));
 }
 
@@ -87,7 +90,7 @@ function testsCard({ drills, drill_interval_ms: interval }, pages) {
     ])],
     drill.node, moment(drill.at_s * 1000), duration(drill.exec_ms),
   ]);
-  const schedule = interval ? `Devices are tested every ${duration(interval).replace(/ 0 \w+$/, "")}.` : "Regular tests are off.";
+  const schedule = interval ? `Devices are tested every ${shortDuration(interval)}.` : "Regular tests are off.";
   return card("Device tests",
     h("p", { class: "muted" }, `${schedule} A test switches nothing. To test now: `, h("code", null, "ha fencing drill")),
     rows.length ? recordTable("Device tests", ["Device", "Result", "From", "When", "Took"], rows) : empty("No device has been tested yet"),

@@ -4,11 +4,13 @@
 import { h } from "../dom.js";
 import { duration } from "../format.js";
 import { lanesOf, phasesOf } from "./incident_lanes.js";
+import { shortDuration } from "./parts.js";
 
 /** About the width of the card that the plot does not get. */
 const MARGINS_PX = 130;
-const MARK_PX = 34;
-const TICK_PX = 70;
+const MARK_PX = 38;
+const WORD_PX = 130;
+const TICK_PX = 56;
 
 /** Return the chart for a card that is `width` pixels wide. `showEvent(index)` is called when a mark is pressed. */
 export function incidentChart(incident, width, showEvent) {
@@ -20,13 +22,14 @@ export function incidentChart(incident, width, showEvent) {
   const between = (from, to = from) => ({ "--from": share(from), "--to": share(to) });
   const bar = ({ tone, text, from, to }) =>
     h("span", { class: `bar ${tone}`, style: between(from, to), title: `${text}: ${duration(to - from)}` }, h("span", null, text));
-  const mark = (group) => {
+  const mark = (group, position, groups) => {
     const [first] = group;
+    const roomPx = (share(groups[position + 1]?.[0].at ?? Infinity) - share(first.at)) * plotPx;
     const label = `Event ${group.slice(0, 8).map(({ index, word }) => `${index + 1}: ${word}`).join(", ")}`;
     return h("button", {
       type: "button", class: "mark", style: between(first.at), title: label, "aria-label": label,
       "data-key": first.index, onclick: () => showEvent(first.index),
-    }, `${first.index + 1}${group.length > 1 ? "+" : ""}`);
+    }, `${first.index + 1}${group.length > 1 ? "+" : ""}`, roomPx > WORD_PX && h("span", null, ` ${first.word}`));
   };
   const lane = (title, key, ...children) =>
     h("div", { class: "lane", role: "group", "aria-label": key, "data-key": key },
@@ -42,7 +45,7 @@ export function incidentChart(incident, width, showEvent) {
         [h("strong", { title: node }, node), isLost && h("span", { class: "muted" }, "lost")], `Node ${node}`,
         bars.map(bar), grouped(marks, (span * MARK_PX) / plotPx).map(mark))),
       h("div", { class: "axis", "aria-hidden": "true" },
-        ticks.map((ms) => h("span", { style: between(begins + ms) }, ms ? duration(ms).replace(/ 0 \w+$/, "") : "0")))),
+        ticks.map((ms) => h("span", { style: between(begins + ms) }, ms ? shortDuration(ms) : "0")))),
     phases.length > 0 && h("ol", { class: "plain legend", "aria-label": "Duration of each phase" },
       phases.map(({ name, tone, from, to }) => h("li", { class: tone }, `${name} `, h("strong", null, duration(to - from))))),
     h("p", { class: "muted" }, "A number is an event that the node logged; + means that more follow closely.",

@@ -94,7 +94,7 @@ function incidentView(incident, pages, chart) {
   return [
     card(null, figures(
       ["Cause", causeOf(incident)], ["Outcome", badge(...OUTCOMES[outcome.state])],
-      ["From detection to the end", tookOf(outcome)], ["Began", moment(begins)])),
+      ["Took", tookOf(outcome)], ["Began", moment(begins)])),
     damageOf(outcome).map((text) => notice("error", text)),
     incident.clock_skews.map(({ slow, fast, at_least_ms: ms }) => notice("warning",
       `The clock of ${slow} is at least ${duration(ms)} behind that of ${fast}`,

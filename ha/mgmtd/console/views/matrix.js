@@ -9,6 +9,8 @@ import { openCase, openOutcome, outcomeLook } from "./outcome.js";
 import { Pager } from "./paging.js";
 import { someNames } from "./parts.js";
 
+const COLUMNS = 8;
+const ROWS = 50;
 const STEPS = { ArrowLeft: [0, -1], ArrowRight: [0, 1], ArrowUp: [-1, 0], ArrowDown: [1, 0] };
 
 export function matrixCard(report) {
@@ -16,9 +18,9 @@ export function matrixCard(report) {
     .map((each) => ({ ...each, byResource: new Map(each.outcomes.map((outcome) => [outcome.resource, outcome])) }))
     .sort((a, b) => b.is_problem - a.is_problem);
   const kind = h("select", null, [["", "All"], ["lose", "Lost nodes"], ["fail", "Failed resources"]].map(([value, text]) => h("option", { value }, text)));
-  const [caseText, resourceText] = [0, 1].map(() => h("input", { type: "search", placeholder: "Part of a name" }));
+  const [caseText, resourceText] = [0, 1].map(() => h("input", { type: "search", placeholder: "Filter" }));
   const onlyAffected = h("input", { type: "checkbox", checked: true });
-  const [columnPages, rowPages] = [new Pager("failures", 12, draw), new Pager("resources", 50, draw)];
+  const [columnPages, rowPages] = [new Pager("failures", COLUMNS, draw), new Pager("resources", ROWS, draw)];
   const body = h("div", { class: "stack" });
 
   function draw() {
@@ -70,11 +72,12 @@ function grid(columns, placements) {
 }
 
 function heading(failure) {
-  const [tone, word] = failure.is_problem ? ["error", "problem"] : ["ok", "recovers"];
+  const harmless = failure.outcomes.length ? ["ok", "recovers"] : ["neutral", "no action"];
+  const [tone, word] = failure.is_problem ? ["error", "problem"] : harmless;
   return h("th", { scope: "col", "data-key": failure.name },
     h("button", { type: "button", class: tone, onclick: () => openCase(failure) },
       h("strong", null, failure.name),
-      h("span", { class: "word" }, icon(tone), failure.is_problem || failure.outcomes.length ? word : "no effect"),
+      h("span", { class: "word" }, icon(tone), word),
       h("small", null, failure.recovery ? `≤ ${duration(failure.recovery.bound_ms)}` : "–")));
 }
 
@@ -82,9 +85,10 @@ function cell(failure, outcome) {
   if (!outcome) return h("span", { class: "unaffected" }, icon("neutral"), "unaffected");
   const [tone, word, symbol] = outcomeLook(outcome);
   const target = { moved: outcome.after, started: outcome.after, promoted: outcome.promoted_after }[outcome.result] ?? [];
-  const facts = [target.length && someNames(target, 1), outcome.recovery && `≤ ${duration(outcome.recovery.bound_ms)}`];
   return h("button", { type: "button", class: tone, onclick: () => openOutcome(failure, outcome) },
-    h("span", { class: "word" }, icon(symbol), word), h("small", null, facts.filter(Boolean).join(" · ")));
+    h("span", { class: "word" }, icon(symbol), word),
+    target.length > 0 && h("small", null, `${outcome.result === "moved" ? "to" : "on"} ${someNames(target, 1)}`),
+    outcome.recovery && h("small", null, `≤ ${duration(outcome.recovery.bound_ms)}`));
 }
 
 /** Move the focus to the next link or button in an arrow key's direction. The table is a single tab stop. */

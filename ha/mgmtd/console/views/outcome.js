@@ -26,7 +26,7 @@ export function outcomeLook({ result, is_problem: isProblem }) {
 
 export function openOutcome(failure, outcome) {
   const places = (nodes, promoted) => someNames(nodes.map((node) => (promoted.includes(node) ? `${node} (promoted)` : node)), 32) || "nowhere";
-  show(`${outcome.resource}: ${failure.name}`,
+  show(`${outcome.resource} after “${failure.name}”`,
     h("p", { class: "row" }, badge(...outcomeLook(outcome)), RESULTS[outcome.result][2]),
     figures(["Before", places(outcome.before, outcome.promoted_before)], ["After", places(outcome.after, outcome.promoted_after)]),
     outcome.reasons.map((reason) => notice(outcome.is_problem ? "error" : "info", reason.text, remedy(reason.remedy))),
@@ -47,7 +47,8 @@ export function openCase(failure) {
 
 function recoveryTable(recovery) {
   if (!recovery) return null;
-  const measured = recovery.measured_ms === null ? "" : ` As last measured, they take ${duration(recovery.measured_ms)}.`;
+  const which = recovery.is_partly_measured ? "Those that were measured" : "When last measured, they";
+  const measured = recovery.measured_ms === null ? "" : ` ${which} took ${duration(recovery.measured_ms)}.`;
   return [
     table("Bound on recovery", ["Step", "At most"], [
       ["Detection", duration(recovery.detection_ms)],

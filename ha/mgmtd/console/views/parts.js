@@ -3,6 +3,7 @@
 
 import { prose, table } from "../components.js";
 import { h } from "../dom.js";
+import { duration } from "../format.js";
 
 /** Return a row of figures. Each is [label, value], or falsy to be left out. */
 export function figures(...pairs) {
@@ -21,8 +22,11 @@ export function recordTable(label, headings, rows) {
   return region;
 }
 
+/** Return a remedy as a paragraph. A command at its end is shown as code. */
 export function remedy(text) {
-  return text ? h("p", { class: "lines" }, h("span", { class: "muted" }, "Remedy: "), prose(text)) : null;
+  if (!text) return null;
+  const quoted = text.replace(/(^|: )(ha [^`;]+)$/, "$1`$2`");
+  return h("p", { class: "lines" }, h("span", { class: "muted" }, "Remedy: "), prose(quoted));
 }
 
 export function bullets(items) {
@@ -34,6 +38,11 @@ export function moment(ms) {
   const date = new Date(ms);
   const text = date.toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "medium" });
   return h("time", { datetime: date.toISOString(), title: date.toISOString() }, text);
+}
+
+/** Return "1 h" in place of "1 h 0 min". */
+export function shortDuration(ms) {
+  return duration(ms).replace(/ 0 \w+$/, "");
 }
 
 /** Return "a, b, c and 5 more". `total` counts names that the list lacks, too. */

@@ -10,6 +10,7 @@ import { matrixCard } from "./matrix.js";
 import { bullets, figures, moment, recordTable, someNames } from "./parts.js";
 
 const POLL_MS = 500;
+const MAX_PROBLEMS = 4;
 const SUBTITLE = "What would happen if a node or resource failed now? A rehearsal changes nothing in the cluster.";
 
 /** The AbortController of the rehearsal that this page started. It goes on while the user looks at other views. */
@@ -35,7 +36,7 @@ export async function mount(container, { signal }) {
     try {
       const { running, last } = await get("/v1/rehearse", { signal });
       showProgress(running ?? (ownRun && { done: 0, total: 0 }));
-      const identity = JSON.stringify(last);
+      const identity = last?.finished ?? null;
       if (identity !== shown) fill(result, last ? reportView(last) : card(null, empty("No rehearsal yet", "Run one to see what each failure would move or stop.")));
       shown = identity;
       clearTimeout(timer);
@@ -44,7 +45,7 @@ export async function mount(container, { signal }) {
       if (signal.aborted) return;
       showProgress(null);
       fill(failure, errorNotice(error, "Cannot load the rehearsal"));
-      if (shown === undefined) fill(result);
+      result.querySelector(".loading")?.remove();
     }
   }
 
@@ -66,6 +67,7 @@ export async function mount(container, { signal }) {
       if (!ownRun.signal.aborted) fill(failure, errorNotice(error, "The rehearsal could not run"));
     }
     ownRun = null;
+    shown = undefined;
     await refresh();
   }
 
@@ -98,11 +100,14 @@ function reportView({ result: report, finished, by, from_file: fromFile }) {
 }
 
 function verdict({ passed, expectations }, problems) {
-  const [good, bad] = expectations.length
-    ? ["every expectation holds", "an expectation does not hold"]
-    : ["the cluster survives the loss of any single node", "the loss of a single node leaves a resource down"];
-  const names = problems.length > 0 && h("p", null, `Problems: ${someNames(problems.map(({ name }) => `“${name}”`))}.`);
-  return passed ? notice(problems.length ? "warning" : "ok", `Passed: ${good}`, names) : notice("error", `Failed: ${bad}`, names);
+  const lines = problems.slice(0, MAX_PROBLEMS).map(({ name, outcomes }) => {
+    const down = outcomes.filter((outcome) => outcome.is_problem).map(({ resource }) => resource);
+    return `${name}: ${down.length ? `leaves ${someNames(down)} down` : "the cluster does not converge"}`;
+  });
+  if (problems.length > MAX_PROBLEMS) lines.push(`and ${problems.length - MAX_PROBLEMS} more`);
+  if (!passed) return notice("error", "The rehearsal has failed", bullets(lines));
+  const reason = expectations.length ? "every expectation holds" : "the cluster survives the loss of any single node";
+  return notice(problems.length ? "warning" : "ok", `The rehearsal has passed: ${reason}`, bullets(lines));
 }
 
 function expectationsCard(expectations) {

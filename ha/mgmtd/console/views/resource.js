@@ -7,7 +7,7 @@ import { badge, button, card, notice, pageHeader, prose, resourceLink, stateBadg
 import { fill, h, patch } from "../dom.js";
 import { icon } from "../icons.js";
 import { store, subscribe } from "../store.js";
-import { dependencyView } from "./dependencies.js";
+import { centreDrawing, dependencyView } from "./dependencies.js";
 import { keepLoaded } from "./loader.js";
 import { Pager } from "./paging.js";
 import { bullets, figures, recordTable, remedy, someNames } from "./parts.js";
@@ -29,7 +29,7 @@ export function mount(container, { params: [id], signal }) {
   fill(container,
     h("a", { class: "back", href: "#/" }, "‹ Cluster"), pageHeader(id, description, actions), state,
     h("div", { class: "columns top-aligned" },
-      card(null, h("div", { class: "page-header" }, h("h2", null, "Why here, and not elsewhere"), refresh), placement),
+      card(null, h("div", { class: "card-head" }, h("h2", null, "Why here, and not elsewhere"), refresh), placement),
       card("Dependencies", dependencies)));
 
   function showState() {
@@ -47,7 +47,10 @@ export function mount(container, { params: [id], signal }) {
   const graph = keepLoaded(dependencies, url`/v1/resources/${id}/dependencies`, {
     what: "the dependencies",
     signal,
-    render: (answer) => dependencyView(id, answer, store.status?.resources ?? [], edgePages),
+    render(answer) {
+      if (!dependencies.querySelector(".graph")) requestAnimationFrame(() => centreDrawing(dependencies));
+      return dependencyView(id, answer, store.status?.resources ?? [], edgePages);
+    },
   });
   subscribe("status", showState, signal);
 }
