@@ -62,7 +62,7 @@ export async function mount(container, { signal }) {
     timer = setTimeout(refresh, POLL_MS);
     try {
       const { data } = await request("POST", `/v1/rehearse?lose=${lose.value}`, { yaml: await file.files[0]?.text(), signal: ownRun.signal });
-      announce(`The rehearsal has ${data.passed ? "passed" : "failed"}.`);
+      announce(`The cluster ${data.passed ? "passes" : "fails"} the rehearsal.`);
     } catch (error) {
       if (!ownRun.signal.aborted) fill(failure, errorNotice(error, "The rehearsal could not run"));
     }
@@ -105,9 +105,9 @@ function verdict({ passed, expectations }, problems) {
     return `${name}: ${down.length ? `leaves ${someNames(down)} down` : "the cluster does not converge"}`;
   });
   if (problems.length > MAX_PROBLEMS) lines.push(`and ${problems.length - MAX_PROBLEMS} more`);
-  if (!passed) return notice("error", "The rehearsal has failed", bullets(lines));
+  if (!passed) return notice("error", "The cluster fails the rehearsal", bullets(lines));
   const reason = expectations.length ? "every expectation holds" : "the cluster survives the loss of any single node";
-  return notice(problems.length ? "warning" : "ok", `The rehearsal has passed: ${reason}`, bullets(lines));
+  return notice(problems.length ? "warning" : "ok", `The cluster passes the rehearsal: ${reason}`, bullets(lines));
 }
 
 function expectationsCard(expectations) {
