@@ -28,6 +28,7 @@ module of the same name:
 Around the workers:
 
     cli         the commands: `ha`, and Pacemaker's and Heartbeat's tools
+    mgmtd       the HTTP API and the web console; a program of its own, off by default
     client      the Python API that they call
     config      the YAML form, validation and conversion
     playground  real nodes on one machine
@@ -43,7 +44,7 @@ The same five words in every module's folder (a file, or a folder when it grows)
 
 Imports point down only:
 
-    toolsd > cli > playground > client > config > sim
+    toolsd > cli > mgmtd > playground > client > config > sim
         > crm > pe | te | lrm | stonith | attrd > cib > ccm > heartbeat | logd
         > shell > rmd > apphbd > ipc > every module's msg > whole_file > sbd
         > directives | machine | root > escaping | log_events | saved_text | system_calls
