@@ -250,3 +250,46 @@ class Machine(Protocol):
     """A pure decider. `step` is total over events; `now` never goes back from one step to the next."""
 
     def step(self, event: Event, now: Instant) -> list[Effect]: ...
+
+
+class Outbox:
+    """Collects the effects of one step. Every core has exactly one, and gives it to those of its parts that act.
+
+    `step` calls `begin(now)`, lets its parts work, and returns `take()`. Parts never return or hold lists of effects,
+    so the order of the effects is always the order of the calls.
+    """
+
+    def __init__(self) -> None:
+        self.now: Instant = 0
+        """The time of the current step."""
+        self._effects: list[Effect] = []
+
+    def begin(self, now: Instant) -> None:
+        self.now = now
+
+    def take(self) -> list[Effect]:
+        """Return the effects emitted since the last call."""
+        effects, self._effects = self._effects, []
+        return effects
+
+    def emit(self, effect: Effect) -> None:
+        self._effects.append(effect)
+
+    def send(self, to: Local | Remote | Everyone | Members | Wire, message: Message) -> None:
+        self._effects.append(Send(to, message))
+
+    def reply(self, to: Client, message: Message) -> None:
+        self._effects.append(Reply(to, message))
+
+    def arm_at(self, timer: str, deadline: Instant) -> None:
+        self._effects.append(Arm(timer, deadline))
+
+    def arm_in(self, timer: str, delay_ms: int) -> None:
+        assert delay_ms >= 0, f"timer {timer} would be in the past"
+        self._effects.append(Arm(timer, self.now + delay_ms))
+
+    def disarm(self, timer: str) -> None:
+        self._effects.append(Disarm(timer))
+
+    def log(self, level: Level, text: str, event: LogEvent | None = None) -> None:
+        self._effects.append(Note(level, text, event))
