@@ -29,9 +29,9 @@ from ha.cib.model.edit import Transaction
 from ha.pe.core.engine import decide_on, schedule
 from ha.pe.core.graph.text import graph_text
 from ha.pe.core.graph.writer import write_graph
-from ha.pe.core.kept.model import KeptModel
 from ha.pe.core.reading import read
 from ha.pe.core.stages import decide
+from ha.pe.incremental.scheduler import IncrementalScheduler
 from ha.pe.io.collector import paused_collector
 from tests.unit.pe.small_cib import WITH_TIMEOUT, WITHOUT_PARAMETERS
 
@@ -91,7 +91,7 @@ def times_after(kind: str, text: bytes) -> list[float]:
     document = Document.from_bytes(text)
     sender = Document.from_bytes(text)
     document.snapshot()
-    model = KeptModel(document.root)
+    model = IncrementalScheduler(document.root)
     model.schedule(NOW_S)
     times = []
     for number in range(DIFFS):
@@ -116,7 +116,7 @@ def times_after(kind: str, text: bytes) -> list[float]:
 
 def steps_ahead(text: bytes) -> list[float]:
     """Seconds for each step of looking ahead after the first decision."""
-    model = KeptModel(Document.from_bytes(text).root)
+    model = IncrementalScheduler(Document.from_bytes(text).root)
     model.schedule(NOW_S)
     times = []
     with paused_collector():

@@ -2,7 +2,7 @@
 """Plays the failure of a resource on the part of the CIB that it can concern.
 
 Most failures end in a restart on the same node. Scheduling all resources for each would make a rehearsal quadratic. So
-a failure is first played on the resource's connected component, as `ha.pe.core.kept` finds it, and on the whole CIB
+a failure is first played on the resource's connected component, as `ha.pe.incremental` finds it, and on the whole CIB
 only if a decision could change that for another component.
 """
 
@@ -14,9 +14,9 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.pe.core.engine import decide_on
-from ha.pe.core.kept.excerpt import excerpt, places_in
-from ha.pe.core.kept.families import families_of
-from ha.pe.core.kept.node_history import NodeHistory
+from ha.pe.incremental.components import find_components
+from ha.pe.incremental.excerpt import excerpt, places_in
+from ha.pe.incremental.node_history import NodeHistory
 from ha.pe.model.cluster import Cluster
 from ha.pe.simulate.edited_cib import EditedCib
 
@@ -31,7 +31,7 @@ class Excerpts:
     def __init__(self, root: Element, cluster: Cluster) -> None:
         self._root = root
         self._places = places_in(root)
-        self._families = families = families_of(cluster)
+        self._families = families = find_components(cluster)
         self._standby = _set_aside(cluster)
         self._histories: dict[Element, NodeHistory] = {}
         if families is not None:

@@ -3,7 +3,7 @@
 
 `stages` is the table of contents. Each room is one subject: `configuration` and `status` (what is read), `kinds` (what
 a primitive, group, clone and bundle are, and decide: one file each), `instances` (of clones and bundles),
-`constraints`, `placement`, `actions`, `graph`; and `kept`, which spares the work on what did not change.
+`constraints`, `placement`, `actions`, `graph`. `ha.pe.incremental` skips what did not change.
 """
 
 from __future__ import annotations

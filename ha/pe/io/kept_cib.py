@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from ha.cib.io.reader import CibReader
 from ha.cib.language.refusal import Refusal
 from ha.pe.core.engine import Decision, schedule
-from ha.pe.core.kept.model import KeptModel
+from ha.pe.incremental.scheduler import IncrementalScheduler
 from ha.pe.model.document import CibError
 from ha.pe.model.requests import Decide
 
@@ -25,7 +25,7 @@ class KeptCib:
 
     def __init__(self, root: Root | None) -> None:
         self._reader = None if root is None else CibReader(root, self._touch)
-        self._model: KeptModel | None = None
+        self._model: IncrementalScheduler | None = None
         self.fault = ""
         """The trace of the last call's fault in what is kept, "" for none."""
 
@@ -40,7 +40,7 @@ class KeptCib:
         if tree is None:
             return schedule(request.cib_xml, request.now_s)
         if self._model is None or self._model.root is not tree:
-            self._model = KeptModel(tree)
+            self._model = IncrementalScheduler(tree)
         try:
             return self._model.schedule(request.now_s)
         except CibError:

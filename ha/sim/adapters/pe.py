@@ -14,7 +14,7 @@ from ha.cib.model.diff import apply_diff
 from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
 from ha.pe.core.engine import Decision, schedule
-from ha.pe.core.kept.model import KeptModel
+from ha.pe.incremental.scheduler import IncrementalScheduler
 from ha.pe.model.document import CibError
 from ha.pe.model.requests import Decide, Decided
 from ha.sim.adapters.cib import segments
@@ -38,7 +38,7 @@ class Kept:
     def __init__(self, process: Process, request: Decide) -> None:
         self.process, self.generation = process, request.generation
         self.document = Document.from_bytes(request.cib_xml)
-        self.model = KeptModel(self.document.root)
+        self.model = IncrementalScheduler(self.document.root)
         self.model.share = 1  # of so few resources any part would be too large to be worth it
 
     def follow(self, generation: int) -> bool:

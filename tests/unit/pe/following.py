@@ -15,7 +15,7 @@ from ha.cib.model.document import Document
 from ha.cib.model.edit import Transaction
 from ha.cli.compat.crm_simulate.scores import ScoreLines
 from ha.pe.core.engine import Decision, schedule
-from ha.pe.core.kept.model import KeptModel
+from ha.pe.incremental.scheduler import IncrementalScheduler
 from tests.unit.pe.small_cib import operation
 
 
@@ -24,8 +24,8 @@ class Follower:
 
     def __init__(self, text: bytes) -> None:
         self.document = Document.from_bytes(text)
-        self.model = KeptModel(self.document.root)
-        self.reporting = KeptModel(self.document.root)
+        self.model = IncrementalScheduler(self.document.root)
+        self.reporting = IncrementalScheduler(self.document.root)
         self.decisions = 0
 
     def text(self) -> bytes:

@@ -21,7 +21,7 @@ from ha.cib.model.diff import diff_of
 from ha.cib.model.document import Document
 from ha.cib.model.store import PublishCib
 from ha.pe.core.engine import schedule
-from ha.pe.core.kept.families import Families
+from ha.pe.incremental.components import Families
 from ha.pe.io.kept_cib import KeptCib
 from ha.pe.model.document import CibError
 from ha.pe.model.requests import Decide

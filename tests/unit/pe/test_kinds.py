@@ -92,11 +92,11 @@ def test_a_worker_has_all_kinds_in_memory() -> None:
         import ha.pe.daemon
         from lxml import etree
         from ha.pe.core import kinds
-        from ha.pe.core.kept.model import KeptModel
+        from ha.pe.incremental.scheduler import IncrementalScheduler
         tree = etree.fromstring(sys.stdin.buffer.read())
         sys.path_importer_cache.clear()
         sys.path_hooks.clear()  # Nothing can be imported any more.
-        print(len(KeptModel(tree).schedule({NOW}).synapses), kinds.kind_of("twin"), list(kinds.__path__))
+        print(len(IncrementalScheduler(tree).schedule({NOW}).synapses), kinds.kind_of("twin"), list(kinds.__path__))
     """
     ports = '<network ip-range-start="192.0.2.9" control-port="9"/>'
     resources = (

@@ -8,8 +8,8 @@ import copy
 from lxml import etree
 
 from ha.pe.core.engine import schedule
-from ha.pe.core.kept.families import Families, families_of
-from ha.pe.core.kept.node_history import NodeHistory
+from ha.pe.incremental.components import Families, find_components
+from ha.pe.incremental.node_history import NodeHistory
 from tests.unit.pe.small_cib import NOW, cib, primitive, running
 
 TEXT = cib(resources="".join(map(primitive, "ABC")), history=[running(name, "n1") for name in "ABC"])
@@ -17,7 +17,7 @@ TEXT = cib(resources="".join(map(primitive, "ABC")), history=[running(name, "n1"
 
 def node_and_families() -> tuple[etree._Element, Families]:
     root = etree.fromstring(TEXT)
-    families = families_of(schedule(root, NOW).cluster)
+    families = find_components(schedule(root, NOW).cluster)
     state = root.find("status/node_state")
     assert families is not None
     assert state is not None

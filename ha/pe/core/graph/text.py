@@ -2,7 +2,7 @@
 """The text of a transition graph.
 
 Synapses stand by resource, in the order in which resources are decided, and are numbered as they stand; so the text
-of one resource's actions depends on the others in nothing but its numbers (`core.kept.model` relies on it).
+of one resource's actions depends on the others in nothing but its numbers (`incremental.scheduler` relies on it).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What the status section says of every resource on a node, before anybody asks what it means.
 
-These facts depend on nothing but the text. A worker that decides again and again keeps them (`core.kept.model`), and
+These facts depend on nothing but the text. A worker that decides again and again keeps them (`ha.pe.incremental`), and
 works them out anew only where a diff has touched the text.
 """
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What a node is asked that has booted: probes, and nothing else, for resources that stay where they are.
 
-A thousand resources that rest elsewhere (`core.kept.homes`) have nothing else to do with a node of which nothing is
+A thousand resources that rest elsewhere have nothing else to do with a node of which nothing is
 known, and nothing at all once it has answered that they are not there. So only their probes are made, not a decision;
 and once made they are struck out as they are answered.
 """
@@ -15,12 +15,12 @@ from typing import NamedTuple
 from lxml.etree import _Element as Element
 
 from ha.pe.core.graph.text import Written
-from ha.pe.core.kept.excerpt import excerpt
-from ha.pe.core.kept.families import Families, busy_in
-from ha.pe.core.kept.homes import unasked_of
-from ha.pe.core.kept.newcomers import Newcomers, questions_in
-from ha.pe.core.kept.node_history import NodeHistory
 from ha.pe.core.reading import read
+from ha.pe.incremental.components import Families, busy_in
+from ha.pe.incremental.excerpt import excerpt
+from ha.pe.incremental.node_history import NodeHistory
+from ha.pe.incremental.probe_templates import Newcomers, questions_in
+from ha.pe.incremental.stable_placements import unasked_of
 from ha.pe.model.cluster import Cluster
 
 

@@ -12,7 +12,7 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.pe.core.engine import schedule
-from ha.pe.core.kept.families import Families, families_of
+from ha.pe.incremental.components import Families, find_components
 from ha.pe.model.heeded import attributes_named, is_heeded
 from ha.pe.model.node import Node
 from tests.conformance.cases import VISIBLE, load_judge
@@ -361,7 +361,7 @@ def test_expiry_is_decided_although_no_diff_tells_of_it() -> None:
     ],
 )  # fmt: skip
 def test_constraints_tie(constraint: str, together: int) -> None:
-    families = families_of(schedule(calm(constraints=constraint), NOW).cluster)
+    families = find_components(schedule(calm(constraints=constraint), NOW).cluster)
     assert families is not None
     assert len(families.families[families.number_of["A"]].resources) == together
 
@@ -376,13 +376,13 @@ def test_constraints_tie(constraint: str, together: int) -> None:
     ],
 )
 def test_what_depends_on_time_or_on_others_counts_has_no_families(constraint: str) -> None:
-    assert families_of(schedule(calm(constraints=constraint), NOW).cluster) is None
+    assert find_components(schedule(calm(constraints=constraint), NOW).cluster) is None
 
 
 def test_a_choice_by_the_number_of_resources_is_made_each_time() -> None:
     text = cib(resources=primitive("A") + primitive("B"), history=[absent(name, NODES) for name in "AB"])
     decided = schedule(text, NOW).cluster
-    families = families_of(decided)
+    families = find_components(decided)
     assert families is not None
     both = {families.number_of["A"], families.number_of["B"]}
     families.settle(decided, both)

@@ -9,11 +9,11 @@ import pytest
 from lxml import etree
 from lxml.etree import _Element as Element
 
-from ha.pe.core.kept.questions import Asker
-from ha.pe.core.kept.resting import Resting
+from ha.pe.incremental.maintenance_switch import Resting
+from ha.pe.incremental.probes import Asker
 from tests.unit.pe.following import Follower
 from tests.unit.pe.small_cib import NOW
-from tests.unit.pe.test_families import alter_mode, calm, come_back, lose
+from tests.unit.pe.test_components import alter_mode, calm, come_back, lose
 
 
 @pytest.fixture

@@ -2,7 +2,7 @@
 """What is likely to be asked next, worked out while nothing is to be decided.
 
 Two changes concern every resource and still leave most of them where they are: maintenance mode is switched
-(`core.kept.resting`), and a node boots (`core.kept.newcomers`). With a thousand resources the answer takes half a
+(`incremental.maintenance_switch`), and a node boots. With a thousand resources the answer takes half a
 second; after this it is there. What is foreseen for a family holds until a decision has to look at the family.
 """
 
@@ -13,11 +13,11 @@ from collections.abc import Set as AbstractSet
 
 from lxml.etree import _Element as Element
 
-from ha.pe.core.kept.families import Families
-from ha.pe.core.kept.newcomers import Newcomers
-from ha.pe.core.kept.node_history import NodeHistory
-from ha.pe.core.kept.resting import Resting
-from ha.pe.core.kept.synapses import Sorter
+from ha.pe.incremental.components import Families
+from ha.pe.incremental.maintenance_switch import Resting
+from ha.pe.incremental.node_history import NodeHistory
+from ha.pe.incremental.probe_templates import Newcomers
+from ha.pe.incremental.synapses import Sorter
 from ha.pe.model.cluster import Cluster
 
 

@@ -2,7 +2,7 @@
 """Families: resources that constraints tie together, directly or by way of others, and nothing ties to the rest.
 
 What is decided for a family depends on its own definitions and history and on what all have in common (options, the
-states of nodes), as long as no node's state follows from a history. `families_of` says whether that is so in a cluster
+states of nodes), as long as no node's state follows from a history. `find_components` checks that in a cluster
 that was just decided.
 """
 
@@ -15,11 +15,11 @@ from msgspec import Struct
 
 from ha.cib.language.element import Element, within
 from ha.pe.core.configuration.operations import is_probe
-from ha.pe.core.kept.homes import homes_of, unasked_of
-from ha.pe.core.kept.node_states import NodeState, concerns_some, state_of
-from ha.pe.core.kept.options import Options, concerns_all, concerns_each_at_home, options_of
 from ha.pe.core.kinds import kind_of
 from ha.pe.core.status.failcounts import base_name
+from ha.pe.incremental.node_states import NodeState, concerns_some, state_of
+from ha.pe.incremental.options import Options, concerns_all, concerns_each_at_home, options_of
+from ha.pe.incremental.stable_placements import homes_of, unasked_of
 from ha.pe.model.action import ADDED_TO_GRAPH, OPTIONAL, Action
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.heeded import PER_RESOURCE, attributes_named
@@ -57,7 +57,7 @@ class Families(Struct):
     elements beside resources and constraints of single families that every decision reads. `asking` are those that ask
     for a node attribute, by its name; `heeded` the attributes that count for all. `unused` are names in constraints
     that no resource has. `tied` are those that became one since they were told apart. `given` is what each outermost
-    resource's turn came to (`model.turns`), `homes` the nodes that matter to a family (`core.kept.homes`), `unasked`
+    resource's turn came to (`model.turns`), `homes` the nodes that matter to a family, `unasked`
     those that have not told yet what it is there. For the `held` ones something would have to be done and cannot: a
     node's shutdown waits for it, too. The `fencers` have fence devices.
     """
@@ -195,7 +195,7 @@ class Families(Struct):
             self.unasked[number] |= unasked_of(resource)
 
 
-def families_of(cluster: Cluster) -> Families | None:
+def find_components(cluster: Cluster) -> Families | None:
     """The families of a cluster that was decided and written; None where one decides with an eye to another."""
     section = cluster.document.section("resources")
     if section is None or not is_separable(cluster) or not _all_plain(cluster):

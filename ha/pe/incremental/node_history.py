@@ -9,9 +9,9 @@ from collections.abc import Set as AbstractSet
 from lxml.etree import _Element as Element
 
 from ha.cib.language.element import Element as AnyElement
-from ha.pe.core.kept.families import Families
-from ha.pe.core.kept.state_changes import text_of
 from ha.pe.core.status.history_facts import read_history
+from ha.pe.incremental.components import Families
+from ha.pe.incremental.state_changes import text_of
 from ha.pe.model.history import ResourceHistory
 
 

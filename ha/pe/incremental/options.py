@@ -17,11 +17,11 @@ SEEN_ELSEWHERE = frozenset((
     "startup-fencing", "stop-removed-resources",
 ))  # fmt: skip
 """What they come to is compared as states of nodes, or concerns what every decision looks at, or clusters of which all
-is looked at (`core.kept.families.is_separable`)."""
+is looked at (`incremental.components.is_separable`)."""
 
 AT_HOME = frozenset(("maintenance-mode",))
 """Those that concern every resource, but of one that rests only what is to be done on its own nodes
-(`core.kept.resting`)."""
+(`incremental.maintenance_switch`)."""
 OF_FENCING = frozenset(("concurrent-fencing", "fencing-action", "priority-fencing-delay"))
 OF_HEALTH = frozenset(("node-health-base", "node-health-green", "node-health-yellow", "node-health-red"))
 

@@ -2,10 +2,10 @@
 """Deciding again and again on one CIB that changes by diffs.
 
 Kept is what is dear to work out: the tree, the facts of every node's operation history, and which families of resources
-there are (`core.kept.families`). Where the diffs tell of some resources only (results, fail counts, definitions,
+there are (`incremental.components`). Where the diffs tell of some resources only (results, fail counts, definitions,
 constraints, attributes that their rules ask for, a node that is lost or set aside), a decision looks at their families
 alone; for the others the same is to be done as before. What concerns all (most options, defaults, a node that joins) is
-decided on the whole CIB, but maintenance-mode on the own nodes of what stays there (`core.kept.resting`).
+decided on the whole CIB, but maintenance-mode on the own nodes of what stays there (`incremental.maintenance_switch`).
 """
 
 from __future__ import annotations
@@ -18,16 +18,16 @@ from lxml.etree import _Element as Element
 
 from ha.pe.core.engine import Decision, decide_on
 from ha.pe.core.graph.text import in_order
-from ha.pe.core.kept.definitions import SECTIONS, Definitions
-from ha.pe.core.kept.excerpt import Histories, excerpt
-from ha.pe.core.kept.families import Families, families_of, is_plain
-from ha.pe.core.kept.foresight import Foresight
-from ha.pe.core.kept.node_history import NodeHistory
-from ha.pe.core.kept.questions import Asker, Questions
-from ha.pe.core.kept.resting import Rested
-from ha.pe.core.kept.state_changes import attributes_of, changes_between, text_without_history
-from ha.pe.core.kept.synapses import ByFamily, Sorter
 from ha.pe.core.reading import read
+from ha.pe.incremental.components import Families, find_components, is_plain
+from ha.pe.incremental.definitions import SECTIONS, Definitions
+from ha.pe.incremental.excerpt import Histories, excerpt
+from ha.pe.incremental.maintenance_switch import Rested
+from ha.pe.incremental.node_history import NodeHistory
+from ha.pe.incremental.precomputation import Foresight
+from ha.pe.incremental.probes import Asker, Questions
+from ha.pe.incremental.state_changes import attributes_of, changes_between, text_without_history
+from ha.pe.incremental.synapses import ByFamily, Sorter
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.heeded import attributes_named
 from ha.pe.model.reporter import Reporter
@@ -42,7 +42,7 @@ DEFAULTS = ("rsc_defaults", "op_defaults", "tags")
 """Sections of the configuration that may concern every resource."""
 
 
-class KeptModel:
+class IncrementalScheduler:
     """Belongs to one tree. Whoever changes the tree tells `touch`, or decisions rest on what was there before."""
 
     def __init__(self, root: Element) -> None:
@@ -95,7 +95,7 @@ class KeptModel:
         return self._families is not None and len(self._families.families) >= self.many
 
     def look_ahead(self, now_s: int) -> bool:
-        """Works out a little of what may be asked next (`core.kept.foresight`); for when nothing is to be decided.
+        """Works out a little of what may be asked next; for when nothing is to be decided.
 
         Returns whether there was anything left to do. `schedule` comes to the same without, only later.
         """
@@ -272,7 +272,7 @@ class KeptModel:
         self._touched = {}
         self._altered = set()
         if decision.cluster.document.root is self.root and not decision.cluster.pledges:
-            self._families = families_of(decision.cluster)
+            self._families = find_components(decision.cluster)
         self._texts = {}
         self._foresight = None
         if self._families is not None:

@@ -7,7 +7,7 @@ from collections.abc import Set as AbstractSet
 from typing import TypeAlias
 
 from ha.pe.core.graph.text import Written
-from ha.pe.core.kept.families import Families
+from ha.pe.incremental.components import Families
 
 ByFamily: TypeAlias = dict[int | None, list[Written]]
 """None has what is no resource's."""

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """What maintenance-mode, which concerns every resource, comes to for those that rest.
 
-A resource that stays where it is, whatever becomes of other nodes (`core.kept.homes`), is decided as if there were only
+A resource that stays where it is, whatever becomes of other nodes, is decided as if there were only
 the nodes that matter to it. With 32 nodes that is a thirtieth of the places to look at. Whether it stays under the new
 option, too, is seen by the same rule afterwards.
 
@@ -19,11 +19,11 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.pe.core.engine import decide_on
-from ha.pe.core.kept.excerpt import Places, excerpt, places_in
-from ha.pe.core.kept.families import Families
-from ha.pe.core.kept.node_history import NodeHistory
-from ha.pe.core.kept.synapses import ByFamily, Sorter
 from ha.pe.core.reading import read
+from ha.pe.incremental.components import Families
+from ha.pe.incremental.excerpt import Places, excerpt, places_in
+from ha.pe.incremental.node_history import NodeHistory
+from ha.pe.incremental.synapses import ByFamily, Sorter
 from ha.pe.model.cluster import Cluster
 
 MODE = "maintenance-mode"

@@ -11,9 +11,9 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.language.element import Element as AnyElement
-from ha.pe.core.kept.families import Families
-from ha.pe.core.kept.node_history import NodeHistory
-from ha.pe.core.kept.state_changes import attributes_of
+from ha.pe.incremental.components import Families
+from ha.pe.incremental.node_history import NodeHistory
+from ha.pe.incremental.state_changes import attributes_of
 from ha.pe.model.history import ResourceHistory
 
 Histories = dict[AnyElement, list[ResourceHistory]]

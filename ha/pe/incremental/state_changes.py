@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which resources a change of a node_state is about, apart from its operation history (`core.kept.node_history`)."""
+"""Which resources a change of a node_state is about, apart from its operation history (`incremental.node_history`)."""
 
 from __future__ import annotations
 

@@ -36,5 +36,5 @@ def state_of(node: Node, heeded: set[str]) -> NodeState:
 
 
 def concerns_some(before: NodeState, after: NodeState) -> bool:
-    """Whether only those can be concerned to which the node matters (`core.kept.homes`)."""
+    """Whether only those can be concerned to which the node matters (`incremental.stable_placements`)."""
     return before.attributes == after.attributes

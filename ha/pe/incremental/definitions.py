@@ -10,8 +10,8 @@ from lxml.etree import _Element as Element
 
 from ha.cib.language.parse import parse_own
 from ha.pe.core.configuration.resources import configured_priority
-from ha.pe.core.kept.families import CONSTRAINED, Families, Family, is_plain
-from ha.pe.core.kept.state_changes import text_of
+from ha.pe.incremental.components import CONSTRAINED, Families, Family, is_plain
+from ha.pe.incremental.state_changes import text_of
 from ha.pe.model.cluster import Cluster
 
 SECTIONS = ("resources", "constraints")

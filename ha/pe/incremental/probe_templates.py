@@ -17,10 +17,10 @@ from ha.pe.core.actions.probes import schedule_probes
 from ha.pe.core.configuration.changes import handle_changes
 from ha.pe.core.graph.text import Written
 from ha.pe.core.graph.writer import write_graph
-from ha.pe.core.kept.excerpt import excerpt
-from ha.pe.core.kept.families import Families, busy_in
-from ha.pe.core.kept.node_states import NodeState, state_of
 from ha.pe.core.reading import read
+from ha.pe.incremental.components import Families, busy_in
+from ha.pe.incremental.excerpt import excerpt
+from ha.pe.incremental.node_states import NodeState, state_of
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import Node
 
