@@ -75,8 +75,8 @@ fuzz: setup ## spoilt input for every parser, senseless requests for every core:
 	$(BIN)/python -m tests.fuzz.programs
 
 chaos: setup ## kill, freeze and cut for a while: lab hosts with fencing (root, HA_LAB), else a playground: make chaos MINUTES=30
-	@if [ "$$(id -u)" = 0 ] && [ -f "$(HA_LAB)/lab.py" ]; then HA_LAB='$(HA_LAB)' $(BIN)/python -m tests.real.lab_chaos --minutes $(MINUTES); \
-	else $(BIN)/python -m tests.real.chaos --minutes $(MINUTES); fi
+	@if [ "$$(id -u)" = 0 ] && [ -f "$(HA_LAB)/lab.py" ]; then HA_LAB='$(HA_LAB)' $(BIN)/python -m tests.real.programs.lab_chaos --minutes $(MINUTES); \
+	else $(BIN)/python -m tests.real.programs.chaos --minutes $(MINUTES); fi
 
 deb: ## build a Debian package in dist/, with its Python dependencies inside
 	@PYTHON='$(DEB_PYTHON)' COMPILED='$(COMPILED)' sh init/deb/build '$(DIST)'

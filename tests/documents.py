@@ -4,7 +4,7 @@
 A ```console block shows commands, each after `$ ` or, where root types it, `# `. Other lines are the output of the
 command above them. A comment on the line above a block says how it is tested:
 
-    <!-- not run: REASON -->    tests/real/test_examples.py does not run it
+    <!-- not run: REASON -->    tests/real/manual/test_examples.py does not run it
     <!-- file: NAME -->         the block is saved under that name for the commands that follow
 """
 

@@ -20,7 +20,7 @@ from ha.ipc.client import Connection
 from ha.ipc.links import WORKERS
 from ha.machine import Message
 from ha.root import Root
-from tests.real.cluster import TestCluster, running
+from tests.real.support.cluster import TestCluster, running
 
 WRITES = 600
 PATIENCE_MS = 20_000

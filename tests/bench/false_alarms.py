@@ -33,7 +33,7 @@ from typing import Any
 
 from tests.bench.lab_stack import load_lab, prepare
 from tests.bench.restart_latency import pause
-from tests.real.hogs import hogs
+from tests.real.support.cpu_hogs import hogs
 
 HOSTS = 5
 HOGS_PER_CORE = 40

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ha.playground.power import family
-from tests.real import cluster
+from tests.real.support import cluster
 
 BUDGET_MB = 80
 BUDGET_PERCENT = 0.5

@@ -15,15 +15,15 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from tests.real.rmd_node import REPOSITORY
-from tests.real.waiting import wait_for
+from tests.real.support.rmd_node import REPOSITORY
+from tests.real.support.waiting import wait_for
 
 ASK_AGAIN_S = 0.001
 
 WORKER = f"""
 import os, signal, sys
 sys.path.insert(0, {str(REPOSITORY)!r})
-import tests.real.workers
+import tests.real.support.workers
 with open(sys.argv[1] + ".new", "w") as file:
     file.write(str(os.getpid()))
 os.rename(sys.argv[1] + ".new", sys.argv[1])

@@ -18,8 +18,8 @@ import statistics
 import sys
 import time
 
-from tests.real.cluster import AgentEvent, TestCluster, running
-from tests.real.waiting import wait_for
+from tests.real.support.cluster import AgentEvent, TestCluster, running
+from tests.real.support.waiting import wait_for
 
 
 def die(cluster: TestCluster, name: str) -> tuple[float, float]:

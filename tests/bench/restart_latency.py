@@ -26,8 +26,8 @@ from collections.abc import Callable
 from ha.ipc.client import Connection, NotConnected
 from ha.rmd.msg import GetWorkers, WorkerLine, Workers
 from tests.bench import peer_supervisors
-from tests.real.rmd_node import Node
-from tests.real.workers import DEADLINE_MS
+from tests.real.support.rmd_node import Node
+from tests.real.support.workers import DEADLINE_MS
 
 WORKERS = 5
 SETTLE_S = 2.2
@@ -134,7 +134,7 @@ def main() -> int:
     parser.add_argument("--peers", action=argparse.BooleanOptionalAction, default=True)
     options = parser.parse_args()
     rounds = options.rounds
-    beating = {"command": "tests.real.workers:beating", "environment": 'HA_RESTARTS="10000/60"'}
+    beating = {"command": "tests.real.support.workers:beating", "environment": 'HA_RESTARTS="10000/60"'}
     with Node({f"w{number}": beating for number in range(WORKERS)}).start() as node:
         watcher = Watcher(node)
         pause(SETTLE_S)

@@ -26,9 +26,9 @@ from ha.cib.msg import Write
 from ha.ipc.client import Connection
 from ha.root import Root
 from tests.bench.footprint import look, pause
-from tests.real import cluster
-from tests.real.web.browsing import CHROMIUM
-from tests.real.web.server import Mgmtd, serving
+from tests.real.support import cluster
+from tests.real.support.browser import CHROMIUM
+from tests.real.support.mgmtd_server import Mgmtd, serving
 
 CHANGE_TARGET_MS = 300
 HEALTH_TARGET_MS = 10

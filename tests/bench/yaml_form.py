@@ -15,7 +15,7 @@ import time
 from pathlib import Path
 
 from ha.playground import control
-from tests.real import cluster
+from tests.real.support import cluster
 
 STATUS_ROUNDS = 15
 

@@ -3,9 +3,9 @@
 
 import pytest
 
-from tests.real.cluster import running
-from tests.real.web import browsing
-from tests.real.web.server import serving
+from tests.real.support import browser as browsing
+from tests.real.support.cluster import running
+from tests.real.support.mgmtd_server import serving
 
 
 @pytest.fixture(scope="module")

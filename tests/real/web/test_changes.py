@@ -13,8 +13,8 @@ import pytest
 
 from ha.client.roles import Role
 from ha.client.tokens import create_token
-from tests.real.waiting import wait_for
-from tests.real.web.server import serving
+from tests.real.support.mgmtd_server import serving
+from tests.real.support.waiting import wait_for
 
 PASSWORD = "correct-horse"
 CONFIGURATION = f"""\

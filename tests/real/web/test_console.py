@@ -7,7 +7,7 @@ import signal
 import pytest
 from playwright.sync_api import expect
 
-from tests.real.web.browsing import DESCRIPTION, scrolls_sideways
+from tests.real.support.browser import DESCRIPTION, scrolls_sideways
 
 pytestmark = pytest.mark.real
 

@@ -10,7 +10,7 @@ import pytest
 from playwright.sync_api import expect
 
 from ha.client.rehearsal.model import Case, Outcome, Placement, Reason, Report
-from tests.real.web.browsing import DESCRIPTION, scrolls_sideways
+from tests.real.support.browser import DESCRIPTION, scrolls_sideways
 
 CONFIGURATION = f"""
 resources:

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.real.test_haresources import pair  # noqa: F401 (a fixture)
-from tests.real.waiting import wait_for
-from tests.real.web.server import serving
+from tests.real.failover.test_haresources import pair  # noqa: F401 (a fixture)
+from tests.real.support.mgmtd_server import serving
+from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.real
 
@@ -32,7 +32,7 @@ CONFIGURATION = """<configuration><resources>
 def n1(cluster):
     """A client of the mgmtd of n1, which is the primary. Without fencing, n1 lives on when the others give it up."""
     for node in cluster.layout.nodes:
-        agent = Path(__file__).parent.parent / "agents" / "role-file"
+        agent = Path(__file__).parents[1] / "support" / "agents" / "role-file"
         shutil.copy(agent, cluster.layout.root(node).path("/usr/lib/ocf/resource.d/test"))
     set_option(cluster, "stonith-enabled", "false")
     set_option(cluster, "takeover-grace", "0")

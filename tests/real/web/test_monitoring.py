@@ -16,9 +16,9 @@ import httpx
 import pytest
 
 from tests.monitoring_kit import KIT, needs, panel_queries, rules
-from tests.real.cluster import running
-from tests.real.waiting import wait_for
-from tests.real.web.server import serving
+from tests.real.support.cluster import running
+from tests.real.support.mgmtd_server import serving
+from tests.real.support.waiting import wait_for
 from tests.unit.cli.openmetrics_checker import check, value_of
 
 pytestmark = pytest.mark.real

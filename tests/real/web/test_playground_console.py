@@ -9,7 +9,7 @@ import httpx
 import pytest
 
 from ha.playground import cluster, layout
-from tests.real.cluster import folder_for_nodes
+from tests.real.support.cluster import folder_for_nodes
 
 pytestmark = pytest.mark.real
 

@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from ha.client.tokens import create_token
-from tests.real.waiting import wait_for
-from tests.real.web.server import serving
+from tests.real.support.mgmtd_server import serving
+from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.real
 

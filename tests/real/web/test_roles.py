@@ -12,7 +12,7 @@ from ha.client.tokens import create_token
 from ha.mgmtd.app import create_app
 from ha.mgmtd.node import Node
 from ha.mgmtd.settings import Settings
-from tests.real.waiting import wait_for
+from tests.real.support.waiting import wait_for
 
 CALLERS = [None, "viewer", "operator", "admin"]
 """Each may do all that those before it may."""

@@ -14,8 +14,8 @@ from ha.client import log, tokens
 from ha.mgmtd.security import limits
 from ha.mgmtd.security.certificates import create_certificate
 from ha.mgmtd.settings import Settings
-from tests.real.waiting import wait_for
-from tests.real.web.server import serving
+from tests.real.support.mgmtd_server import serving
+from tests.real.support.waiting import wait_for
 
 
 @pytest.fixture

@@ -13,9 +13,9 @@ import httpx
 import pytest
 
 from ha.playground import control
-from tests.real.cluster import running
-from tests.real.rmd_node import alive
-from tests.real.waiting import wait_for
+from tests.real.support.cluster import running
+from tests.real.support.rmd_node import alive
+from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.real
 

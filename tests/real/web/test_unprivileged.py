@@ -17,9 +17,9 @@ import httpx
 import pytest
 
 from ha.ipc.credentials import CLUSTER_USER
-from tests.real.rmd_node import REPOSITORY
-from tests.real.test_root_privileges import exists, may_overlay
-from tests.real.waiting import wait_for
+from tests.real.supervision.test_privileges import exists, may_overlay
+from tests.real.support.rmd_node import REPOSITORY
+from tests.real.support.waiting import wait_for
 
 pytestmark = pytest.mark.real
 

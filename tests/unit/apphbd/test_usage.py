@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from ha.apphbd.io.usage import usage_of
-from tests.real.waiting import wait_for
+from tests.real.support.waiting import wait_for
 
 CHILD = """
 import sys, threading

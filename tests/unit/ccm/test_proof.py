@@ -18,7 +18,7 @@ from ha.ccm.io.race import Race
 from ha.ccm.model.proof import Proof
 from ha.ccm.model.register import Grant, encode
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
-from tests.real.waiting import wait_for
+from tests.real.support.waiting import wait_for
 from tests.unit.ccm.test_register import CLAIM, store  # noqa: F401
 
 GRANT = encode(Grant(nodes=("n1", "n2"), instance=3, base=2, life="x", members={"n1": "x"}))

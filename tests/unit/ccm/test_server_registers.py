@@ -9,7 +9,7 @@ from ha.ccm.io.credentials import read_credentials
 from ha.ccm.io.race import claim_trouble
 from ha.cli.report.masking import masked_ha_cf
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig, parse
-from tests.real.tie_breaker_servers import protected, register
+from tests.real.support.tie_breaker_servers import protected, register
 from tests.unit.ccm.test_register import store  # noqa: F401
 
 KEYS = "[default]\naws_access_key_id = ID\naws_secret_access_key = s3cret\naws_session_token = s3cret-token\n"

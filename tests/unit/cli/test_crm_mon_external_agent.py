@@ -11,7 +11,7 @@ from ha.cli.compat.crm_mon import main
 from ha.cli.compat.crm_mon.external_agent import ExternalAgent
 from ha.pe.core.reading import read
 from ha.stonith.msg import FenceEvent
-from tests.real.waiting import wait_for
+from tests.real.support.waiting import wait_for
 from tests.unit.pe.small_cib import NOW, cib, operation, primitive
 
 AGENT = """#!/bin/sh

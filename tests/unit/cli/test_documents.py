@@ -28,7 +28,7 @@ SERVERS_OWN = {
     "galera.cnf", "libvirtd.conf", "machine.xml", "my.cnf", "paf.conf", "pg_hba.conf", "postgresql.conf",
     "redis.conf", "sql", "vsftpd.conf",
 }  # fmt: skip
-"""Written to hosts of the lab by tests/real/test_replicated.py, test_virtual.py and test_web_and_files.py."""
+"""Written to lab hosts by test_databases.py, test_virtual_machines.py and test_web_and_files.py in tests/real."""
 KINDS = {"console", "python", "xml", "yaml", "ha.cf", "authkeys", *SERVERS_OWN}
 SPOKEN = re.compile(r"^[A-Z][A-Z_.]*$")
 """A word in capitals stands for what the reader puts there."""

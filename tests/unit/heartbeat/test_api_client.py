@@ -16,7 +16,7 @@ from ha.heartbeat.io.api_client import REGISTER, ApiClient, ApiTimeout
 from ha.heartbeat.model.api import HEADER, MAGIC, OK, RESPONSE
 from ha.heartbeat.model.wire import Fields, encode_unsigned
 from ha.root import Root
-from tests.real.waiting import wait_for
+from tests.real.support.waiting import wait_for
 
 IMPATIENCE_S = 0.002
 

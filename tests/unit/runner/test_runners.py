@@ -22,7 +22,7 @@ from ha.runner.process import has_ended, start_ticks
 from ha.runner.runners import FORK_PATIENCE_MS, FORK_STRIKES, OnEnd, Runners
 from ha.runner.server import SPARE_TITLE, ForkServer
 from ha.runner.spool import Spool
-from tests.real.waiting import wait_for
+from tests.real.support.waiting import wait_for
 from tests.unit.runner.watching import Waiter
 
 

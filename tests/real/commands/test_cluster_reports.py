@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`ha timeline` and `ha report` on one node tell of all, through the cluster itself, and keep its secrets."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+import pytest
+
+from ha.client.source.report_archive import read_archive
+from tests.real.support import cluster
+from tests.real.support.cluster import TestCluster
+from tests.real.support.waiting import wait_for
+
+pytestmark = pytest.mark.real
+
+SECRET = "correct-horse-battery"
+
+
+@dataclass(frozen=True, slots=True)
+class Incident:
+    """`lost` ran the service and has no power now; it runs on one of `rest`."""
+
+    cluster: TestCluster
+    lost: str
+    rest: tuple[str, str]
+
+
+@pytest.fixture(scope="module")
+def incident() -> Iterator[Incident]:
+    with cluster.running(3) as c:
+        c.load(
+            '<configuration><crm_config><cluster_property_set id="cib-bootstrap-options">'
+            f'<nvpair id="secret" name="password" value="{SECRET}"/></cluster_property_set></crm_config>'
+            f"<resources>{c.recorder('service')}</resources></configuration>"
+        )
+        wait_for(lambda: c.where("service"), "the service runs", 60)
+        (home,) = c.where("service")
+        c.order(f"off {home}")
+        first, second = (node for node in c.layout.nodes if node != home)
+        wait_for(lambda: [node for node in c.where("service") if node != home], "it runs elsewhere", 60)
+        c.settle(first, second)
+        yield Incident(c, home, (first, second))
+
+
+def test_any_node_tells_the_whole_incident(incident: Incident) -> None:
+    running, lost, rest = incident.cluster, incident.lost, incident.rest
+    accounts = []
+    for node in rest:
+        told = json.loads(running.run(node, "ha", "timeline", "--last", "--output-as", "json").stdout)
+        assert {name for log in told["logs"] for name in log["nodes"]} == set(rest)
+        assert told["unasked"] == [f"{lost}: not asked: it is dead"]
+        accounts.append(told["incidents"])
+    assert accounts[0] == accounts[1], "it is one account, wherever it is asked for"
+    (told,) = accounts[0]
+    assert {"loss-seen", "view-agreed", "decided", "fencing", "fenced", "started", "done"} <= set(told["phases"])
+    alone = json.loads(running.run(rest[0], "ha", "timeline", "--here", "--output-as", "json").stdout)
+    assert {name for log in alone["logs"] for name in log["nodes"]} == {rest[0]}
+
+
+def test_a_report_holds_every_member_and_no_secret(incident: Incident) -> None:
+    running, lost, rest = incident.cluster, incident.lost, incident.rest
+    target = running.folder / "report.tar.gz"
+    done = running.run(rest[0], "ha", "report", str(target))
+    assert f"{lost}: not asked: it is dead" in done.stderr
+    with target.open("rb") as made:
+        found = {each.node: each for each in read_archive(made)}
+    assert set(found) == set(running.layout.nodes) and not found[lost].files
+    for node in rest:
+        assert {"logs/ha-log", "cib.xml", "configuration/ha.cf", "status.txt"} <= set(found[node].files)
+        assert not [name for name, data in found[node].files.items() if SECRET.encode() in data]
+
+
+def test_a_logd_that_is_away_holds_nobody_up(incident: Incident) -> None:
+    running, (asked, other) = incident.cluster, incident.rest
+    supervisor = str(running.layout.root(other).run_dir / "supervisorctl.conf")
+    running.run(other, "supervisorctl", "-c", supervisor, "stop", "logd")
+    wait_for(lambda: not running.pid_of(other, "logd"), "logd is stopped")
+    done = running.run(asked, "ha", "timeline", "--last")
+    assert f"{other}: no answer within" in done.stdout and "recovered" in done.stdout

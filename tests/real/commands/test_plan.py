@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""`ha plan` and `ha apply` on a running cluster; `python -m tests.real.programs.plans` does the same by the hundred."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.real.programs import plans
+from tests.real.support import cluster
+
+pytestmark = pytest.mark.real
+
+
+def test_what_was_planned_is_done_and_what_is_out_of_date_is_refused() -> None:
+    with cluster.running(3) as c:
+        figures = plans.run(c, 8, 4, lambda text: None)
+    assert figures.done
+    assert figures.refused
+
+
+def test_planning_never_changes_the_cluster() -> None:
+    unguarded = ("env", "-u", "CIB_file", "-u", "HA_ONLY_ASKS")
+    with cluster.running(1) as c:
+        c.settle()
+        before = c.run("n1", "cibadmin", "--query").stdout
+        for command in (("crm_standby", "--update", "on"), ("attrd_updater", "-n", "a", "-U", "1")):
+            assert c.run("n1", "ha", "plan", "--", *unguarded, *command, check=False).returncode == 1
+        assert c.run("n1", "cibadmin", "--query").stdout == before

@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What a rehearsal predicts for the loss of a node is what a playground then does."""
+
+from __future__ import annotations
+
+import json
+import random
+import shutil
+import time
+
+import pytest
+
+from ha.client.rehearsal.baseline import settle
+from ha.client.rehearsal.cases import Fault, Stage
+from ha.client.rehearsal.outcomes import census
+from ha.client.rehearsal.source import read_source
+from ha.client.source.cib import read_cib
+from ha.pe.view import view_of
+from ha.playground import control
+from tests.random_forms import random_form
+from tests.real.support import cluster
+
+pytestmark = pytest.mark.real
+
+QUICK_SEEDS = 2
+
+
+@pytest.fixture(scope="module")
+def playground():
+    with cluster.running(3) as c:
+        for node in c.layout.nodes:
+            provider = c.layout.root(node).path("/usr/lib/ocf/resource.d/test")
+            shutil.copy(cluster.AGENT.with_name("promotable"), provider)
+        yield c
+
+
+def view(c, node):
+    return view_of(read_cib(c.layout.root(node), "test"), int(time.time()))
+
+
+def placements(c, node):
+    return {name: (each.nodes, each.promoted) for name, each in census(view(c, node)).placements.items()}
+
+
+@pytest.mark.parametrize("seed", [n if n < QUICK_SEEDS else pytest.param(n, marks=pytest.mark.slow) for n in range(20)])
+def test_the_prediction_for_a_lost_node_comes_true(playground, seed):
+    c, file = playground, playground.folder / "cluster.yaml"
+    file.write_text(json.dumps(random_form(seed, c.layout.nodes)))
+    applied = c.run("n1", "ha", "apply", "--yes", "--no-wait", str(file), check=False)
+    assert applied.returncode == 0, applied.stderr
+    c.settle()
+    source = read_source(c.layout.root("n1"), None)
+    baseline = settle(source.cib, source.settings, int(time.time()))  # not by the workers, which a busy machine starves
+    predicted = {each.resource: (each.nodes, each.promoted) for each in baseline.resources}
+    assert placements(c, "n1") == predicted
+
+    losses = [Stage(baseline).play(Fault((node,))) for node in c.layout.nodes]
+    case = random.Random(seed).choices(losses, [len(case.outcomes) for case in losses])[0]
+    predicted |= {each.resource: (each.after, each.promoted_after) for each in case.outcomes}
+    (victim,) = case.nodes
+    survivors = [node for node in c.layout.nodes if node != victim]
+
+    def is_fenced():
+        node = view(c, survivors[0]).node(victim)
+        return not node.online and not node.unclean
+
+    c.order(f"off {victim}")
+    try:
+        control.await_condition(is_fenced, 60, f"{victim} is fenced", every_s=0.2)
+        c.settle(*survivors)
+        assert placements(c, survivors[0]) == predicted
+    finally:
+        c.order(f"on {victim}")
+        c.settle()

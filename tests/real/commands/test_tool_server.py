@@ -1,0 +1,201 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Tools that a node's toolsd runs: to the caller they are as if it had run them, and without toolsd it does."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from ha.client.exit_codes import Exit
+from ha.root import Root
+from ha.toolsd import desk
+from tests.real.commands.test_start_up import BIN, CALLS, one_node
+from tests.real.support.waiting import wait_for
+
+CLIENT = BIN / "toolsd-client"
+pytestmark = [
+    pytest.mark.real,
+    pytest.mark.skipif(not CLIENT.exists(), reason="there was no C compiler when the commands were installed"),
+]
+
+NOBODY = 65534
+COMPARED = (
+    "crm_node -l", "crm_resource --locate -r web-page", "cibadmin -Q -o nodes", "crm_verify -L -V",
+    "crm_attribute -n none -G", "cibadmin --no-such-option",
+)  # fmt: skip
+LATE = (
+    "ha status", "ha status --check --output-as json",
+    "crm_verify -L", "crm_verify -V -x {cib}", "crm_simulate -S -x {cib}", "crm_simulate -sL",
+    "crm_mon -1 --output-as=xml", "crm_mon -1rf", "crm_resource --ban -r web-page -N n1",
+    "crm_resource --clear -r web-page",
+    "crm_resource --why -r web-page", "crm_resource --cleanup -r web-page", "crm_resource --restart -r web-page",
+    "crm_resource --show-metadata ocf:heartbeat:Dummy", "stonith_admin -L", "stonith_admin -H n1",
+    "crm_failcount -G -r web-page", "crm_standby -G", "crm_rule --help", "iso8601 -n", "crm_error 1", "crm_ticket -L",
+    "crm_diff -o {cib} -n {cib}", "crmadmin -N", "cibadmin -Q -A //primitive", "cibadmin --no-such-option",
+)  # fmt: skip
+"""Calls that take other ways through the tools than those of test_starts."""
+RUN_ALL = """
+import contextlib, importlib, io, re, sys
+from ha.cli import entry
+from ha.rmd.io import image
+from ha.root import shipped
+image.preload()
+for stanza in shipped("supervisor.d").glob("*.conf"):
+    importlib.import_module(re.search("^command=([^:]+)", stanza.read_text(), re.M)[1])
+for call in sys.argv[1:]:
+    before, sys.argv = set(sys.modules), call.split()
+    with contextlib.redirect_stdout(io.StringIO()), contextlib.redirect_stderr(io.StringIO()):
+        with contextlib.suppress(SystemExit):
+            entry.enter(sys.argv[0])
+    for name in sorted(set(sys.modules) - before):
+        print(f"{call}: {name}")
+"""
+
+
+@pytest.fixture(scope="module")
+def node() -> Iterator[dict[str, str]]:
+    """The whole environment of somebody on the one node of a cluster."""
+    with one_node() as environment:
+        yield {**os.environ, **environment}
+
+
+def call(node: dict[str, str], *command: str, **options: object) -> subprocess.CompletedProcess[str]:
+    command = (str(BIN / command[0]), *command[1:])
+    return subprocess.run(command, env=node, capture_output=True, text=True, timeout=60, check=False, **options)  # type: ignore[call-overload, no-any-return]
+
+
+def is_served(node: dict[str, str]) -> bool:
+    """Python would say what it imports."""
+    done = call({**node, "PYTHONPROFILEIMPORTTIME": "1"}, "crm_error", "1")
+    assert done.returncode == 0, done
+    return "import time" not in done.stderr
+
+
+def toolsd(node: dict[str, str]) -> int:
+    """The process that listens."""
+    with socket.socket(socket.AF_UNIX) as probe:
+        probe.connect(Root(node["HA_ROOT"]).socket_address("toolsd"))
+        return int.from_bytes(probe.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 4), sys.byteorder)
+
+
+@pytest.mark.parametrize("command", COMPARED)
+def test_a_served_call_does_what_a_process_of_its_own_does(node: dict[str, str], command: str) -> None:
+    assert is_served(node)
+    served, alone = call(node, *command.split()), call({**node, "HA_TOOLSD": "off"}, *command.split())
+    assert (served.returncode, served.stdout, served.stderr) == (alone.returncode, alone.stdout, alone.stderr)
+
+
+def test_it_works_where_and_as_its_caller_does(node: dict[str, str], tmp_path: Path) -> None:
+    """Directory, standard input, umask, environment."""
+    cib = call(node, "cibadmin", "-Q").stdout
+    done = call(node, "crm_verify", "-p", "-S", "saved.xml", cwd=tmp_path, input=cib, umask=0o077)
+    assert done.returncode == 0, done
+    saved = tmp_path / "saved.xml"
+    assert saved.read_text() == cib and saved.stat().st_mode & 0o777 == 0o600
+    saved.write_text(cib.replace("web-page", "other-page"))
+    assert "other-page" in call({**node, "CIB_file": str(saved)}, "crm_resource", "--list").stdout
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to be somebody else")
+def test_it_has_no_more_rights_than_its_caller(node: dict[str, str]) -> None:
+    with tempfile.TemporaryDirectory(dir="/tmp") as name:
+        folder = Path(name)
+        folder.chmod(0o777)
+        assert as_nobody(node, folder, "crm_verify", "-X", "<cib/>", "-S", "mine.xml") == Exit.CONFIGURATION
+        assert (folder / "mine.xml").stat().st_uid == NOBODY
+        (folder / "roots.xml").touch(0o600)
+        assert as_nobody(node, folder, "crm_verify", "-X", "<cib/>", "-S", "roots.xml") == Exit.CANNOT_CREATE
+        assert not (folder / "roots.xml").stat().st_size
+
+
+def as_nobody(node: dict[str, str], folder: Path, *command: str) -> int:
+    """The exit code of a served call of somebody who is in the cluster's group, which is root's in a playground of
+    root. Not everybody may execute the Python of these tests, nor need they."""
+    client = shutil.copy(CLIENT, folder)
+    done = subprocess.run(
+        [client, "/bin/false", *command],
+        env=node, cwd=folder, user=NOBODY, group=NOBODY, extra_groups=[0], timeout=60, check=False,
+    )  # fmt: skip
+    return done.returncode
+
+
+@pytest.fixture
+def heeds_ctrl_c() -> Iterator[None]:
+    """Tests that a shell runs in the background were started with Ctrl-C ignored, and so would be the commands."""
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    yield
+    signal.signal(signal.SIGINT, before)
+
+
+@pytest.mark.usefixtures("heeds_ctrl_c")
+def test_it_ends_with_its_caller(node: dict[str, str]) -> None:
+    """By Ctrl-C, and when the calling process is killed."""
+    for sort in (signal.SIGINT, signal.SIGKILL):
+        waiting = subprocess.Popen([BIN / "crm_verify", "-p"], env=node, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        wait_for(lambda: processes("crm_verify -p"), "somebody does the work")  # beside the caller
+        waiting.send_signal(sort)
+        assert waiting.wait(10) == (130 if sort == signal.SIGINT else -sort)
+        wait_for(lambda: not processes("crm_verify -p"), "it has ended, too")
+
+
+def processes(title: str) -> list[int]:
+    found = []
+    for path in Path("/proc").glob("[0-9]*/cmdline"):
+        try:
+            if path.read_bytes().rstrip(b"\0") == title.encode():
+                found.append(int(path.parent.name))
+        except OSError:
+            continue  # it has ended meanwhile
+    return found
+
+
+def test_without_toolsd_tools_do_their_work(node: dict[str, str]) -> None:
+    """Frozen, so that it takes calls and does not answer, then killed; rmd replaces it."""
+    for sort in (signal.SIGSTOP, signal.SIGKILL):
+        os.kill(toolsd(node), sort)
+        assert call(node, "crm_node", "-n").stdout == "n1\n"
+        wait_for(lambda: is_served(node), "a new toolsd serves")
+
+
+def test_garbage_does_not_hurt_it(node: dict[str, str]) -> None:
+    before = toolsd(node)
+    for garbage in (b"", b"\0", b"\xff" * 70_000, b"\0\0\0\5hello", os.urandom(5_000)):
+        with socket.socket(socket.AF_UNIX) as stranger:
+            stranger.connect(Root(node["HA_ROOT"]).socket_address("toolsd"))
+            try:
+                stranger.sendall(garbage)
+            except (BrokenPipeError, ConnectionResetError):
+                continue  # it has heard enough
+    assert is_served(node) and toolsd(node) == before
+
+
+def test_those_who_say_nothing_keep_nobody_out(node: dict[str, str]) -> None:
+    with contextlib.ExitStack() as stack:
+        silent = [stack.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(2 * desk.MAX_SILENT)]
+        for link in silent:
+            link.connect(Root(node["HA_ROOT"]).socket_address("toolsd"))
+        wait_for(lambda: is_served(node), "a call is served all the same")
+        silent[0].settimeout(20)
+        assert silent[0].recv(1) == b"", "the oldest has made room"
+
+
+def test_it_has_everything_loaded(node: dict[str, str], tmp_path: Path) -> None:
+    """Else tools would read from the disk what may be of another version meanwhile."""
+    cib = tmp_path / "cib.xml"
+    cib.write_text(call(node, "cibadmin", "-Q").stdout)
+    calls = [command for command, _ in CALLS]
+    calls += [command.format(cib=cib) for command in LATE]
+    done = subprocess.run(
+        [sys.executable, "-c", RUN_ALL, *calls], env=node, capture_output=True, text=True, timeout=120, check=True
+    )
+    assert not done.stdout, done.stdout

@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Without fencing, a node is cut off: whatever it is doing or told, its service is stopped before another node starts
+it. Judged by the agents' own log."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.real.support import cluster
+from tests.real.support.waiting import wait_for
+
+pytestmark = pytest.mark.real
+
+GRACE_S = 3
+CONFIGURATION = """\
+<configuration>
+  <crm_config><cluster_property_set id="cib-bootstrap-options">
+    <nvpair id="cib-bootstrap-options-stonith-enabled" name="stonith-enabled" value="false"/>
+    <nvpair id="cib-bootstrap-options-takeover-grace" name="takeover-grace" value="{grace}s"/>
+  </cluster_property_set></crm_config>
+  <resources>{slow}</resources>
+</configuration>
+"""
+
+
+def test_a_start_on_a_node_that_is_cut_off_is_over_before_the_next_one_begins() -> None:
+    with cluster.running(3) as c:
+        c.load(CONFIGURATION.format(grace=GRACE_S, slow=c.recorder("slow", start_delay=3 * GRACE_S)))
+        (first,) = wait_for(c.events, "the service starts")
+        home, *others = sorted(c.layout.nodes, key=lambda node: node != first.node)
+        assert "Starting" in wait_for(lambda: displayed(c, others[0]), "everybody sees that it starts")
+        for command in (("ha", "status"), ("ha", "explain", "slow"), ("crm_resource", "--why")):
+            waits = c.run(others[0], *command).stdout.partition("The DC is waiting:\n")[2]
+            assert f"  - start of slow on {home} (timeout" in waits  # the fence device may still be starting, too
+        for other in others:
+            c.order(f"cut {home} {other}")
+        wait_for(lambda: "started" in [event.action for event in c.events()], "it runs", 5 * GRACE_S + 30)
+        events = c.events()
+    told = [(event.node == home, event.action) for event in events]
+    assert told == [(True, "start"), (False, "start"), (False, "started")], "the first would have been over long ago"
+    assert events[1].at_s - events[0].at_s > GRACE_S
+
+
+def test_a_maintenance_that_only_the_node_that_is_cut_off_hears_of_leaves_nothing_running() -> None:
+    with cluster.running(3) as c:
+        c.load(CONFIGURATION.format(grace=3 * GRACE_S, slow=c.recorder("slow")))
+        (first,) = wait_for(lambda: [event for event in c.events() if event.action == "started"], "the service runs")
+        home, *others = sorted(c.layout.nodes, key=lambda node: node != first.node)
+        for other in others:
+            c.order(f"cut {home} {other}")
+        c.run(home, "attrd_updater", "--name", "maintenance", "--update", "true")
+        wait_for(lambda: any(event.node != home for event in c.events()), "another node starts it", 5 * GRACE_S + 30)
+        told = [(event.node == home, event.action) for event in c.events()]
+        assert 'name="maintenance"' in c.run(home, "cibadmin", "--query").stdout
+    assert told[2:5] == [(True, "stop"), (True, "stopped"), (False, "start")]
+
+
+def displayed(c: cluster.TestCluster, node: str) -> str:
+    text = c.run(node, "crm_mon", "-1").stdout
+    return text if "slow" in text.partition("Active Resources")[2] else ""

@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""A cluster of release 0.1.0, taken from the repository's history, is upgraded node by node under its resources."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+
+import pytest
+from lxml import etree
+
+from ha.cib.language.digests import operation_digest
+from tests.real.installation.test_upgrade import PARTS, SOURCE, Installation, leader
+from tests.real.support import cluster
+from tests.real.support.waiting import wait_for
+
+pytestmark = pytest.mark.real
+
+RELEASE = "47458961"
+RELOAD_TIMEOUT_S = 120
+"""The new files are compiled and checked first, which is slow on a busy machine."""
+MONITOR = 'interval="1s" timeout="20s"'
+ORDINARY = {
+    "plain": ({}, MONITOR),
+    "iso": ({}, 'interval="1s" timeout="PT5M"'),
+    "fraction": ({}, 'interval="1.5s" timeout="1.5min"'),
+    "subsecond": ({}, 'interval="0.5s" timeout="20s"'),
+}
+RESTARTED_BY_0_1_0 = {
+    "newline": ({"note": "a&#10;b&#9;c"}, MONITOR),
+    "traced": ({"trace_ra": "1"}, MONITOR),
+}
+"""A DC of release 0.1.0 restarts these whenever it schedules the whole cluster, unless they are unmanaged."""
+
+
+@pytest.fixture
+def installation(tmp_path):
+    """Release 0.1.0 is installed."""
+    if shutil.which("git") is None:
+        pytest.skip("git is not installed")
+    archive = subprocess.run(["git", "-C", SOURCE, "archive", RELEASE, *PARTS], capture_output=True, check=False)
+    if archive.returncode != 0:
+        pytest.skip(f"commit {RELEASE} (release 0.1.0) is not in this copy's history")
+    (tmp_path / "old").mkdir()
+    subprocess.run(["tar", "-x", "-C", tmp_path / "old"], input=archive.stdout, check=True)
+    shutil.copytree(tmp_path / "old/ha/cli/playground", tmp_path / "old/ha/playground")  # where the hub is started from
+    installation = Installation(tmp_path)
+    installation.switch_to(tmp_path / "old")
+    return installation
+
+
+def primitive(name, parameters, monitor):
+    pairs = "".join(f'<nvpair id="{name}-{key}" name="{key}" value="{value}"/>' for key, value in parameters.items())
+    return (
+        f'<primitive id="{name}" class="ocf" provider="heartbeat" type="Dummy">'
+        f'<instance_attributes id="{name}-parameters">{pairs}</instance_attributes>'
+        f'<operations><op id="{name}-monitor" name="monitor" {monitor}/></operations></primitive>'
+    )
+
+
+def changes(log):
+    """The agent's log of all that it did except monitoring."""
+    return [line for line in log.read_text().splitlines() if " begin" in line and " monitor " not in line]
+
+
+def upgrade(c, node):
+    former = {worker: c.pid_of(node, worker) for worker in ("crmd", "lrmd", "cib")}
+    c.run(node, "rmd", "--reload")
+    for worker, pid in former.items():
+        wait_for(
+            lambda worker=worker, pid=pid: c.pid_of(node, worker) not in (0, pid),
+            f"{worker} is replaced",
+            timeout_s=RELOAD_TIMEOUT_S,
+        )
+    c.settle()
+
+
+def set_managed(c, names, value):
+    """In one change, so that none of them is managed when the DC schedules again."""
+    meta = '<meta_attributes id="{0}-meta"><nvpair id="{0}-managed" name="is-managed" value="{1}"/></meta_attributes>'
+    xml = "".join(f'<primitive id="{name}">{meta.format(name, value)}</primitive>' for name in names)
+    c.run("n1", "cibadmin", "--modify", "-o", "resources", "-X", f"<resources>{xml}</resources>")
+    c.run("n1", "crm_resource", "--wait")
+
+
+def recorded_digests(c, name):
+    status = etree.fromstring(c.run("n1", "cibadmin", "-Q", "-o", "status").stdout)
+    return set(status.xpath(f"//lrm_rsc_op[@id='{name}_last_0']/@op-digest"))
+
+
+@pytest.mark.parametrize("dc_first", [True, False], ids=["dc-first", "dc-last"])
+def test_no_resource_is_restarted(installation, monkeypatch, dc_first):
+    resources = ORDINARY | RESTARTED_BY_0_1_0
+    monkeypatch.setenv("PYTHONPATH", str(installation.current))
+    with cluster.running(3) as c:
+        monkeypatch.delenv("PYTHONPATH")
+        log = c.folder / "dummy.log"
+        xml = "".join(primitive(name, {"log": log, **own}, monitor) for name, (own, monitor) in resources.items())
+        c.load(f"<configuration><resources>{xml}</resources></configuration>")
+        c.run("n1", "crm_resource", "--wait")
+        if not dc_first:
+            set_managed(c, RESTARTED_BY_0_1_0, "false")
+        current_digest = operation_digest({"log": str(log), "note": "a\nb\tc"})
+        assert current_digest not in recorded_digests(c, "newline"), "the nodes run release 0.1.0"
+        before = changes(log)
+        assert {line.split()[-3] for line in before} == set(resources), before
+
+        installation.switch_to(installation.release("new"))
+        dc = leader(c, "n1")
+        for node in sorted(c.layout.nodes, key=lambda node: node == dc, reverse=dc_first):
+            upgrade(c, node)
+        if not dc_first:
+            set_managed(c, RESTARTED_BY_0_1_0, "true")
+        for recheck in range(3):
+            c.run("n1", "crm_attribute", "--name", "note", "--update", str(recheck))
+            c.run("n1", "crm_resource", "--wait")
+        assert changes(log) == before
+        assert recorded_digests(c, "newline") == {current_digest}
+
+        c.run("n1", "crm_resource", "-r", "newline", "-p", "state", "-v", str(c.folder / "state"))
+        c.run("n1", "crm_resource", "--wait")
+        assert [line.split()[-3:-1] for line in changes(log)[len(before) :]] == [
+            ["newline", "stop"],
+            ["newline", "start"],
+        ]

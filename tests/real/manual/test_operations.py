@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What docs/operations.md tells an operator works as it stands there, and a service that need not stop runs on."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.real.programs.operations import Works, at_work, why_not
+
+pytestmark = [pytest.mark.real, pytest.mark.lab, pytest.mark.skipif(bool(why_not()), reason=why_not())]
+
+
+def test_what_every_cluster_needs_in_its_life() -> None:
+    with at_work() as works:
+        for work in Works.NAMES:
+            works.strike(work)
+            assert works.serving(), f"no haproxy runs after {work}"

@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The virtual machines of docs/howto/virtual-machines.md: whatever of the cluster dies while one
+migrates, it lives on, and when its host loses its power it is started elsewhere, once."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.real.programs.virtual_machines import virtual_machines, why_not
+
+pytestmark = [pytest.mark.real, pytest.mark.lab, pytest.mark.skipif(bool(why_not()), reason=why_not())]
+
+
+def test_machines_live_on_where_they_can() -> None:
+    with virtual_machines() as faults:
+        for fault in ("kill_workers", "change_mind", "refresh", "standby"):
+            assert faults.strike(fault).endswith("started anew: none")
+        assert "web" in faults.strike("power_off_source")

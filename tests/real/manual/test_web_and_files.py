@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The web and file server of docs/howto/web-and-files.md: what an operator is told when a service
+cannot start leads him out, a cut network costs one node, and one that never comes back is not waited for for ever."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.real.programs.web_and_files import web_and_files, why_not
+
+pytestmark = [pytest.mark.real, pytest.mark.lab, pytest.mark.skipif(bool(why_not()), reason=why_not())]
+
+
+def test_two_nodes_serve_on_and_tell_the_way_out() -> None:
+    with web_and_files() as faults:
+        for fault in ("misspell", "cut", "lose_one_for_good"):
+            faults.strike(fault)
+            assert faults.services.say("crm_mon", "--simple-status").startswith("CLUSTER OK: 2 nodes online"), fault

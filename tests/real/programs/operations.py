@@ -1,0 +1,258 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What docs/operations.md tells an operator, done on three lab hosts with HAProxy behind an address.
+
+    python -m tests.real.programs.operations [WORK ...]
+
+Does one work after the other (all, unless some are named), and prints for how long no page was had. Root, Debian's
+packages haproxy and crmsh, and the lab are needed.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import shutil
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+from tests.bench.lab_stack import BOOT_ANEW, COMMANDS, HOUSE
+from tests.documents import REPOSITORY, blocks
+from tests.real.support.database_client import PATIENCE_S, WRITTEN, Client
+from tests.real.support.fault_command import strike_named
+from tests.real.support.lab_cluster import LabCluster, LabHost, lab_running
+from tests.real.support.legacy_lab import why_no_lab
+from tests.real.support.waiting import wait_for
+
+PAGE = REPOSITORY / "docs" / "operations.md"
+PROGRAMS = ("haproxy", "crm", "curl")
+KEYS = "/etc/ha.d/authkeys"
+REMARK = re.compile(r"(.+?)\s+# on ([\w, ]+?)( at once)?")
+"""Where a command of the page is given."""
+
+HAPROXY = f"""defaults
+    mode http
+    timeout connect 5s
+    timeout client 5s
+    timeout server 5s
+frontend web
+    bind 10.77.0.120:80
+    http-request return status 200 content-type text/plain string {WRITTEN}
+"""
+SERVICE = """primitive web-address IPaddr2 params ip=10.77.0.120 cidr_netmask=24 op monitor interval=10s
+primitive haproxy service:haproxy op monitor interval=10s timeout=20s pidfile=/run/haproxy.pid
+group web web-address haproxy
+location not-on-n3 web -inf: n3
+rsc_defaults resource-stickiness=100
+"""
+"""The works take n3 away."""
+INIT = f"RMD={COMMANDS}/rmd {HOUSE}/init/heartbeat"
+IN_THE_LAB = {
+    r"systemctl enable --now heartbeat": f"{INIT} start",
+    r"systemctl (\w+) heartbeat": rf"{INIT} \1",
+    r"hostnamectl set-hostname": "hostname",
+    r"make install": "true",  # all hosts run the program of this directory
+}
+
+
+def why_not() -> str:
+    """Why it cannot run here; "" when it can."""
+    missing = [program for program in PROGRAMS if shutil.which(program, path="/usr/sbin:/usr/bin:/sbin") is None]
+    return f"not installed here: {', '.join(missing)}" if missing else why_no_lab()
+
+
+def told(section: str) -> Iterator[tuple[str, list[str], bool]]:
+    """(command, on which nodes, whether at the same time) of what the page shows below that heading."""
+    lines = PAGE.read_text().splitlines()
+    begin = lines.index(f"## {section}")
+    end = next((n for n, line in enumerate(lines) if n > begin and line.startswith("## ")), len(lines))
+    for command in (command for block in blocks(PAGE) if begin < block.line < end for command in block.commands):
+        found = REMARK.fullmatch(command)
+        assert found, f"{PAGE.name}: on which node? {command}"
+        yield found[1], found[2].split(", "), bool(found[3])
+
+
+def _notes_of_keys(host: Any) -> int:
+    return int(host.read("/var/log/heartbeat/ha-log").count("authkeys has changed"))
+
+
+class Works:
+    NAMES = (
+        "replace_a_machine", "change_an_address", "move_to_another_network", "change_the_keys", "update", "stop_all",
+        "begin_with_a_copy", "rename_a_node",
+    )  # fmt: skip
+
+    INTERRUPTING = ("stop_all", "begin_with_a_copy")
+
+    def __init__(self, cluster: LabCluster) -> None:
+        self.cluster = cluster
+        self.lab = cluster.lab
+        lines = "".join(f"ucast eth0 {host.address}\n" for host in self.lab)
+        for host in self.lab:
+            host.write("/etc/ha.d/ha.cf", f"node {' '.join(self.lab.hosts)}\n{lines}")  # the same on all
+            host.write("/etc/haproxy/haproxy.cfg", HAPROXY)
+        first = next(iter(self.lab))
+        first.write("/root/service.crm", SERVICE)
+        done = LabHost(cluster).run("crm", "configure", "load", "update", "/root/service.crm")
+        assert done.returncode == 0 and "ERROR" not in done.stderr, done.stderr
+        self.client = Client(self.lab, lambda _: ["curl", "--silent", "--max-time", "0.9", "http://10.77.0.120/"])
+
+    def strike(self, work: str) -> str:
+        """For how long no page was had."""
+        began, serving = time.monotonic(), self.serving()
+        getattr(self, work)()
+        self.await_all()
+        assert work in self.INTERRUPTING or self.serving() == serving, "the service has been stopped"
+        return f"{self.client.longest_gap(began):.1f} s"
+
+    def serving(self) -> set[tuple[str, int]]:
+        return {(host.name, process.pid) for host in self.lab.on() for process in host.processes("haproxy")}
+
+    def await_all(self, count: int = 3) -> None:
+        """Until so many nodes are there, and the cluster has nothing to do or to tell."""
+
+        def is_well() -> bool:
+            host = next(host for host in self.lab.on())
+            host.run("crm_resource --wait --timeout 60s", check=False, timeout=PATIENCE_S)
+            there = host.run("crm_mon --simple-status", check=False).stdout
+            return f"{count} nodes online" in there and "All is well" in host.run("ha status", check=False).stdout
+
+        try:
+            wait_for(is_well, f"{count} nodes are well", PATIENCE_S)
+        except AssertionError as error:
+            said = "".join(host.run("ha status", check=False).stdout for host in self.lab.on())
+            raise AssertionError(f"{error}:\n{said}") from error
+        self.client.await_rows()
+
+    # What the page shows ---------------------------------------------------------------------------------------------
+
+    def follow(self, section: str, after_each: Callable[[str, str], None] = lambda command, node: None) -> None:
+        """`after_each` waits, as its operator does, before the next node has its turn."""
+        for command, nodes, at_once in told(section):
+            if at_once:
+                with ThreadPoolExecutor() as hands:
+                    list(hands.map(lambda node, command=command: self.type(command, node), nodes))
+                continue
+            for node in nodes:
+                self.type(command, node)
+                after_each(command, node)
+
+    def type(self, command: str, node: str) -> None:
+        host = self.lab[node]
+        copied = re.fullmatch(r"scp -p (\S+) (\w+):(\S+)/", command)
+        if copied:
+            path = copied[1]
+            self.lab[copied[2]].write(f"{copied[3]}/{path.rpartition('/')[2]}", host.read(path), 0o600)
+            return
+        if command == "ha cluster join --from n1":  # there is no ssh between the hosts
+            made = self.lab["n1"].run("rm -f /lab/invitation; ha cluster invite --output /lab/invitation")
+            fingerprint = (made.stdout + made.stderr).split()[-1]
+            command = f"ha cluster join --fingerprint {fingerprint} /lab/invitation"
+        for theirs, ours in IN_THE_LAB.items():
+            command = re.sub(theirs, ours, command)
+        host.run(f"cd /root && {command}", timeout=PATIENCE_S)
+
+    def new_machine(self, node: str) -> None:
+        """Of the same name and address, with the programs installed."""
+        host = self.lab[node]
+        host.power_off()
+        for folder in (host.disk, host.dir / "work"):
+            shutil.rmtree(folder)
+            folder.mkdir()
+        (self.lab.shared / f"fence-done-{node}").unlink(missing_ok=True)
+        host.power_on()
+        host.run(BOOT_ANEW)
+        self.cluster.equip(host)
+        self.cluster.stack.install(host)
+        host.run("rm /etc/ha.d/ha.cf /etc/ha.d/authkeys")
+        host.write("/etc/hosts", "127.0.0.1 localhost\n" + "".join(f"{h.address} {h.name}\n" for h in self.lab))
+        host.write("/etc/haproxy/haproxy.cfg", HAPROXY)
+
+    # The works -------------------------------------------------------------------------------------------------------
+
+    def replace_a_machine(self) -> None:
+        self.lab["n3"].power_off()
+        fenced = self.lab.shared / "fence-done-n3"
+        wait_for(fenced.exists, "the dead machine is fenced", PATIENCE_S)  # else the new one would be
+        self.new_machine("n3")
+        self.follow("Replacing a machine")
+
+    def change_an_address(self) -> None:
+        self.follow("Changing an address")
+
+    def move_to_another_network(self) -> None:
+        for host in self.lab:
+            port = f"q{host.number}"
+            self.lab.switch_ip(
+                f"link add {port} type veth peer name eth1 netns {host.init}\n"
+                f"link set {port} master br0\nlink set {port} up"
+            )
+            host.run(f"ip address add 10.88.0.{host.number}/24 dev eth1 && ip link set eth1 up")
+        self.follow("Moving to another network", self.look_at_links)
+
+    def look_at_links(self, command: str, node: str) -> None:
+        """Before the old network goes, and after."""
+        if "reload" in command and node == "n3":
+            pairs = [(host, other.name) for host in self.lab for other in self.lab if other is not host]
+            wait_for(
+                lambda: all(
+                    host.run(f"cl_status hblinkstatus {other} eth1", check=False).stdout.strip() == "up"
+                    for host, other in pairs
+                ),
+                "the nodes hear each other on eth1", PATIENCE_S,
+            )  # fmt: skip
+
+    def change_the_keys(self) -> None:
+        """One node is off all the while, and gets them when it is back."""
+        former = self.lab["n3"].read(KEYS)
+        self.keys = {host.name: (host.read(KEYS), _notes_of_keys(host)) for host in self.lab}
+        self.follow("Changing the keys", self.await_keys)
+        self.type("systemctl stop heartbeat", "n3")
+        self.lab["n3"].write(KEYS, former, 0o600)
+        self.type("systemctl start heartbeat", "n3")
+        wait_for(lambda: "authkeys" in self.lab["n3"].run("ha status").stdout, "it is told why", PATIENCE_S)
+        self.type("scp -p /etc/ha.d/authkeys n3:/etc/ha.d/", "n1")
+
+    def await_keys(self, command: str, node: str) -> None:
+        """Until each node has taken notice of its changed file."""
+        for host in self.lab:
+            text, notes = self.keys.get(host.name, ("", -1))
+            if host.read(KEYS) != text:
+                wait_for(lambda host=host, notes=notes: _notes_of_keys(host) > notes, command, PATIENCE_S)
+                self.keys[host.name] = host.read(KEYS), _notes_of_keys(host)
+
+    def update(self) -> None:
+        self.follow("Upgrading")
+
+    def stop_all(self) -> None:
+        self.follow("Stopping the whole cluster")
+
+    def begin_with_a_copy(self) -> None:
+        self.follow("Backup and restore", self.lose_all)
+
+    def lose_all(self, command: str, node: str) -> None:
+        if command.startswith("cibadmin --query"):
+            saved = self.lab[node].read("/root/saved.xml")
+            for name in self.lab.hosts:
+                self.new_machine(name)
+            self.lab[node].write("/root/saved.xml", saved)
+
+    def rename_a_node(self) -> None:
+        self.follow("Renaming a node")
+
+
+@contextlib.contextmanager
+def at_work() -> Iterator[Works]:
+    with lab_running(3) as cluster:
+        works = Works(cluster)
+        works.client.start()
+        try:
+            works.await_all()
+            yield works
+        finally:
+            works.client.end()
+
+
+if __name__ == "__main__":
+    strike_named(__doc__, Works.NAMES, why_not(), at_work())

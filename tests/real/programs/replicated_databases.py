@@ -1,0 +1,246 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The replicated databases of docs/howto/databases.md on three lab hosts, and a client that keeps writing.
+
+    python -m tests.real.programs.replicated_databases pgsql|paf|mariadb|galera|redis [FAULT ...]
+
+Strikes the database with one fault after the other (all, unless some are named), has what was struck return, and prints
+how long nothing was acknowledged. Root, Debian's packages of the server and the lab are needed.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+from ha.ipc.links import WORKERS
+from tests.bench.lab_stack import Power
+from tests.real.support.database_client import PATIENCE_S, Client, kill
+from tests.real.support.database_servers import SERVERS, Server
+from tests.real.support.lab_cluster import LabCluster, lab_running
+from tests.real.support.waiting import wait_for
+
+MOST_LOST = 10
+"""Writes within the time that an asynchronous copy takes, through all faults of a run."""
+
+
+class Replicated:
+    """The hosts, and which of their servers takes writes."""
+
+    def __init__(self, cluster: LabCluster, server: Server) -> None:
+        self.cluster = cluster
+        self.lab = cluster.lab
+        self.server = server
+        self.power = Power(self.lab)
+        for host in self.lab:
+            host.write("/etc/resolv.conf", "")  # nobody would answer
+        server.set_up(self.lab)
+        cluster.load(server.configured())
+        self.client = Client(self.lab, server.write)
+
+    def takers(self) -> list[str]:
+        """Who takes writes. No two looks in a row may find two: one may just be dying."""
+        found = self._takers()
+        assert len(found) < 2 or len(self._takers()) < 2, f"two take writes: {found}"
+        return found
+
+    def _takers(self) -> list[str]:
+        found = []
+        for host in self.lab.on():
+            with contextlib.suppress(RuntimeError):  # the lab's own: it was just switched off
+                if host.name not in self.power.frozen and self.server.takes_writes(host):
+                    found.append(host.name)
+        return found
+
+    def promoted(self) -> str:
+        return str(wait_for(self.takers, "a server takes writes", PATIENCE_S)[0])
+
+    def await_another(self, than: str) -> None:
+        wait_for(lambda: self.takers() not in ([], [than]), f"another than {than} takes writes", PATIENCE_S)
+        self.client.await_rows()
+
+    def at_rest(self) -> None:
+        """One server takes writes, all others that are on have them, and the cluster has nothing left to do."""
+        self.client.await_rows()
+        self._await_copies(self.client.last())
+        self.settle()
+
+    def _await_copies(self, written: int) -> None:
+        """Not every server waits for all of its copies."""
+        wait_for(
+            lambda: all(written in self.server.numbers(host) for host in self.lab.on()), "every copy is complete",
+            PATIENCE_S,
+        )  # fmt: skip
+
+    def settle(self) -> None:
+        self.cluster.run(self.lab.on()[0].name, "crm_resource", "--wait", "--timeout", "60s")
+
+    def judge_writes(self) -> int:
+        """How many were acknowledged: every copy has each of them, but for the last before a fault where the server
+        does not wait for copies."""
+        acknowledged = set(self.client.acknowledged)
+        self._await_copies(max(acknowledged))
+        for host in self.lab.on():
+            lost = sorted(acknowledged - self.server.numbers(host))
+            may_lose = 0 if self.server.waits_for_copies else MOST_LOST
+            assert len(lost) <= may_lose, f"{len(lost)} acknowledged writes are not on {host}: {lost[:10]}"
+        return len(acknowledged)
+
+    def power_on(self, *names: str, was_promoted: str = "") -> None:
+        """And start the cluster there."""
+        with ThreadPoolExecutor() as hands:
+            list(hands.map(lambda name: self._power_on(name, name == was_promoted), names))
+        self.cluster.stack.wait_ready([self.lab[name] for name in names], PATIENCE_S)
+        if was_promoted:
+            self.take_back(was_promoted, died=True)
+
+    def _power_on(self, name: str, was_promoted: bool) -> None:
+        host = self.lab[name]
+        host.power_on()
+        self.server.boot(host)
+        if was_promoted:
+            self.server.before_return(host)
+        self.cluster.order(f"on {name}")
+
+    def take_back(self, name: str, *, died: bool) -> None:
+        """It took writes until `died` or it was relieved in good order."""
+        self.settle()
+        if self.server.take_back(self.lab[name], died=died):
+            self.cluster.run(name, "crm_resource", "--cleanup", "--resource", self.server.resource, "--node", name)
+
+
+class Faults:
+    """Each strikes, and has what was struck return."""
+
+    NAMES = (
+        "kill_workers", "kill_server", "power_off_replica", "power_off", "power_off_all", "freeze", "cut_off",
+        "standby", "prefer", "move", "restart_heartbeat",
+    )  # fmt: skip
+
+    def __init__(self, database: Replicated) -> None:
+        self.database = database
+        self.lab = database.lab
+
+    def possible(self) -> list[str]:
+        return [name for name in self.NAMES if name not in self.database.server.left_out]
+
+    def strike(self, fault: str) -> float:
+        """For how long nothing was acknowledged, in seconds."""
+        began = time.monotonic()
+        getattr(self, fault)(self.database.promoted())
+        self.database.at_rest()
+        self.database.judge_writes()
+        return self.database.client.longest_gap(began)
+
+    def kill_workers(self, promoted: str) -> None:
+        """Each of the cluster's on that host: the database does not notice."""
+        for worker in WORKERS:
+            kill(self.lab[promoted], f"ha-{worker} {promoted}")
+            self.database.client.await_rows()
+        assert self.database.promoted() == promoted
+
+    def kill_server(self, promoted: str) -> None:
+        kill(self.lab[promoted], self.database.server.process)
+        self.database.client.await_rows()
+        if self.database.promoted() != promoted:
+            self.database.take_back(promoted, died=True)
+
+    def power_off_replica(self, promoted: str) -> None:
+        name = next(host.name for host in self.lab if host.name != promoted)
+        self.lab[name].power_off()
+        self.database.at_rest()
+        self.database.power_on(name)
+
+    def power_off(self, promoted: str) -> None:
+        self.lab[promoted].power_off()
+        self.database.await_another(promoted)
+        self.database.power_on(promoted, was_promoted=promoted)
+
+    def power_off_all(self, promoted: str) -> None:
+        """And all return at once."""
+        for host in self.lab:
+            host.power_off()
+        self.database.power_on(*self.lab.hosts)
+        self.database.client.await_rows()
+        if not self.database.server.rejoins:
+            for name in set(self.lab.hosts) - {self.database.promoted()}:
+                self.database.cluster.run(name, "crm_standby", "-v", "on")
+                self.database.take_back(name, died=True)
+                self.database.cluster.run(name, "crm_standby", "-D")
+
+    def freeze(self, promoted: str) -> None:
+        self.database.power.freeze(self.lab[promoted])
+        self.database.await_another(promoted)
+        self.database.power_on(promoted, was_promoted=promoted)
+
+    def cut_off(self, promoted: str) -> None:
+        """Its cable is pulled, until it is fenced."""
+        self.lab.link(promoted, up=False)
+        self.database.await_another(promoted)
+        self.database.power_on(promoted, was_promoted=promoted)
+
+    def standby(self, promoted: str) -> None:
+        self.database.cluster.run(promoted, "crm_standby", "-v", "on")
+        self.database.await_another(promoted)
+        self.database.take_back(promoted, died=False)
+        self.database.cluster.run(promoted, "crm_standby", "-D")
+
+    def prefer(self, promoted: str) -> None:
+        """Another node, by its promotion score."""
+        target = next(host.name for host in self.lab if host.name != promoted)
+        order = ("crm_attribute", "--promotion", self.database.server.resource, "--node", target, "--update", "2000")
+        self.database.cluster.run(promoted, *order)
+        self.database.await_another(promoted)
+        assert self.database.promoted() == target
+
+    def move(self, promoted: str) -> None:
+        server = self.database.server
+        target = server.successor(self.lab, self.lab[promoted])
+        self.database.cluster.run(promoted, "crm_resource", *server.moved, "--move", "--node", target)
+        self.database.await_another(promoted)
+        assert self.database.promoted() == target
+        self.database.cluster.run(promoted, "crm_resource", *server.moved, "--clear")
+        self.database.take_back(promoted, died=False)
+
+    def restart_heartbeat(self, promoted: str) -> None:
+        """On one host after the other, the promoted server's last."""
+        for name in sorted(self.lab.hosts, key=lambda name: name == promoted):
+            self.database.cluster.stack.stop(self.lab[name])
+            self.database.client.await_rows()
+            self.database.cluster.stack.start(self.lab[name])
+            self.database.cluster.stack.wait_ready([self.lab[name]], PATIENCE_S)
+            if name == promoted:
+                self.database.take_back(name, died=False)
+            self.database.at_rest()
+
+
+@contextlib.contextmanager
+def replicated(server: Server) -> Iterator[Replicated]:
+    with lab_running() as cluster:
+        database = Replicated(cluster, server)
+        database.client.start()
+        try:
+            database.at_rest()
+            yield database
+        finally:
+            database.client.end()
+
+
+def main() -> None:
+    words = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    words.add_argument("server", choices=list(SERVERS))
+    words.add_argument("faults", nargs="*", metavar="FAULT", help=", ".join(Faults.NAMES))
+    options = words.parse_args()
+    server = SERVERS[options.server]
+    if reason := server.why_not():
+        raise SystemExit(reason)
+    with replicated(server) as database:
+        faults = Faults(database)
+        for fault in options.faults or faults.possible():
+            print(f"{options.server} {fault}: {faults.strike(fault):.1f} s", flush=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The kernel enforces the limits of resources: a real lrmd in a machine of its own (QEMU; skipped without)."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.real.support.guest import machine
+
+pytestmark = [pytest.mark.real, pytest.mark.slow]
+
+REPOSITORY = Path(__file__).parents[3]
+
+SCRIPT = """\
+mount -t cgroup2 cgroup2 /sys/fs/cgroup
+cd {repository}
+{python} -m pytest -s -p no:cacheprovider tests/real/support/guest/limits.py >/dev/ttyS0 2>&1 && say "all passed"
+"""
+
+
+def test_a_service_beyond_its_limit_is_held_back_and_the_others_live_on(tmp_path: Path) -> None:
+    guest = machine.run(
+        tmp_path, SCRIPT.format(repository=REPOSITORY, python=sys.executable), machine.Plan(writable=True)
+    )
+    guest.at("all passed")
+    print("\n".join(line for line in guest.console if line.startswith(("memory:", "cpu:"))))

@@ -1,0 +1,202 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Class systemd with a real lrmd, a real dbus-daemon and a real systemd."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from ha.lrm.msg import OperationResult
+from tests.real.support.fake_systemd import bus
+from tests.real.support.lrm_node import lrm_node
+from tests.real.support.user_systemd import user_systemd
+from tests.real.support.waiting import wait_for
+
+pytestmark = pytest.mark.real
+
+SLEEP = "ExecStart=/bin/sleep 1000"
+
+
+@pytest.fixture
+def address(short_path, monkeypatch):
+    with bus(short_path) as (address, _):
+        monkeypatch.setenv("DBUS_SYSTEM_BUS_ADDRESS", address)
+        yield address
+
+
+@pytest.fixture
+def node(short_path, address):
+    with lrm_node(short_path) as node:
+        yield node
+
+
+@pytest.fixture
+def drop_ins(node):
+    return node.root.path("/run/systemd/system")
+
+
+@pytest.fixture
+def systemd(short_path, address, drop_ins):
+    with user_systemd(short_path, address, drop_ins) as systemd:
+        yield systemd
+
+
+def is_alive(pid):
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+
+
+def add_script(systemd, script, settings):
+    """Add web.service. Its script writes the pid of interest to $1; return a function that waits for that pid."""
+    program, pid_file = systemd.units / "web.sh", systemd.units.parent / "web.pid"
+    program.write_text(script)
+    systemd.add("web", f"ExecStart=/bin/sh {program} {pid_file}\n{settings}")
+    return lambda: int(wait_for(lambda: pid_file.exists() and pid_file.read_text(), "the service runs"))
+
+
+def run_all(node, operation, names):
+    node.crmd.send(*(node.order(operation, name, "systemd", id=name) for name in names))
+    return [node.crmd.receive(OperationResult, timeout_s=60) for _ in names]
+
+
+@pytest.mark.parametrize("kind", ["systemd", "service"])
+def test_a_unit_whose_file_was_removed_is_stopped(node, systemd, kind):
+    systemd.add("web", SLEEP)
+    assert node.run("start", "web", kind).rc == 0
+    pid = systemd.get("web.service", "MainPID")
+    (systemd.units / "web.service").unlink()
+    systemd.call("Reload")
+    assert node.run("monitor", "web", kind).rc == 0
+    assert node.run("stop", "web", kind).rc == 0
+    assert not is_alive(pid)
+
+
+IGNORES_TERM = "trap '' TERM; echo $$ >$1; exec sleep 1000"
+STUBBORN_CHILD = "trap '' TERM; sleep 1000 & trap - TERM; echo $! >$1; exec sleep 1000"
+DAEMON = "sleep 1000 & echo $! >$1"
+SURVIVORS = {
+    "no SIGKILL": (IGNORES_TERM, "SendSIGKILL=no"),
+    "no SIGKILL, a child": (STUBBORN_CHILD, "SendSIGKILL=no"),
+    "no SIGKILL, mixed": (STUBBORN_CHILD, "SendSIGKILL=no\nKillMode=mixed"),
+    "no SIGKILL, main process": (IGNORES_TERM, "SendSIGKILL=no\nKillMode=process"),
+    "nothing is killed": (IGNORES_TERM, "KillMode=none"),
+    "init script": (DAEMON, "Type=forking\nKillMode=process\nGuessMainPID=no\nRemainAfterExit=yes"),
+    "launcher": (DAEMON, "Type=oneshot\nKillMode=process\nRemainAfterExit=yes"),
+    "unknown main process": (DAEMON, "Type=forking\nKillMode=process\nGuessMainPID=no"),
+}
+
+
+@pytest.mark.parametrize(("script", "settings"), SURVIVORS.values(), ids=SURVIVORS.keys())
+def test_a_unit_is_not_stopped_while_its_service_runs(node, systemd, script, settings):
+    service = add_script(systemd, script, f"TimeoutStopSec=50ms\n{settings}")
+    assert node.run("start", "web", "systemd").rc == 0
+    pid = service()
+    assert node.run("stop", "web", "systemd", timeout_ms=700).rc == 1
+    systemd.call("Reload")
+    result = node.run("monitor", "web", "systemd")
+    assert (result.rc, f"process {pid}" in result.exit_reason) == (1, True)
+    os.kill(pid, signal.SIGKILL)
+    assert node.run("stop", "web", "systemd").rc == 0
+    assert node.run("monitor", "web", "systemd").rc == 7
+
+
+def test_a_stop_waits_for_a_service_that_outlasts_systemds_timeout(node, systemd):
+    script = "trap 'sleep 1; exit' TERM; echo $$ >$1; sleep 1000 & wait"
+    service = add_script(systemd, script, "TimeoutStopSec=50ms\nSendSIGKILL=no")
+    assert node.run("start", "web", "systemd").rc == 0
+    pid = service()
+    assert node.run("stop", "web", "systemd").rc == 0
+    assert not is_alive(pid)
+
+
+@pytest.mark.parametrize(("settings", "survives"), [("KillMode=process", True), ("TimeoutStopSec=50ms", False)])
+def test_ordinary_units_stop(node, systemd, settings, survives):
+    """The sessions of ssh and the jobs of cron may stay. A stop that needed SIGKILL has worked too."""
+    child = add_script(systemd, STUBBORN_CHILD, settings)
+    assert node.run("start", "web", "systemd").rc == 0
+    pid = child()
+    assert node.run("stop", "web", "systemd").rc == 0
+    assert node.run("monitor", "web", "systemd").rc == 7
+    assert is_alive(pid) == survives
+
+
+NEVER_ACTIVE = {
+    "unmet condition": (SLEEP, "ConditionPathExists=/nonexistent"),
+    "missing program": ("ExecStart=/nonexistent", ""),
+    "missing program, idle": ("Type=idle\nExecStart=/nonexistent", ""),
+    "oneshot": ("Type=oneshot\nExecStart=/bin/true", ""),
+    "no ExecStart": ("", ""),
+}
+
+
+@pytest.mark.parametrize(("service", "unit"), NEVER_ACTIVE.values(), ids=NEVER_ACTIVE.keys())
+def test_a_start_fails_unless_the_unit_is_active(node, systemd, service, unit):
+    systemd.add("web", service, unit)
+    assert node.run("start", "web", "systemd").rc == 1
+    assert node.run("stop", "web", "systemd").rc == 0
+
+
+def test_a_template_without_instance_is_not_installed(node, systemd):
+    systemd.add("web@", SLEEP)
+    assert [node.run(operation, "web@", "systemd").rc for operation in ("monitor", "start", "stop")] == [5, 5, 0]
+    assert [node.run(operation, "web@a", "systemd").rc for operation in ("monitor", "start", "stop")] == [7, 0, 0]
+
+
+def test_the_drop_in_wins_over_systemctl_edit(node, systemd):
+    systemd.add("web", SLEEP)
+    (systemd.units / "web.service.d").mkdir()
+    (systemd.units / "web.service.d/override.conf").write_text("[Service]\nRestart=always\n")
+    assert node.run("start", "web", "systemd").rc == 0
+    assert systemd.get("web.service", "Restart") == "no"
+
+
+def test_the_drop_in_of_release_0_1_0_is_removed_and_reloaded_before_lrmd_exits(node, systemd, drop_ins):
+    systemd.add("web", f"{SLEEP}\nRestart=always")
+    (drop_ins / "web.service.d").mkdir()
+    (drop_ins / "web.service.d/50-heartbeat.conf").write_text("[Service]\nRestart=no\n")
+    systemd.call("RefUnit", "s", "web.service")  # stays loaded, as an enabled unit does
+    systemd.call("StartUnit", "ss", "web.service", "replace")
+    assert systemd.get("web.service", "Restart") == "no"
+    assert node.run("stop", "web", "systemd").rc == 0
+    node.stop()
+    assert not (drop_ins / "web.service.d").exists()
+    assert systemd.get("web.service", "Restart") == "always"
+
+
+@pytest.mark.parametrize("scope", ["libpod-0123.scope", "libpod-conmon-0123.scope"])
+def test_podmans_containers_outlive_the_node_at_shutdown(systemd, scope):
+    shutil.copytree(Path(__file__).parents[3] / "init/libpod-.scope.d", systemd.units / "libpod-.scope.d")
+    systemd.call("Reload")
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as container:
+        systemd.call("StartTransientUnit", "ssa(sv)a(sa(sv))", scope, "fail", [("PIDs", ("au", [container.pid]))], [])
+        assert "heartbeat.service" in systemd.get(scope, "Before", "Unit")
+
+
+@pytest.mark.slow
+def test_64_units_stop_within_the_default_timeout_among_300(node, systemd, drop_ins):
+    names = [f"web{number}" for number in range(64)]
+    for name in names:
+        systemd.add(name, SLEEP)
+    for number in range(300):
+        systemd.add(f"other{number}", "Type=oneshot\nRemainAfterExit=yes\nExecStop=/bin/true")
+    for number in range(300):
+        systemd.call("StartUnit", "ss", f"other{number}.service", "replace")
+    assert [result.rc for result in run_all(node, "start", names)] == [0] * 64
+    pids = [systemd.get(f"{name}.service", "MainPID") for name in names]
+    assert all(map(is_alive, pids))
+    for_starts = systemd.reloads()
+    assert 0 < for_starts < 64
+
+    assert [(result.rc, result.status) for result in run_all(node, "stop", names)] == [(0, "done")] * 64
+    assert not any(map(is_alive, pids))
+    assert not list(drop_ins.iterdir())
+    wait_for(lambda: systemd.reloads() > for_starts, "systemd forgets the drop-ins")
+    node.stop()
+    assert systemd.reloads() == for_starts + 1

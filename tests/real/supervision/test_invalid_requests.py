@@ -1,0 +1,20 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Senseless requests crash no worker that the simulator lacks, or whose adapters it replaces (P7)."""
+
+from __future__ import annotations
+
+from random import Random
+
+import pytest
+
+from tests.real.programs.invalid_requests import flood, traces
+from tests.real.support import cluster
+
+pytestmark = pytest.mark.real
+
+
+def test_no_worker_crashes() -> None:
+    with cluster.running(3) as c:
+        for worker in ("apphbd", "logd", "lrmd", "stonithd"):
+            flood(c, worker, 500, Random(1))
+        assert not traces(c)

@@ -1,0 +1,280 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Database servers for the `replicated_databases` program, each set up as in docs/howto/databases.md."""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+import textwrap
+from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any, Protocol
+
+from tests.documents import REPOSITORY, blocks
+from tests.examples import configuration_of
+from tests.real.support.legacy_lab import why_no_lab
+
+PATIENCE_S = 180
+
+
+def shown(kind: str, page: str = "databases.md") -> str:
+    """What a page of docs has an operator write."""
+    there = blocks(REPOSITORY / "docs" / "howto" / page)
+    return textwrap.dedent(next(block.text for block in there if block.kind == kind)) + "\n"
+
+
+class Server(Protocol):
+    """A database server as the tests need it. `resource` is also the name of the address's, with "-address"."""
+
+    resource: str
+    configuration: str
+    """In docs/examples."""
+    programs: tuple[str, ...]
+    process: str
+    address: str
+    waits_for_copies = True
+    """Whether it acknowledges a write only when another server has it."""
+    rejoins = True
+    """Whether its copies find together by themselves after a loss of all."""
+    left_out: frozenset[str] = frozenset()
+    """Faults that make no sense for it."""
+
+    def why_not(self) -> str:
+        """Why it cannot run here; "" when it can."""
+        missing = [program for program in self.programs if shutil.which(program) is None]
+        return f"not installed here: {', '.join(missing)}" if missing else why_no_lab()
+
+    def set_up(self, hosts: Iterable[Any]) -> None:
+        """What its operator does before the cluster starts it."""
+        with ThreadPoolExecutor() as hands:
+            list(hands.map(self.prepare, hosts))
+
+    def prepare(self, host: Any) -> None:
+        """On each host."""
+
+    def configured(self) -> str:
+        return configuration_of(self.configuration)
+
+    def boot(self, host: Any) -> None:
+        """What else happens when a real node boots."""
+
+    def write(self, number: int) -> list[str]:
+        """The client's command, for tests.real.support.database_client."""
+
+    def takes_writes(self, host: Any) -> bool: ...
+
+    def numbers(self, host: Any) -> set[int]:
+        """What this copy holds."""
+
+    @property
+    def moved(self) -> tuple[str, ...]:
+        """What crm_resource moves so that another server takes the client's writes."""
+        return ("--resource", f"{self.resource}-clone", "--promoted")
+
+    def successor(self, hosts: Iterable[Any], promoted: Any) -> str:
+        """To whom it can be moved."""
+        return next(str(host.name) for host in hosts if host is not promoted)
+
+    def before_return(self, host: Any) -> None:
+        """Its host died while it took writes, and is on again; the cluster does not run there yet."""
+
+    def take_back(self, host: Any, *, died: bool) -> bool:
+        """Another server took over from it. Whether the cluster has to be told afterwards to forget its failures."""
+        return False
+
+
+class MariaDB(Server):
+    resource = "mariadb"
+    configuration = "mariadb"
+    programs = ("mariadbd", "mariadb", "bc")
+    process = "mariadbd"
+    address = "10.77.0.101"
+    accounts = """CREATE USER client@'%' IDENTIFIED BY 'secret';
+GRANT SELECT, INSERT ON test.* TO client@'%';
+CREATE DATABASE test;
+CREATE TABLE test.numbers (number INT PRIMARY KEY, server INT);
+"""
+
+    def prepare(self, host: Any) -> None:
+        host.run("install -d -o mysql /var/log/mysql")
+        host.write(
+            "/etc/mysql/mariadb.conf.d/90-cluster.cnf",
+            shown("my.cnf").replace("server_id=1", f"server_id={host.number}"),
+        )
+        host.run("mariadbd --bootstrap --user=mysql", input=shown("sql") + self.accounts)
+
+    def write(self, number: int) -> list[str]:
+        order = f"INSERT INTO numbers VALUES ({number}, @@server_id); SELECT 'written'"
+        return [*f"mariadb -h {self.address} -uclient -psecret --connect-timeout=1 -BN test -e".split(), order]
+
+    def takes_writes(self, host: Any) -> bool:
+        return bool(host.run("mariadb -BNe 'SELECT @@read_only'", check=False).stdout.strip() == "0")
+
+    def numbers(self, host: Any) -> set[int]:
+        return set(map(int, host.run("mariadb -BNe 'SELECT number FROM test.numbers'", check=False).stdout.split()))
+
+
+class Galera(MariaDB):
+    """All of its servers take writes; the client's go to the one with the address."""
+
+    resource = "galera"
+    configuration = "galera"
+    programs = ("mariadbd", "mariadb", "rsync", "lsof")
+    address = "10.77.0.103"
+    left_out = frozenset(("prefer",))
+
+    def prepare(self, host: Any) -> None:
+        host.run("install -d -o mysql /var/log/mysql")
+        host.run("mariadbd --bootstrap --user=mysql", input="FLUSH PRIVILEGES;\n" + self.accounts)
+        host.write("/etc/mysql/mariadb.conf.d/90-galera.cnf", shown("galera.cnf").replace("10.77.0.1", host.address))
+
+    def takes_writes(self, host: Any) -> bool:
+        return bool(host.run(f"ip -o address show to {self.address}", check=False).stdout)
+
+    @property
+    def moved(self) -> tuple[str, ...]:
+        return ("--resource", f"{self.resource}-address")
+
+
+class Redis(Server):
+    resource = "redis"
+    configuration = "redis"
+    programs = ("redis-server", "redis-cli")
+    process = "redis-server"
+    address = "10.77.0.102"
+    waits_for_copies = False
+
+    def prepare(self, host: Any) -> None:
+        host.write("/etc/redis/redis.conf", shown("redis.conf"))
+
+    def write(self, number: int) -> list[str]:
+        order = f"redis.call('SET', '{number}', 1) return 'written'"
+        return ["redis-cli", "-h", self.address, "EVAL", order, "0"]
+
+    def takes_writes(self, host: Any) -> bool:
+        told = host.run("redis-cli -s /run/redis/redis.sock ROLE", check=False)
+        return bool(told.stdout.startswith("master"))
+
+    def numbers(self, host: Any) -> set[int]:
+        return set(map(int, host.run("redis-cli -s /run/redis/redis.sock KEYS '*'", check=False).stdout.split()))
+
+
+class PostgreSQL(Server):
+    """By the agent pgsql."""
+
+    resource = "postgresql"
+    configuration = "postgresql"
+    agent = "pgsql"
+    process = "postgres"
+    address = "10.77.0.200"
+    left_out = frozenset(("prefer",))
+    """The agent sets the scores anew at each monitor."""
+    rejoins = False
+
+    data = "/var/lib/postgresql/15/main"
+    binaries = "/usr/lib/postgresql/15/bin"
+    settings = "/etc/postgresql/15/main"
+    lock = "/var/lib/postgresql/15/cluster/PGSQL.lock"
+    roles = """SET synchronous_commit = local;
+CREATE ROLE replicator LOGIN REPLICATION PASSWORD 'secret';
+CREATE ROLE client LOGIN PASSWORD 'secret';
+CREATE TABLE numbers (number int PRIMARY KEY);
+GRANT ALL ON numbers TO client;
+"""
+
+    def why_not(self) -> str:
+        if reason := why_no_lab():  # first: only root may look into the database's folder
+            return reason
+        if not Path(f"{self.data}/PG_VERSION").exists():
+            return "Debian's package postgresql-15 with its cluster main is not installed"
+        if Path(f"{self.data}/postmaster.pid").exists():
+            return "PostgreSQL runs on this machine, and the hosts of the lab begin with a copy of its files"
+        if not Path(f"/usr/lib/ocf/resource.d/heartbeat/{self.agent}").exists():
+            return f"the agent {self.agent} is not installed"
+        return ""
+
+    def set_up(self, hosts: Iterable[Any]) -> None:
+        """The first host's database, and copies of it."""
+        first, *others = hosts
+        for host in (first, *others):
+            self.boot(host)
+            host.write(f"{self.settings}/conf.d/replication.conf", self._replication(host))
+            host.run(f"cat >> {self.settings}/pg_hba.conf", input=shown("pg_hba.conf"))
+            passwords = "install -o postgres -g postgres -m 600 /dev/stdin /var/lib/postgresql/.pgpass"
+            host.run(passwords, input="*:*:*:*:secret\n")
+        first.run("pg_ctlcluster 15 main start")
+        first.run("runuser -u postgres -- psql -d postgres -v ON_ERROR_STOP=1", input=self.roles)
+        for host in others:
+            self.copy_from(first.address, host)
+        first.run("pg_ctlcluster 15 main stop")
+
+    def _replication(self, host: Any) -> str:
+        return shown("postgresql.conf")
+
+    def boot(self, host: Any) -> None:
+        """What systemd-tmpfiles does."""
+        host.run("install -d -o postgres -g postgres -m 2775 /run/postgresql")
+
+    def copy_from(self, address: str, host: Any) -> None:
+        host.run(f"rm -rf {self.data} {self.lock}")
+        order = f"{self.binaries}/pg_basebackup -h {address} -U replicator -D {self.data} -X stream -c fast"
+        host.run(f"runuser -u postgres -- {order}", timeout=PATIENCE_S)
+
+    def write(self, number: int) -> list[str]:
+        place = f"postgresql://client:secret@{self.address}/postgres"
+        order = f"INSERT INTO numbers VALUES ({number}) RETURNING 'written'"
+        return [f"{self.binaries}/psql", "-qAt", place, "-c", order]
+
+    def takes_writes(self, host: Any) -> bool:
+        """A primary alone has a walwriter. A process may just have ended, and so may the host."""
+        with contextlib.suppress(OSError):
+            return any(": walwriter" in " ".join(process.command) for process in host.processes(self.process))
+        return False
+
+    def numbers(self, host: Any) -> set[int]:
+        return set(map(int, self._ask(host, "SELECT number FROM numbers").split()))
+
+    def _ask(self, host: Any, order: str) -> str:
+        line = ["runuser", "-u", "postgres", "--", "psql", "-qAt", "-d", "postgres", "-c", order]
+        return str(host.run(line, check=False).stdout)
+
+    def successor(self, hosts: Iterable[Any], promoted: Any) -> str:
+        """The standby that has every acknowledged row."""
+        order = "SELECT application_name FROM pg_stat_replication ORDER BY sync_state <> 'sync' LIMIT 1"
+        return self._ask(promoted, order).strip()
+
+    def take_back(self, host: Any, *, died: bool) -> bool:
+        """What a primary that died had written may be nowhere else."""
+        if died:
+            self.copy_from(self.address, host)
+        host.run(f"rm -f {self.lock}")
+        return True
+
+
+class PAF(PostgreSQL):
+    """The PostgreSQL Automatic Failover."""
+
+    configuration = "postgresql-paf"
+    agent = "pgsqlms"
+    rejoins = True
+
+    def _replication(self, host: Any) -> str:
+        others = ", ".join(other.name for other in host.lab if other is not host)
+        own = shown("paf.conf").replace("application_name=n1", f"application_name={host.name}")
+        return super()._replication(host) + own.replace("n2, n3", others)
+
+    def copy_from(self, address: str, host: Any) -> None:
+        super().copy_from(address, host)
+        host.run(f"runuser -u postgres -- touch {self.data}/standby.signal")
+
+    def before_return(self, host: Any) -> None:
+        self.copy_from(self.address, host)
+
+    def take_back(self, host: Any, *, died: bool) -> bool:
+        return False
+
+
+SERVERS: dict[str, Server] = {
+    "pgsql": PostgreSQL(), "paf": PAF(), "mariadb": MariaDB(), "galera": Galera(), "redis": Redis(),
+}  # fmt: skip

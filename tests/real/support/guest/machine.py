@@ -1,0 +1,262 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Runs the guest and notes when it said what."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import os
+import shutil
+import subprocess
+import threading
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from tests.real.support.guest import initramfs
+from tests.real.support.waiting import wait_for
+
+KERNEL_ENVIRONMENT = "HA_TEST_KERNEL"
+"""A folder with boot/vmlinuz-* and lib/modules of a full (not a cloud) kernel: an unpacked linux-image package."""
+ACCELERATOR_ENVIRONMENT = "HA_TEST_ACCELERATOR"
+"""`kvm` or `tcg` (emulation), to skip the trial of KVM."""
+KVM_TRIAL_S = 4
+
+MODULES = ("virtio_pci", "9pnet_virtio", "9p")
+WATCHDOG_DEVICES = {"i6300esb": "i6300esb", "ib700wdt": "ib700"}
+"""QEMU's device for each watchdog driver that needs one."""
+MARK = "MARK "
+ADDRESS, HOST_ADDRESS = "10.0.2.15", "10.0.2.2"
+"""Of the guest, and of this host's loopback as the guest sees it, in QEMU's own network."""
+QEMU = "qemu-system-x86_64"
+TIMEOUT_S = 300
+CONSOLE_LINES = 150
+"""Shown of a guest that disappoints."""
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """`drivers`: modules beside those for the host's files; a watchdog's brings its device. `writable`, `systemd`: see
+    `initramfs.Start`. `ports`: UDP ports of the host's loopback that lead to the guest; None: no network."""
+
+    drivers: tuple[str, ...] = ()
+    writable: bool = False
+    ports: tuple[int, ...] | None = None
+    systemd: bool = False
+    memory_mb: int = 512
+    timeout_s: int = TIMEOUT_S
+    module_options: tuple[str, ...] = ()
+    """As on a kernel's command line: `softdog.nowayout=1`."""
+    qemu_arguments: tuple[str, ...] = ()
+    """Appended to QEMU's command line, for example `shared_disk(path)`."""
+
+
+def shared_disk(image: Path) -> tuple[str, ...]:
+    """Return QEMU's arguments for a raw image that several guests share: /dev/vda with the driver virtio_blk."""
+    return (
+        "-drive", f"if=none,id=shared,format=raw,file.locking=off,file.filename={str(image).replace(',', ',,')}",
+        "-device", "virtio-blk-pci,drive=shared,share-rw=on",
+    )  # fmt: skip
+
+
+class Missing(Exception):
+    """What a machine like this needs and this host lacks, in a sentence."""
+
+
+@dataclass(frozen=True, slots=True)
+class Parts:
+    qemu: str
+    busybox: Path
+    kernel: Path
+    modules: Path
+
+
+def parts() -> Parts:
+    """Raises Missing."""
+    qemu = shutil.which(QEMU)
+    if qemu is None:
+        raise Missing(f"{QEMU} is not installed")
+    busybox = shutil.which("busybox")
+    if (
+        busybox is None
+        or b"INTERP" in subprocess.run(["readelf", "-l", busybox], capture_output=True, check=False).stdout
+    ):
+        raise Missing("a static busybox is not installed (Debian: busybox-static)")
+    root = Path(os.environ.get(KERNEL_ENVIRONMENT, "/"))
+    for kernel in sorted((root / "boot").glob("vmlinuz-*"), reverse=True):
+        modules = root / "lib/modules" / kernel.name.removeprefix("vmlinuz-")
+        if next(modules.rglob("9p.ko*"), None) is not None:
+            return Parts(qemu, Path(busybox), kernel, modules)
+    raise Missing(f"no kernel with 9p below {root}: unpack Debian's linux-image-amd64 and set {KERNEL_ENVIRONMENT}")
+
+
+@functools.cache
+def accelerator(found: Parts) -> str:
+    """Return `kvm` if the kernel boots quickly with it, else `tcg`.
+
+    Inside another virtual machine, /dev/kvm may open and yet run a guest far more slowly than emulation does.
+    """
+    if chosen := os.environ.get(ACCELERATOR_ENVIRONMENT):
+        return chosen
+    if not os.access("/dev/kvm", os.R_OK | os.W_OK):
+        return "tcg"
+    try:
+        trial = subprocess.run(
+            _qemu_command(found, "kvm", memory_mb=256),
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            timeout=KVM_TRIAL_S,
+            check=False,
+        )
+    except subprocess.TimeoutExpired:
+        return "tcg"
+    return "kvm" if b"Unable to mount root fs" in trial.stdout else "tcg"
+
+
+def _qemu_command(found: Parts, accel: str, memory_mb: int) -> list[str]:
+    return [
+        found.qemu, "-machine", f"pc,accel={accel}", "-cpu", "max", "-m", str(memory_mb), "-smp", "1", "-nodefaults",
+        "-no-reboot", "-display", "none", "-serial", "stdio", "-kernel", str(found.kernel),
+        "-append", "console=ttyS0 quiet panic=-1 systemd.show_status=no",
+    ]  # fmt: skip
+
+
+class Guest:
+    """A guest that runs, and what it has said. Times are seconds of the host's monotonic clock."""
+
+    def __init__(self, qemu: subprocess.Popen[bytes]) -> None:
+        self._qemu = qemu
+        self.marks: list[tuple[float, str]] = []
+        self.console: list[str] = []
+        self.ended_at = 0.0
+        self._reader = threading.Thread(target=self._read)
+        self._reader.start()
+
+    def _read(self) -> None:
+        assert self._qemu.stdout is not None
+        for raw in self._qemu.stdout:
+            line = raw.decode(errors="replace").strip()
+            self.console.append(line)
+            if line.startswith(MARK):
+                self.marks.append((time.monotonic(), line.removeprefix(MARK)))
+        self.ended_at = time.monotonic()
+
+    def order(self, line: str) -> None:
+        """A line for a script that reads /dev/ttyS0."""
+        assert self._qemu.stdin is not None
+        self._qemu.stdin.write(line.encode() + b"\n")
+        self._qemu.stdin.flush()
+
+    def said(self, mark: str) -> bool:
+        return any(text == mark for _, text in self.marks)
+
+    def at(self, mark: str) -> float:
+        """When it was said. AssertionError with the console when it never was."""
+        for moment, text in self.marks:
+            if text == mark:
+                return moment
+        raise AssertionError(f"the guest never said {mark!r}:\n" + self.last_words())
+
+    def await_mark(self, mark: str) -> float:
+        self.await_condition(lambda: self.said(mark), f"the guest says {mark!r}")
+        return self.at(mark)
+
+    def await_condition(self, condition: Callable[[], object], what: str) -> None:
+        """AssertionError with the console when the guest ends before, or takes too long."""
+        try:
+            wait_for(lambda: self.ended_at or condition(), what, TIMEOUT_S)
+            assert condition(), f"the guest ended before {what}"
+        except AssertionError as error:
+            raise AssertionError(f"{error}:\n" + self.last_words()) from None
+
+    def last_words(self) -> str:
+        return "\n".join(self.console[-CONSOLE_LINES:])
+
+    def powered_off(self) -> bool:
+        """By its own script or order. A watchdog resets without a word."""
+        return any("reboot: Power down" in line for line in self.console)
+
+    def await_end(self) -> float:
+        """Power-off, or reset by its watchdog."""
+        self._reader.join()
+        return self.ended_at
+
+
+@contextlib.contextmanager
+def running(folder: Path, script: str, plan: Plan) -> Iterator[Guest]:
+    """Boot and run `script` (see `initramfs`). Skips the test where a guest cannot be had."""
+    try:
+        found = parts()
+    except Missing as missing:
+        pytest.skip(str(missing))
+    image = folder / "initramfs"
+    networked = plan.ports is not None
+    wanted = (*MODULES, *["overlay"] * plan.writable, *["virtio_net"] * networked, *plan.drivers)
+    start = initramfs.Start(
+        writable=plan.writable,
+        systemd=plan.systemd,
+        network=initramfs.NETWORK.format(address=ADDRESS) if networked else "",
+        module_options=plan.module_options,
+    )
+    initramfs.write(image, found.busybox, list(_with_dependencies(found.modules, wanted)), script, start)
+    command = [
+        *_qemu_command(found, accelerator(found), plan.memory_mb), "-initrd", str(image),
+        "-fsdev", "local,id=host,path=/,security_model=none,readonly=on,multidevs=remap",
+        "-device", "virtio-9p-pci,fsdev=host,mount_tag=host", "-action", "watchdog=reset",
+        *(word for name in plan.drivers if name in WATCHDOG_DEVICES for word in ("-device", WATCHDOG_DEVICES[name])),
+        *(_network(plan.ports) if plan.ports is not None else []),
+        *plan.qemu_arguments,
+    ]  # fmt: skip
+    with subprocess.Popen(
+        ["timeout", str(plan.timeout_s), *command],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+    ) as qemu:
+        guest = Guest(qemu)
+        try:
+            yield guest
+        finally:
+            qemu.terminate()  # `timeout` hands it on
+            guest.await_end()
+
+
+def run(folder: Path, script: str, plan: Plan) -> Guest:
+    """The same until the guest's end."""
+    with running(folder, script, plan) as guest:
+        guest.await_end()
+    return guest
+
+
+def _network(ports: tuple[int, ...]) -> list[str]:
+    forwarded = "".join(f",hostfwd=udp:127.0.0.1:{port}-:{port}" for port in ports)
+    return ["-netdev", f"user,id=net,restrict=off{forwarded}", "-device", "virtio-net-pci,netdev=net,romfile="]
+
+
+def _with_dependencies(modules: Path, wanted: tuple[str, ...]) -> Iterator[Path]:
+    """Files of the modules, each after those it needs. What is built into the kernel has none."""
+    files = {path.name.partition(".ko")[0]: path for path in modules.rglob("*.ko")}
+    seen: set[str] = set()
+
+    def visit(name: str) -> Iterator[Path]:
+        if name in seen or name not in files:
+            return
+        seen.add(name)
+        for needed in _needs(files[name]):
+            yield from visit(needed)
+        yield files[name]
+
+    for name in wanted:
+        yield from visit(name)
+
+
+def _needs(module: Path) -> list[str]:
+    """From the module's own section .modinfo: `depends=a,b`."""
+    data = module.read_bytes()
+    begin = data.find(b"\0depends=")
+    if begin < 0:
+        return []
+    return [name for name in data[begin + 9 : data.index(b"\0", begin + 1)].decode().split(",") if name]
