@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 from ha.cib.io.reader import CibReader
-from ha.pe.core.kinds import load_all
 from ha.pe.core.worker import build
 from ha.pe.io.decisions import DecisionAdapter
 from ha.pe.io.saved_inputs import SavedInputs, folder_of
@@ -12,8 +11,6 @@ from ha.root import Root
 from ha.shell import Adapter, BeatTimes, run_worker
 
 BEAT = BeatTimes()
-
-load_all()  # now, before rmd forks the worker from its image (`ha.rmd.io.image`)
 
 
 def main(root: Root) -> int:

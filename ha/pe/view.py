@@ -8,13 +8,12 @@ from collections.abc import Iterable, Iterator
 
 from ha.cib.language.history import NOT_INSTALLED
 from ha.cib.language.values import integer, is_true
+from ha.pe.core.configuration.resources import is_disabled
+from ha.pe.core.reading import read
+from ha.pe.model.cluster import Cluster, FailedOperation
+from ha.pe.model.node import Node
+from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.pe.model.cluster import Cluster, FailedOperation
-    from ha.pe.model.node import Node
-    from ha.pe.model.resource import Resource
 
 RC_WORDS = {
     0: "ok", 1: "error", 2: "invalid parameter", 3: "unimplemented feature", 4: "insufficient privileges",
@@ -33,8 +32,6 @@ def reason_of(failure: FailedOperation) -> str:
 
 def view_of(cib: bytes, now_s: int) -> Cluster:
     """Raises `ha.pe.model.document.CibError` for a text that is no CIB."""
-    from ha.pe.core.reading import read
-
     return read(cib, now_s)
 
 
@@ -115,8 +112,6 @@ def role_text(resource: Resource) -> str:
 
 
 def disabled(resource: Resource) -> bool:
-    from ha.pe.core.configuration.resources import is_disabled
-
     return is_disabled(resource) or (resource.parent is not None and disabled(resource.parent))
 
 

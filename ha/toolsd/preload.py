@@ -15,7 +15,7 @@ MODULES = (
     "ha.pe.simulate.play", "ha.pe.simulate.summary",
     "ha.cib.io.glance", "ha.config.cib_findings", "ha.cli.compat.daemon_metadata", "ha.pe.explain.account",
     "ha.pe.explain.trial", "ha.cli.ha.status", "ha.ipc.dialect", "ha.pe.core.graph.causes",
-    "ha.cib.language.dates", "ha.cib.language.invalid_values", "ha.pe.model.reasons", "ha.pe.model.small_cib",
+    "ha.cib.language.dates", "ha.cib.language.invalid_values", "ha.pe.model.reasons",
     "ha.apphbd.daemon", "ha.rmd.io.configuration", "ha.crm.model.configuration", "ha.lrm.model.units",
     "ha.lrm.model.limits", "ha.stonith.io.plugins", "subprocess", "ha.client.workers", "ha.client.fencing.requests",
 )  # fmt: skip

@@ -16,7 +16,6 @@ from pathlib import Path
 
 from ha.apphbd.model import notices, read_apphbd_cf, registrations, watchdog_of_ha_cf
 from ha.apphbd.model.applications import ProtocolError, Requests
-from ha.cib.language.element import Element
 from ha.cib.language.refusal import Refusal
 from ha.cib.model import acl_xpath
 from ha.cib.model.document import Document
@@ -41,8 +40,7 @@ from ha.logd import model as logd
 from ha.lrm.io.results import agent_result
 from ha.lrm.model import metadata, records
 from ha.pe.core.reading import read as read_for_scheduler
-from ha.pe.model import small_cib
-from ha.pe.model.document import CibError, lxml_tree
+from ha.pe.model.document import CibError
 from ha.rmd.model import read_rmd_cf, recovery
 from ha.rmd.model.notify import notify_settings
 from ha.rmd.model.recoverymgrd import read_recoverymgrd_conf
@@ -109,19 +107,7 @@ def _cib(data: bytes) -> None:
 
 
 def _scheduler(data: bytes) -> None:
-    """What the small parser takes, lxml takes too, and reads the same."""
-    small = small_cib.parse(data)
-    if small is not None:
-        try:
-            tree = lxml_tree(data)
-        except CibError as error:
-            raise AssertionError("lxml refuses what the small parser takes") from error
-        assert _elements(small) == _elements(tree)
     read_for_scheduler(data, NOW_S)
-
-
-def _elements(root: Element) -> list[tuple[str, list[tuple[str, str]], int]]:
-    return [(element.tag, list(element.items()), len(element)) for element in root.iter("*")]
 
 
 def _agent_output(data: bytes) -> None:

@@ -6,15 +6,6 @@ a primitive, group, clone and bundle are, and decide: one file each), `instances
 `constraints`, `placement`, `actions`, `graph`. `ha.pe.incremental` skips what did not change.
 """
 
-from __future__ import annotations
+from ha.pe.core.worker import build
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.machine import Machine
-
-
-def build() -> Machine:
-    """The pengine's machine. Tools do without it, and without all that it imports."""
-    from ha.pe.core.worker import build as build_worker
-
-    return build_worker()
+__all__ = ["build"]

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+from ha.cib.language.element import Element
 from ha.pe.core.graph.text import Written, graph_text
 from ha.pe.core.graph.writer import write_graph
 from ha.pe.core.reading import DeepWalks, read
@@ -10,10 +11,6 @@ from ha.pe.core.stages import decide
 from ha.pe.model.action import ADDED_TO_GRAPH
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.reporter import Reporter
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from lxml.etree import _Element as LxmlElement
 
 
 class Decision:
@@ -52,6 +49,6 @@ def decide_on(cluster: Cluster) -> Decision:
         return Decision(cluster, head, synapses)
 
 
-def schedule(cib: bytes | LxmlElement, now_s: int, reporter: Reporter | None = None) -> Decision:
+def schedule(cib: bytes | Element, now_s: int, reporter: Reporter | None = None) -> Decision:
     """What is to be done in the cluster that `cib` describes. Raises CibError for input it cannot use."""
     return decide_on(read(cib, now_s, reporter))

@@ -8,19 +8,14 @@ from __future__ import annotations
 
 import sys
 
+from ha.cib.language.element import Element
 from ha.pe.core.configuration.sections import read_configuration
 from ha.pe.core.kinds import kind_of
 from ha.pe.core.status.nodes import read_status
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError, Document
+from ha.pe.model.history import ResourceHistory
 from ha.pe.model.reporter import Reporter
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from lxml.etree import _Element as LxmlElement
-
-    from ha.cib.language.element import Element
-    from ha.pe.model.history import ResourceHistory
 
 RECURSION_LIMIT = 100_000
 """Depth of the walks along chains of orderings and colocations; each resource of a chain takes up to three frames.
@@ -30,7 +25,7 @@ thread's own stack, which is far too small for so many."""
 
 
 def read(
-    cib: bytes | LxmlElement | Document,
+    cib: bytes | Element | Document,
     now_s: int,
     reporter: Reporter | None = None,
     *,

@@ -7,7 +7,6 @@ import contextlib
 import gc
 import time
 import traceback
-from typing import TYPE_CHECKING
 
 from ha.cib.model.release import why_not_to_decide
 from ha.pe.io.collector import paused_collector
@@ -15,10 +14,8 @@ from ha.pe.io.kept_cib import KeptCib
 from ha.pe.io.saved_inputs import SavedInputs
 from ha.pe.model.document import CibError
 from ha.pe.model.requests import Decide, Decided, LookAhead, LookedAhead
-
-if TYPE_CHECKING:
-    from ha.root import Root
-    from ha.shell import Loop
+from ha.root import Root
+from ha.shell import Loop
 
 
 class DecisionAdapter:

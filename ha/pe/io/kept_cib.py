@@ -4,20 +4,17 @@
 from __future__ import annotations
 
 import traceback
-from typing import TYPE_CHECKING
+
+from lxml.etree import _Element as Element
 
 from ha.cib.io.reader import CibReader
 from ha.cib.language.refusal import Refusal
+from ha.cib.model.edit import Transaction
 from ha.pe.core.engine import Decision, schedule
 from ha.pe.incremental.scheduler import IncrementalScheduler
 from ha.pe.model.document import CibError
 from ha.pe.model.requests import Decide
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element as Element
-
-    from ha.cib.model.edit import Transaction
-    from ha.root import Root
+from ha.root import Root
 
 
 class KeptCib:

@@ -8,14 +8,11 @@ import re
 from collections import deque
 from itertools import islice
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from ha import whole_file
 from ha.cib.language.scores import parse
-
-if TYPE_CHECKING:
-    from ha.pe.model.requests import Decide
-    from ha.root import Root
+from ha.pe.model.requests import Decide
+from ha.root import Root
 
 MAX_KEPT = 4000
 """Where the configuration sets no limit."""

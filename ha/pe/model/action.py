@@ -7,11 +7,11 @@ An ordering between two actions carries flags, and the outcome follows from them
 from __future__ import annotations
 
 from enum import IntEnum
+from typing import TYPE_CHECKING
 
 from ha.cib.language.digits import number
 from ha.cib.language.element import Element
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ha.pe.model.node import Node
     from ha.pe.model.resource import Resource

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from ha.cib.language.attribute_sets import read_sets
 from ha.cib.language.element import Element
 from ha.cib.language.options import option_value
@@ -11,7 +13,6 @@ from ha.cib.language.values import is_true
 from ha.pe.model.document import Document
 from ha.pe.model.turns import Turns
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
 

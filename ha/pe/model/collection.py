@@ -7,11 +7,8 @@ from abc import abstractmethod
 
 from ha.cib.language.element import Element
 from ha.pe.model.action import Action
+from ha.pe.model.cluster import Cluster
 from ha.pe.model.resource import Place, Resource
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.pe.model.cluster import Cluster
 
 
 class Collection(Resource):

@@ -4,11 +4,11 @@
 from __future__ import annotations
 
 from enum import IntEnum
+from typing import TYPE_CHECKING
 
 from ha.pe.model.node import Candidate, Discovery
 from ha.pe.model.roles import Role
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ha.pe.model.resource import Resource
     from ha.pe.model.ticket import Ticket

@@ -3,15 +3,13 @@
 
 from __future__ import annotations
 
+from lxml import etree
+
 from ha.cib.language.element import Element, children
+from ha.cib.language.parse import parse
 from ha.cib.language.references import References
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from lxml.etree import _Element as LxmlElement
-
-SMALL_BYTES = 256 * 1024
-"""Up to here it pays not to load lxml, which reads a megabyte 40 ms faster and takes 20 ms to load."""
+from ha.cib.language.refusal import Refusal
+from ha.cib.language.saved_xml import to_utf8
 
 
 class CibError(ValueError):
@@ -28,11 +26,11 @@ class Document:
         self.resolve = References(root).resolve
 
     @classmethod
-    def read(cls, cib: bytes | LxmlElement | Document) -> Document:
+    def read(cls, cib: bytes | Element | Document) -> Document:
         """The document of a whole cib element, given as text or tree; or itself. Raises CibError."""
         if isinstance(cib, Document):
             return cib
-        root = _parse(cib) if isinstance(cib, bytes) else _without_comments(cib)
+        root = lxml_tree(cib) if isinstance(cib, bytes) else _without_comments(cib)
         if root.tag != "cib":
             raise CibError(f"invalid root element <{root.tag!s}>: expected <cib>")
         if root.find("configuration") is None:
@@ -55,31 +53,16 @@ class Document:
         return found
 
 
-def _parse(text: bytes) -> Element:
-    if len(text) <= SMALL_BYTES:
-        from ha.pe.model import small_cib
-
-        if (root := small_cib.parse(text)) is not None:
-            return root
-    return lxml_tree(text)
-
-
-def lxml_tree(text: bytes) -> LxmlElement:
+def lxml_tree(text: bytes) -> Element:
     """What Document.read reads, for those who want to change it. Raises CibError."""
-    from ha.cib.language.parse import parse
-    from ha.cib.language.refusal import Refusal
-    from ha.cib.language.saved_xml import to_utf8
-
     try:
         return parse(to_utf8(text), is_own=True, comments=False)
     except Refusal as refusal:
         raise CibError(str(refusal)) from refusal
 
 
-def _without_comments(root: LxmlElement) -> LxmlElement:
+def _without_comments(root: Element) -> Element:
     """The tree itself, or a copy if there is anything but elements in it."""
-    from lxml import etree
-
     if next(root.iter(etree.Comment, etree.PI), None) is None:
         return root
     return lxml_tree(etree.tostring(root))

@@ -3,12 +3,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from ha.cib.language.element import Element, within
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Collection
 
 PER_RESOURCE = ("fail-count-", "last-failure-", "master-", "promotion-")
 """Transient node attributes that tell of one resource, named after it; they matter to others only through rules."""

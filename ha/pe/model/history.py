@@ -3,10 +3,11 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from ha.cib.language.element import Element
 from ha.cib.language.history import ARRIVAL, Execution
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ha.pe.model.node import Node
     from ha.pe.model.resource import Resource

@@ -5,10 +5,10 @@ from __future__ import annotations
 
 from enum import IntEnum
 from functools import cmp_to_key
+from typing import TYPE_CHECKING
 
 from ha.cib.language.values import compare_names
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ha.pe.model.resource import Resource
 

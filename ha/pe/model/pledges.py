@@ -8,12 +8,10 @@ leaves running only what both its pledge and its CIB allow. The crmd's side, and
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
+
 from ha.cib.language.element import Element, children
 from ha.cib.language.values import integer, is_true
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
 
 ATTRIBUTES = ("pledged_policy", "pledged_maintenance", "pledged_unmanaged", "pledged_ms", "pledged_with_fencing")
 POLICY, MAINTENANCE, UNMANAGED, STOPS_MS, WITH_FENCING = ATTRIBUTES

@@ -9,6 +9,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from enum import IntEnum
+from typing import TYPE_CHECKING
 
 from ha.cib.language.element import Element
 from ha.cib.language.scores import INFINITY
@@ -16,7 +17,6 @@ from ha.pe.model.action import Action
 from ha.pe.model.node import Candidate, CandidateTable, Node
 from ha.pe.model.roles import Role
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import ClassVar, Literal
 

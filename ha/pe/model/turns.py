@@ -8,8 +8,8 @@ resources are looked at, `others` tells what the turns of the rest came to.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import TYPE_CHECKING
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ha.pe.model.node import Node
 

@@ -4,12 +4,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import TYPE_CHECKING
 
 from ha.cib.language import scores
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.pe.model.node import Candidate, CandidateTable, available
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ha.pe.model.resource import Resource
 

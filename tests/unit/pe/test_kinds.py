@@ -1,26 +1,24 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A kind of resource is one file: adding one takes no other, and nothing that is no kind is taken for one."""
+"""A new kind of resource needs only its class and an entry in the table of kinds."""
 
 from __future__ import annotations
 
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 from lxml import etree
 
+from ha.cib.language.scores import MINUS_INFINITY
 from ha.cli.render.monitor.xml_report import append_resources
 from ha.cli.render.status_text import status_lines
 from ha.pe.core import kinds
+from ha.pe.core.constraints import colocation
 from ha.pe.core.engine import schedule
+from ha.pe.core.kinds.group import Group
 from tests.unit.pe.following import Follower
 from tests.unit.pe.small_cib import NOW, Plan, cib, primitive, running
 
-TWIN = '''
-from ha.pe.core.constraints import colocation
-from ha.pe.core.kinds.group import Group
-from ha.cib.language.scores import MINUS_INFINITY
 
 class Twin(Group):
     """Two resources that never share a node."""
@@ -35,15 +33,14 @@ class Twin(Group):
     def internal_constraints(self):
         super().internal_constraints()
         colocation.new_colocation("#twins", None, MINUS_INFINITY, *self.children, influence=True)
-'''
+
+
 TWINS = f'<twin id="T">{primitive("A")}{primitive("B")}</twin>'
 
 
 @pytest.fixture(autouse=True)
-def twin(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The new kind, in a folder that counts as one more with kinds."""
-    (tmp_path / "twin.py").write_text(TWIN)
-    monkeypatch.setattr(kinds, "__path__", [*kinds.__path__, str(tmp_path)])
+def twin(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(kinds.KINDS, "twin", Twin)
 
 
 def starts(resources: str) -> set[str]:
@@ -86,17 +83,16 @@ def test_what_is_no_kind_is_none(tag: str) -> None:
 
 
 def test_a_worker_has_all_kinds_in_memory() -> None:
-    """And takes no file for one that came with an upgrade: it is of another version."""
+    """A worker imports nothing while it schedules: after an upgrade, the files on disk are of another version."""
     decide = f"""if True:
         import sys
         import ha.pe.daemon
         from lxml import etree
-        from ha.pe.core import kinds
         from ha.pe.incremental.scheduler import IncrementalScheduler
         tree = etree.fromstring(sys.stdin.buffer.read())
         sys.path_importer_cache.clear()
         sys.path_hooks.clear()  # Nothing can be imported any more.
-        print(len(IncrementalScheduler(tree).schedule({NOW}).synapses), kinds.kind_of("twin"), list(kinds.__path__))
+        print(len(IncrementalScheduler(tree).schedule({NOW}).synapses))
     """
     ports = '<network ip-range-start="192.0.2.9" control-port="9"/>'
     resources = (
@@ -106,4 +102,4 @@ def test_a_worker_has_all_kinds_in_memory() -> None:
     )
     text = cib(resources=resources)
     run = subprocess.run([sys.executable, "-c", decide], input=text, capture_output=True, timeout=60, check=False)
-    assert (run.stdout.decode(), run.stderr) == (f"{len(schedule(text, NOW).synapses)} None []\n", b"")
+    assert (run.stdout.decode(), run.stderr) == (f"{len(schedule(text, NOW).synapses)}\n", b"")

@@ -7,6 +7,8 @@ confirmed-pre (and between post and confirmed-post) the instances' notify action
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from ha.cib.language.history import notify_key
 from ha.cib.language.scores import INFINITY
 from ha.pe.core.actions.operations import make_action, resource_mark
@@ -16,7 +18,6 @@ from ha.pe.model.node import CandidateTable, Node, by_name
 from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ha.pe.core.kinds.clone import Clone
 

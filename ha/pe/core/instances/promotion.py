@@ -7,6 +7,8 @@ are about the promoted role join in; then the best instances are promoted.
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from ha.cib.language import scores
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.pe.core.actions.operations import set_next_role
@@ -31,7 +33,6 @@ from ha.pe.model.resource import Place, Resource, Select
 from ha.pe.model.roles import Role
 from ha.pe.model.table_order import merge_sorted
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ha.pe.core.kinds.clone import Clone
 

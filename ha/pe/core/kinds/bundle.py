@@ -43,14 +43,10 @@ from ha.pe.model.action import (
     Action,
 )
 from ha.pe.model.collection import Collection
+from ha.pe.model.constraint import Colocation, Location
 from ha.pe.model.node import Candidate, CandidateTable, Discovery, Node
 from ha.pe.model.resource import MAX_REPLICAS, Place, Resource
 from ha.pe.model.roles import Role
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.pe.model.constraint import Colocation, Location
-
 
 _CHILD_SCORE = 500
 _INSIDE_TASKS = frozenset(("notify", "notified", "promote", "promoted", "demote", "demoted"))

@@ -26,13 +26,10 @@ from ha.pe.model.action import (
     Action,
 )
 from ha.pe.model.collection import Collection
+from ha.pe.model.constraint import Colocation, Location
 from ha.pe.model.node import CandidateTable, Discovery, Node
 from ha.pe.model.resource import MAX_INSTANCES, Place, Resource
 from ha.pe.model.roles import Role
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.pe.model.constraint import Colocation, Location
 
 
 class Clone(Collection):

@@ -33,14 +33,10 @@ from ha.pe.model.action import (
     Action,
 )
 from ha.pe.model.collection import Collection
+from ha.pe.model.constraint import Colocation, Location
 from ha.pe.model.node import Candidate, CandidateTable, Node
 from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.pe.model.constraint import Colocation, Location
-
 
 _MARKS = ("start", "running", "stop", "stopped")
 _PROMOTION_MARKS = ("demote", "demoted", "promote", "promoted")

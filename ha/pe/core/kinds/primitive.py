@@ -26,14 +26,10 @@ from ha.pe.model.action import (
     UNRUNNABLE_FIRST_BLOCKS,
     Action,
 )
+from ha.pe.model.constraint import Colocation, Location
 from ha.pe.model.node import CandidateTable, Node, any_available, by_name, copy_table
 from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.pe.model.constraint import Colocation, Location
-
 
 _UNIQUE_CLASSES = ("ocf", "stonith")
 """Agent classes that can tell instances on one node apart."""

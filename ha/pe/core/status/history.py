@@ -22,6 +22,7 @@ from ha.pe.core.status.arrivals import read_arrival
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.core.status.history_facts import histories_of, span_of
 from ha.pe.core.status.history_results import Findings, read_operation, set_active
+from ha.pe.core.status.instance_matching import find_anonymous_instance
 from ha.pe.core.status.running import add_running
 from ha.pe.model.action import OPTIONAL, OnFail
 from ha.pe.model.cluster import Cluster
@@ -136,8 +137,6 @@ def _find_resource(cluster: Cluster, node: Node, id: str) -> Resource | None:
     else:
         top = resource.top
     if top is not None and top.is_anonymous_clone:
-        from ha.pe.core.status.instance_matching import find_anonymous_instance  # loads what clones are
-
         resource = find_anonymous_instance(cluster, node, top, base_name(id))
     if resource is not None and id not in (resource.id, resource.history_id):
         cluster.set_history_id(resource, id)
