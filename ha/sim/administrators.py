@@ -35,7 +35,7 @@ def _write(trouble: Trouble, operation: Operation, xpath: str, xml: str = "") ->
     process = trouble.node().processes.get("cib")
     if process is not None:
         number = f"administrator-{trouble.cluster.request_id()}"
-        trouble.cluster.world.log(process.node.name, "operator", f"{operation} {xpath} {xml}")
+        trouble.cluster.world.log(process.host.name, "operator", f"{operation} {xpath} {xml}")
         write = Write(request_id=number, operation=operation, xpath=xpath, xml=xml, allow_create=True)
         Program("administrator", process, lambda _: None).say(write)
 
@@ -101,7 +101,7 @@ def clean_up(trouble: Trouble) -> None:
     if process is not None:
         resource_id = trouble.chance.choice(("", *trouble.resources))
         only_failed = trouble.chance.random() < 0.5
-        trouble.cluster.world.log(process.node.name, "operator", f"clean up {resource_id}, only failed: {only_failed}")
+        trouble.cluster.world.log(process.host.name, "operator", f"clean up {resource_id}, only failed: {only_failed}")
         request = Cleanup(request_id=trouble.cluster.request_id(), resource_id=resource_id, only_failed=only_failed)
         Program("administrator", process, lambda _: None).say(request)
 
@@ -117,7 +117,7 @@ def strike_at_takeover(trouble: Trouble) -> None:
     def kill_one() -> None:
         process = trouble.worker()
         if process is not None:
-            cluster.kill(process.node.name, process.name)
+            cluster.kill(process.host.name, process.name)
 
     for _ in range(chance.randrange(1, 6)):
         trouble.later(900, 2_000, kill_one)
@@ -136,7 +136,7 @@ def fence_by_hand(trouble: Trouble) -> None:
     process = trouble.node().processes.get("stonithd")
     if process is not None:
         target = trouble.node().name
-        trouble.cluster.world.log(process.node.name, "operator", f"fence {target}")
+        trouble.cluster.world.log(process.host.name, "operator", f"fence {target}")
         request = FenceNode(
             request_id=trouble.cluster.request_id(), target=target, action="reboot", timeout_ms=HAND_TIMEOUT_MS
         )

@@ -15,14 +15,12 @@ Source of the result codes: OCF resource agent API 1.1.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Literal
+from typing import Literal, Protocol
 
 from msgspec import Struct
 
 from ha.sim.agenda import MS, Ticket
-
-if TYPE_CHECKING:
-    from ha.sim.node import Node
+from ha.sim.environment import Environment
 
 OK = 0
 FAILED = 1
@@ -86,12 +84,27 @@ class Misbehaviour(Struct):
 Finish = Callable[[AgentOutcome], None]
 
 
+class AgentHooks(Protocol):
+    """Observes agent calls, and gives live migrations access to other nodes."""
+
+    def agent_begins(self, node: str, call: AgentCall) -> None: ...
+    def agent_ended(self, node: str, call: AgentCall, outcome: AgentOutcome) -> None: ...
+
+    def running_agents(self, node: str) -> Agents | None:
+        """Return the agents of this node, or None if it is unknown, off or paused."""
+
+    def are_connected(self, one: str, other: str) -> bool:
+        """Return True if packets pass between these two nodes in both directions."""
+
+
 class Agents:
     """The agents of one node between power-on and power-off."""
 
-    def __init__(self, node: Node) -> None:
-        self.node = node
-        self.world = node.world
+    def __init__(self, env: Environment, node: str, misbehaviours: list[Misbehaviour], hooks: AgentHooks) -> None:
+        self._env = env
+        self._node = node
+        self._misbehaviours = misbehaviours
+        self._hooks = hooks
         self.states: dict[str, State] = {}
         self.running: dict[int, tuple[AgentCall, Ticket]] = {}
         self.incoming: dict[str, AgentCall] = {}
@@ -102,7 +115,7 @@ class Agents:
         return self.states.get(resource_id, "stopped")
 
     def may_be_active(self, resource_id: str) -> bool:
-        return self.node.powered and self.state(resource_id) != "stopped"
+        return self.state(resource_id) != "stopped"
 
     def may_be_promoted(self, resource_id: str) -> bool:
         under_way = {(call.resource_id, call.operation) for call, _ in self.running.values()}
@@ -132,7 +145,7 @@ class Agents:
             finish(self._end(call, rule, timed_out, duration_ms))
 
         def then(delay_us: int, act: Callable[[], None]) -> None:
-            self.running[serial] = (call, self.world.agenda.after(delay_us, act))
+            self.running[serial] = (call, self._env.agenda.after(delay_us, act))
 
         half_us = duration_ms * MS // 2
         connect_us = min(half_us, CONNECT_MS * MS)
@@ -153,18 +166,15 @@ class Agents:
 
     def _connect(self, call: AgentCall) -> None:
         """Unless the target cannot be reached. Later cuts do not matter: a migration may have its own network."""
-        target = self.world.nodes.get(call.target)
-        source, network = self.node.name, self.world.network
-        cut = network.is_cut(source, call.target, "") or network.is_cut(call.target, source, "")
-        if target and target.powered and not (target.paused or cut):
-            target.agents.incoming[call.resource_id] = call
+        target = self._hooks.running_agents(call.target)
+        if target and self._hooks.are_connected(self._node, call.target):
+            target.incoming[call.resource_id] = call
 
     def _hand_over(self, call: AgentCall) -> None:
-        target = self.world.nodes.get(call.target)
-        is_connected = target is not None and target.agents.incoming.get(call.resource_id) is call
-        if target and is_connected and not target.paused and self.state(call.resource_id) == "started":
+        target = self._hooks.running_agents(call.target)
+        if target and target.incoming.get(call.resource_id) is call and self.state(call.resource_id) == "started":
             self.states.pop(call.resource_id)
-            target.agents.states[call.resource_id] = "started"
+            target.states[call.resource_id] = "started"
             self._log(call.resource_id, f"goes to {call.target}")
 
     def kill(self, serial: int) -> None:
@@ -181,8 +191,8 @@ class Agents:
         self.incoming.clear()
 
     def _misbehaviour(self, call: AgentCall) -> Misbehaviour | None:
-        for rule in self.world.misbehaviours:
-            if rule.matches(self.node.name, call):
+        for rule in self._misbehaviours:
+            if rule.matches(self._node, call):
                 if rule.count is not None:
                     rule.count -= 1
                 return rule
@@ -192,7 +202,7 @@ class Agents:
         if call.operation == "monitor":
             return
         self._log(call.resource_id, call.operation)
-        self.world.agent_begins(self.node, call)
+        self._hooks.agent_begins(self._node, call)
         if call.operation == "start" and self.state(call.resource_id) == "stopped":
             self.states[call.resource_id] = "starting"
         elif call.operation == "stop" and self.state(call.resource_id) != "stopped":
@@ -245,7 +255,7 @@ class Agents:
             return
         result = "timed out" if outcome.timed_out else f"rc {outcome.rc}"
         self._log(call.resource_id, f"{call.operation}: {result} after {outcome.exec_ms} ms")
-        self.world.agent_ended(self.node, call, outcome)
+        self._hooks.agent_ended(self._node, call, outcome)
 
     def _log(self, resource_id: str, text: str) -> None:
-        self.world.log(f"{self.node.name}", "agent", f"{resource_id} {text}")
+        self._env.log(self._node, "agent", f"{resource_id} {text}")

@@ -9,6 +9,7 @@ from __future__ import annotations
 from ha.sim.faults import Trouble, Troublemaker, mend, storm
 from ha.sim.network import UCAST_MEDIA
 from ha.sim.node import Node
+from ha.sim.world import World
 
 FORGERY_MS = (200, 6_000)
 """How long a forger keeps at it."""
@@ -16,19 +17,18 @@ FORGED_EVERY_MS = 20
 """More often than keepalives come, in any profile: there is nearly always a hint that stands."""
 
 
-def end_stack(node: Node) -> None:
+def end_stack(world: World, node: Node) -> None:
     """All processes of the cluster die, and none comes back. The kernel lives on, and so do the resources."""
-    node.world.log(node.name, "crash", "all processes of the cluster die")
-    node.supervisor.wanted.clear()
-    for process in list(node.processes.values()):
-        node.kill(process)
+    world.log(node.name, "crash", "all processes of the cluster die")
+    node.supervisor.vanish()
+    node.kill_all()
 
 
 def kill_stack(trouble: Trouble) -> None:
     """Somebody boots the node when all is healed, unless it was fenced."""
     node = trouble.node()
     if node.processes and not node.paused:
-        end_stack(node)
+        end_stack(trouble.cluster.world, node)
 
 
 def kill_heartbeat(trouble: Trouble) -> None:

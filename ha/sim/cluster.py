@@ -73,7 +73,7 @@ class Cluster:
 
     def start(self, names: Iterable[str]) -> None:
         for name in names:
-            self.world.release(name)
+            self.node(name).is_held_off = False
             self.node(name).power_on()
 
     def start_workers(self, name: str) -> None:
@@ -82,25 +82,23 @@ class Cluster:
         if not node.powered or node.processes:
             raise OperatorError(f"{name} is off, or its workers run")
         self.world.log(name, "operator", "start workers")
-        node.supervisor.leaving = False
-        node.spawn_rmd()
         node.supervisor.start()
 
     def power_off(self, name: str) -> None:
         """Pull the plug, and keep it pulled until `start`."""
-        self.world.hold_off(name)
+        self.node(name).is_held_off = True
         self.node(name).power_off("by the operator")
 
     def kill(self, node: str, worker: str) -> None:
         self.world.log(node, "operator", f"kill {worker}")
         process = self.process(node, worker)
-        process.node.supervisor.died(process)
+        self.node(node).supervisor.died(process)
 
     def restart(self, node: str, worker: str) -> None:
         """In good order, by `supervisorctl restart`."""
         self.world.log(node, "operator", f"restart {worker}")
         process = self.process(node, worker)
-        process.node.supervisor.restart(process)
+        self.node(node).supervisor.restart(process)
 
     def crash(self, node: str, worker: str, effects: int) -> None:
         """Let the worker die after it has carried out so many more effects."""
@@ -111,13 +109,13 @@ class Cluster:
         process = self.process(node, worker)
         if not process.frozen:
             process.freeze()
-            process.node.supervisor.froze(process)
+            self.node(node).supervisor.froze(process)
 
     def thaw(self, node: str, worker: str) -> None:
         self.world.log(node, "operator", f"thaw {worker}")
         process = self.process(node, worker)
         if process.frozen:
-            process.node.supervisor.thawed(process)
+            self.node(node).supervisor.thawed(process)
             process.thaw()
 
     def cut(self, one: str, other: str, *, both_ways: bool = True, medium: str = "") -> None:

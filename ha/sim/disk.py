@@ -7,16 +7,12 @@ new data, never a mixture. Which of the two is chance: the rename may have reach
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol
+from random import Random
+from typing import Protocol
 
 from msgspec import Struct
 
-from ha.sim.agenda import MS, Ticket
-
-if TYPE_CHECKING:
-    from random import Random
-
-    from ha.sim.process import Process
+from ha.sim.agenda import MS, Agenda, Ticket
 
 TYPICAL_SYNC_US = 2 * MS
 SLOW_SYNC_US = 80 * MS
@@ -30,11 +26,22 @@ class Store(Protocol):
     def power_lost(self) -> None: ...
 
 
+class Writer(Protocol):
+    """A process, as a writer of files."""
+
+    name: str
+    alive: bool
+
+    def written(self) -> None:
+        """Report that the data of `Disk.write` is durable."""
+
+
 class Disk(Struct):
     """`slow_share` of the writes take up to SLOW_SYNC_US, the others up to TYPICAL_SYNC_US. While `full`, what the CIB
     writes fails; the small files of Persist still find room (the shell of a worker ends it when they do not). One
     that `is_lazy` writes nothing back of itself: the power takes all that was not synced."""
 
+    agenda: Agenda
     chance: Random
     is_lazy: bool = False
     slow_share: float = 0.0
@@ -44,18 +51,18 @@ class Disk(Struct):
     """By the worker that owns them."""
     _kept: dict[tuple[str, str], bytes] = {}
     """The newest data of each worker's files that nothing waits for."""
-    _under_way: dict[Process, tuple[str, bytes, Ticket]] = {}
+    _under_way: dict[Writer, tuple[str, bytes, Ticket]] = {}
 
     def persisted(self, module: str) -> dict[str, bytes]:
         return dict(self.files.get(module, {}))
 
-    def write(self, process: Process, name: str, data: bytes) -> None:
+    def write(self, process: Writer, name: str, data: bytes) -> None:
         assert process not in self._under_way, f"{process!r} writes twice at once"
         assert name and "/" not in name, f"{process!r}: {name!r} is a path, not a name"
-        ticket = process.world.agenda.after(self.sync_us(), lambda: self._synced(process))
+        ticket = self.agenda.after(self.sync_us(), lambda: self._synced(process))
         self._under_way[process] = (name, data, ticket)
 
-    def keep(self, process: Process, name: str, data: bytes) -> None:
+    def keep(self, process: Writer, name: str, data: bytes) -> None:
         """Nobody waits for it, and who dies first has not written it."""
         self._kept[process.name, name] = data
 
@@ -63,19 +70,19 @@ class Disk(Struct):
             if process.alive:
                 self.files.setdefault(process.name, {})[name] = self._kept[process.name, name]
 
-        process.world.agenda.after(self.sync_us(), synced)
+        self.agenda.after(self.sync_us(), synced)
 
     def sync_us(self) -> int:
         """What the next write to stable storage takes."""
         slow = self.chance.random() < self.slow_share
         return self.chance.randrange(MS // 5, SLOW_SYNC_US if slow else TYPICAL_SYNC_US)
 
-    def _synced(self, process: Process) -> None:
+    def _synced(self, process: Writer) -> None:
         name, data, _ = self._under_way.pop(process)
         self.files.setdefault(process.name, {})[name] = data
         process.written()
 
-    def interrupted(self, process: Process) -> None:
+    def interrupted(self, process: Writer) -> None:
         """The process has died, with its power or without: its write may have reached the disk, or not."""
         if process.name in self.stores:
             self.stores[process.name].process_died()

@@ -84,20 +84,20 @@ class Trouble(Struct):
 def kill_worker(trouble: Trouble) -> None:
     process = trouble.worker()
     if process is not None:
-        trouble.cluster.kill(process.node.name, process.name)
+        trouble.cluster.kill(process.host.name, process.name)
 
 
 def crash_worker(trouble: Trouble) -> None:
     process = trouble.worker()
     if process is not None:
-        trouble.cluster.crash(process.node.name, process.name, trouble.chance.randrange(MAX_CRASH_EFFECTS))
+        trouble.cluster.crash(process.host.name, process.name, trouble.chance.randrange(MAX_CRASH_EFFECTS))
 
 
 def freeze_worker(trouble: Trouble) -> None:
     process = trouble.worker()
     if process is None or process.frozen:
         return
-    node, name = process.node.name, process.name
+    node, name = process.host.name, process.name
     trouble.cluster.freeze(node, name)
 
     def thaw() -> None:
@@ -109,8 +109,8 @@ def freeze_worker(trouble: Trouble) -> None:
 
 def restart_worker(trouble: Trouble) -> None:
     process = trouble.worker()
-    if process is not None and not process.ending and not process.frozen and not process.node.paused:
-        trouble.cluster.restart(process.node.name, process.name)
+    if process is not None and not process.ending and not process.frozen and not process.host.paused:
+        trouble.cluster.restart(process.host.name, process.name)
 
 
 def pull_the_plug(trouble: Trouble) -> None:

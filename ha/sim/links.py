@@ -7,12 +7,10 @@ after what the dead end had already written.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import Protocol
 
-from ha.machine import Local, Lost
-
-if TYPE_CHECKING:
-    from ha.sim.process import Process
+from ha.machine import Event, Local, Lost
+from ha.sim.agenda import Agenda
 
 DIAL_US = 1_000
 """From two living ends to a link that stands (both Hello and Welcome said)."""
@@ -21,17 +19,29 @@ CARRY_US = 30
 """From a write on one end to the event on the other."""
 
 
+class Endpoint(Protocol):
+    """A process, as one end of a link."""
+
+    name: str
+    alive: bool
+
+    def post(self, event: Event | tuple[Local, bytes]) -> None: ...
+    def linked(self, connection: Connection, peer: str) -> None: ...
+    def unlinked(self, peer: str) -> None: ...
+
+
 class Connection:
     """One link between two workers; `hang_up` ends it, and the next one is a new Connection."""
 
-    __slots__ = ("_arrives_us", "dialler", "listener", "standing")
+    __slots__ = ("_agenda", "_arrives_us", "dialler", "listener", "standing")
 
-    def __init__(self, dialler: Process, listener: Process) -> None:
+    def __init__(self, agenda: Agenda, dialler: Endpoint, listener: Endpoint) -> None:
+        self._agenda = agenda
         self.dialler = dialler
         self.listener = listener
         self.standing = False
         self._arrives_us = {dialler.name: 0, listener.name: 0}
-        dialler.world.agenda.after(DIAL_US, self._stand)
+        self._agenda.after(DIAL_US, self._stand)
 
     def _stand(self) -> None:
         if self.dialler.alive and self.listener.alive:
@@ -40,24 +50,23 @@ class Connection:
             if self.dialler.alive:
                 self.dialler.linked(self, self.listener.name)
 
-    def other(self, end: Process) -> Process:
+    def other(self, end: Endpoint) -> Endpoint:
         return self.listener if end is self.dialler else self.dialler
 
-    def send(self, sender: Process, data: bytes) -> None:
+    def send(self, sender: Endpoint, data: bytes) -> None:
         target = self.other(sender)
-        world = sender.world
-        world.agenda.at(self._arrival(sender), lambda: target.post((Local(sender.name), data)))
+        self._agenda.at(self._arrival(sender), lambda: target.post((Local(sender.name), data)))
 
-    def hang_up(self, end: Process) -> None:
+    def hang_up(self, end: Endpoint) -> None:
         """`end` has died."""
         self.standing = False
         survivor = self.other(end)
         survivor.unlinked(end.name)
         if survivor.alive:
-            end.world.agenda.at(self._arrival(end), lambda: survivor.post(Lost(Local(end.name))))
+            self._agenda.at(self._arrival(end), lambda: survivor.post(Lost(Local(end.name))))
 
-    def _arrival(self, sender: Process) -> int:
+    def _arrival(self, sender: Endpoint) -> int:
         """In order per direction; the agenda keeps the order of equal times."""
-        at_us = max(sender.world.agenda.now_us + CARRY_US, self._arrives_us[sender.name])
+        at_us = max(self._agenda.now_us + CARRY_US, self._arrives_us[sender.name])
         self._arrives_us[sender.name] = at_us
         return at_us

@@ -10,19 +10,15 @@ to go like any packet. As in `ha.heartbeat.io.udp`, only ucast media hear of it.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
 
 from msgspec import Struct
 
 from ha.heartbeat.model.medium import UNICAST
 from ha.heartbeat.msg import PortClosed
 from ha.machine import Message, Packet, Received, Wire
-
-if TYPE_CHECKING:
-    from random import Random
-
-    from ha.sim.node import Node
-    from ha.sim.world import World
+from ha.sim.environment import Environment
+from ha.sim.node import Node
 
 MAX_PACKET_BYTES = 65_507
 """The payload of a UDP datagram over IPv4; a longer one is a bug of the sender."""
@@ -63,9 +59,11 @@ class Weather(Struct):
 
 
 class Network:
-    def __init__(self, world: World, chance: Random) -> None:
-        self.world = world
-        self.chance = chance
+    def __init__(self, env: Environment, nodes: Mapping[str, Node]) -> None:
+        self._env = env
+        self._nodes = nodes
+        self._addresses = {name: address_of(number) for number, name in enumerate(nodes, start=1)}
+        self.chance = env.chance("network")
         self.weather = Weather()
         self.cuts: set[tuple[str, str, str]] = set()
         """(from node, to node, medium or "" for all media): nothing passes."""
@@ -103,7 +101,7 @@ class Network:
 
     def send(self, sender: Node, wire: Wire, data: bytes) -> None:
         assert len(data) <= MAX_PACKET_BYTES, f"{sender.name} sends a packet of {len(data)} bytes"
-        self.world.digest(data)
+        self._env.digest(data)
         if wire.medium.startswith("ping "):
             self._echo(sender, wire, data)
             return
@@ -116,9 +114,9 @@ class Network:
             reached = [node for node in receivers if not self.is_cut(sender.name, node.name, wire.medium)]
             self.lost += len(receivers) - len(reached)
             receivers = reached
-        source, packet = Wire(wire.medium, sender.endpoint), Packet(data=data)
+        source, packet = Wire(wire.medium, self._endpoint(sender)), Packet(data=data)
         if self.weather.calm and not self.lossy_nodes:
-            self.world.agenda.after(self.weather.delay_us, lambda: self._arrive(receivers, source, packet))
+            self._env.agenda.after(self.weather.delay_us, lambda: self._arrive(receivers, source, packet))
             return
         for receiver in receivers:
             if self.chance.random() < self.weather.loss or self._lost_on_cables(sender.name, receiver.name):
@@ -131,7 +129,7 @@ class Network:
     def say_closed(self, hearer: Node, about: Node, medium: str) -> None:
         """Somebody tells `hearer` that nobody listens at the port of `about`, be it true or not."""
         if medium.startswith(UNICAST):
-            self._carry(hearer, Wire(medium, about.endpoint), PortClosed())
+            self._carry(hearer, Wire(medium, self._endpoint(about)), PortClosed())
 
     def _refuse(self, receiver: Node, source: Wire) -> None:
         """The kernel's answer to a packet that no process takes."""
@@ -153,14 +151,18 @@ class Network:
             self.lost += 1
             return
         packet = Packet(data=data)
-        self.world.agenda.after(2 * self.weather.delay_us, lambda: self._arrive([sender], wire, packet))
+        self._env.agenda.after(2 * self.weather.delay_us, lambda: self._arrive([sender], wire, packet))
+
+    def _endpoint(self, node: Node) -> str:
+        return f"{self._addresses[node.name]}:{PORT}"
 
     def _receivers(self, sender: Node, wire: Wire) -> list[Node]:
-        nodes = self.world.nodes.values()
+        nodes = self._nodes.values()
         if not wire.peer:
             return [node for node in nodes if node is not sender]
         if wire.peer not in self._owners:
-            self._owners[wire.peer] = [node for node in nodes if node.address == wire.peer.rsplit(":", 1)[0]]
+            address = wire.peer.rsplit(":", 1)[0]
+            self._owners[wire.peer] = [node for node in nodes if self._addresses[node.name] == address]
         return self._owners[wire.peer]
 
     def _carry(self, receiver: Node, source: Wire, packet: Message) -> None:
@@ -169,7 +171,7 @@ class Network:
             delay_us += self.chance.randrange(self.weather.jitter_us)
         if self.weather.reordering and self.chance.random() < self.weather.reordering:
             delay_us += self.chance.randrange(self.weather.reordering_us)
-        self.world.agenda.after(delay_us, lambda: self._arrive([receiver], source, packet))
+        self._env.agenda.after(delay_us, lambda: self._arrive([receiver], source, packet))
 
     def _arrive(self, receivers: list[Node], source: Wire, packet: Message) -> None:
         for receiver in receivers:

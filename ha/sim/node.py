@@ -1,148 +1,115 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One machine of the cluster: its power, clock, disk, shared memory, processes, and what its agents have running."""
+"""One simulated node: a machine, its processes and their supervisor, and the power switch for all of them."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import Protocol
 
-from ha.ipc import links
-from ha.machine import Started, Wall
-from ha.sim.agents import Agents
-from ha.sim.clock import NodeClock
-from ha.sim.disk import Disk
-from ha.sim.links import Connection
-from ha.sim.network import PORT, address_of
-from ha.sim.process import Process
-from ha.sim.supervision import RmdTwin, Supervisor
-
-if TYPE_CHECKING:
-    from ha.sim.world import World
+from ha.machine import Wall
+from ha.sim.environment import Environment
+from ha.sim.host import Host
+from ha.sim.process import ProcessHooks
+from ha.sim.process_table import ProcessTable
+from ha.sim.supervision import Supervisor
+from ha.sim.workers import Installation
 
 BOOT_US = 20_000_000
-"""From power-on to rmd's start after a reset: a quick machine."""
+"""The time from a reset to the start of rmd, on a fast machine."""
+
+
+class NodeHooks(ProcessHooks, Protocol):
+    def powered_off(self, name: str) -> None:
+        """Report that the node of this name has lost power."""
 
 
 class Node:
-    """What survives a power cut is `disk` and `clock.skew_ms`; all else begins anew with each boot."""
+    def __init__(self, env: Environment, host: Host, installation: Installation, hooks: NodeHooks) -> None:
+        self.host = host
+        self.name, self.clock, self.disk, self.agents = host.name, host.clock, host.disk, host.agents
+        self.is_held_off = False
+        """The operator keeps the machine off: not even a fence device can switch it on."""
+        self._env = env
+        self._installation = installation
+        self._hooks = hooks
+        self._table = ProcessTable(env, host, hooks)
+        self.processes = self._table.running
+        self.supervisor = self._new_supervisor()
 
-    def __init__(self, world: World, name: str, number: int) -> None:
-        self.world = world
-        self.name = name
-        self.number = number
-        self.address = address_of(number)
-        self.endpoint = f"{self.address}:{PORT}"
-        self.clock = NodeClock()
-        self.disk = Disk(world.chance(f"disk/{name}"), is_lazy=world.options.get("disks") == "lazy")
-        self.powered = False
-        self.paused = False
-        self.boot = 0
-        self.tickled_us = 0
-        self.processes: dict[str, Process] = {}
-        self.memory: dict[str, object] = {}
-        """Shared memory: outlives every worker, dies with the power."""
-        self.agents = Agents(self)
-        self.supervisor = Supervisor(self)
-        self._spawned = 0
+    @property
+    def powered(self) -> bool:
+        return self.host.powered
 
-    # Power -----------------------------------------------------------------------------------------------------------
+    @property
+    def paused(self) -> bool:
+        return self.host.paused
+
+    @property
+    def boot(self) -> int:
+        return self.host.boot
+
+    def _new_supervisor(self) -> Supervisor:
+        return Supervisor(self._env, self.host, self._table, self._installation, self.power_cycle)
 
     def power_on(self) -> None:
-        """Boot, and start the cluster at once (the machine has been booting before)."""
-        if self.powered or self.world.stays_off(self.name):
+        """Switch the machine on and start the cluster software, without the delay of a boot."""
+        if self.powered or self.is_held_off:
             return
-        self.powered = True
-        self.paused = False
-        self.boot += 1
-        self.clock.booted_us = self.world.agenda.now_us
-        self.agents = Agents(self)
-        self.supervisor = Supervisor(self)
-        self.world.log(self.name, "power", "on")
-        self.spawn_rmd()
+        self.host.powered, self.host.paused = True, False
+        self.host.boot += 1
+        self.clock.booted_us = self._env.agenda.now_us
+        self.supervisor = self._new_supervisor()
+        self._env.log(self.name, "power", "on")
         self.supervisor.start()
 
     def power_off(self, why: str) -> None:
-        """The plug is pulled: processes, memory and unsynced data are gone in the same instant."""
+        """Cut the power: processes, resources, memory and unsynced data are lost in the same instant."""
         if not self.powered:
             return
-        self.world.log(self.name, "power", f"off ({why})")
-        self.powered = False
-        self.paused = False
+        self._env.log(self.name, "power", f"off ({why})")
+        self.host.powered = self.host.paused = False
         self.agents.power_lost()
-        for process in list(self.processes.values()):
-            self.kill(process)
+        self.kill_all()
         self.disk.power_lost()
-        self.memory.clear()
-        self.world.powered_off(self)
+        self.host.memory.clear()
+        self._hooks.powered_off(self.name)
 
     def power_cycle(self, why: str) -> None:
-        if not self.powered:
-            return
-        self.power_off(why)
-        boot = self.boot
-        self.world.agenda.after(BOOT_US, lambda: self._booted(boot))
+        """Reset the machine if it is on."""
+        if self.powered:
+            self.power_off(why)
+            self.boot_later()
 
-    def _booted(self, boot: int) -> None:
-        if not self.powered and self.boot == boot:
-            self.power_on()
+    def boot_later(self) -> None:
+        """Power on after the time that a boot takes, unless the machine has been switched on in the meantime."""
+        boot = self.boot
+
+        def booted() -> None:
+            if self.boot == boot:
+                self.power_on()
+
+        self._env.agenda.after(BOOT_US, booted)
 
     def pause(self) -> None:
-        """The whole machine stands still (a suspended guest, an SMI): time goes on, nothing runs."""
-        self.paused = True
-        self.world.log(self.name, "power", "paused")
+        """Freeze the whole machine, like a suspended guest: time passes, but no process runs."""
+        self.host.paused = True
+        self._env.log(self.name, "power", "paused")
 
     def resume(self) -> None:
         if not self.paused:
             return
-        self.paused = False
-        self.world.log(self.name, "power", "resumed")
+        self.host.paused = False
+        self._env.log(self.name, "power", "resumed")
         for process in list(self.processes.values()):
             if not process.frozen:
                 process.thaw()
 
-    # Processes -------------------------------------------------------------------------------------------------------
-
-    def may_link(self, one: str, other: str) -> bool:
-        return links.linked(one, other)
-
-    def spawn_rmd(self) -> None:
-        self._start(Process(self, "rmd", RmdTwin(self.supervisor), self._incarnation("rmd")))
-
-    def spawn(self, name: str) -> Process:
-        kind = self.world.stack.kind(name)
-        machine = kind.build(self.world.setup(self))
-        process = Process(self, name, self.world.wrapped(self, name, machine), self._incarnation(name))
-        self._start(process)
-        return process
-
-    def _incarnation(self, name: str) -> str:
-        self._spawned += 1
-        return f"{self.name}-{name}-{self._spawned}"
-
-    def _start(self, process: Process) -> None:
-        name = process.name
-        assert name not in self.processes, f"two {name} on {self.name}"
-        seed = self.world.chance("seeds").getrandbits(64)
-        process.post(Started(process.incarnation, seed, self.disk.persisted(name)))
-        process.post(Wall(self.clock.wall_offset_ms(self.world.agenda.now_us)))
-        for peer in list(self.processes.values()):
-            if links.allowed(name, peer.name):
-                Connection(process, peer)
-            elif links.allowed(peer.name, name):
-                Connection(peer, process)
-        self.processes[name] = process
-        self.world.spawned(process)
-
-    def kill(self, process: Process) -> None:
-        self.disk.interrupted(process)
-        process.die()
-
-    def forget(self, process: Process) -> None:
-        """Called by the dying process."""
-        assert self.processes.get(process.name) is process
-        del self.processes[process.name]
+    def kill_all(self) -> None:
+        """Kill every process, rmd included, without telling the supervisor."""
+        for process in list(self.processes.values()):
+            self._table.kill(process)
 
     def set_clock(self, skew_ms: int) -> None:
-        """The wall clock jumps; every worker is told."""
+        """Make the wall clock wrong by `skew_ms`, and notify every worker of the jump."""
         self.clock.skew_ms = skew_ms
         for process in self.processes.values():
-            process.post(Wall(self.clock.wall_offset_ms(self.world.agenda.now_us)))
+            process.post(Wall(self.clock.wall_offset_ms(self._env.agenda.now_us)))

@@ -6,16 +6,15 @@ It may fail, be slow, or lie (say yes and cut nothing), by rules as for agents.
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Literal
+from collections.abc import Callable, Mapping
+from typing import Literal
 
 from msgspec import Struct
 
 from ha.sim.agenda import MS
-
-if TYPE_CHECKING:
-    from ha.sim.node import Node
-    from ha.sim.world import World
+from ha.sim.environment import Environment
+from ha.sim.host import Host
+from ha.sim.node import Node
 
 SWITCH_MS = 150
 """What the switch takes from the order to the confirmed cut."""
@@ -40,44 +39,45 @@ class SwitchOutcome(Struct, frozen=True):
 
 
 class PowerSwitch:
-    def __init__(self, world: World) -> None:
-        self.world = world
+    def __init__(self, env: Environment, nodes: Mapping[str, Node]) -> None:
+        self._env = env
+        self._nodes = nodes
         self.faults: list[SwitchFault] = []
 
     def order(
-        self, executor: Node, target: str, action: str, timeout_ms: int, finish: Callable[[SwitchOutcome], None]
+        self, executor: Host, target: str, action: str, timeout_ms: int, finish: Callable[[SwitchOutcome], None]
     ) -> None:
         """Cut, restore or cycle the power of `target`; `finish` hears of it while the executor has power."""
-        self.world.log(executor.name, "fence", f"{action} {target}")
+        self._env.log(executor.name, "fence", f"{action} {target}")
         fault = self._fault(target)
         duration_ms = SWITCH_MS + (fault.extra_ms if fault and fault.kind == "slow" else 0)
         timed_out = bool(fault and fault.kind == "hangs") or duration_ms >= timeout_ms
         duration_ms = min(duration_ms, timeout_ms) if not (fault and fault.kind == "hangs") else timeout_ms
-        ok = not timed_out and not (fault and fault.kind == "fails") and target in self.world.nodes
+        ok = not timed_out and not (fault and fault.kind == "fails") and target in self._nodes
         lies = fault is not None and fault.kind == "lies"
         late_ms = fault.extra_ms if fault and fault.kind == "late" else 0
         boot = executor.boot
 
         def act() -> None:
-            if not executor.powered or executor.boot != boot:
+            if not executor.is_up_since(boot):
                 return
             if ok and not lies:
-                self._act(self.world.nodes[target], action)
+                self._act(self._nodes[target], action)
             if late_ms:
-                self.world.agenda.after(late_ms * MS, end)
+                self._env.agenda.after(late_ms * MS, end)
             else:
                 end()
 
         def end() -> None:
-            if not executor.powered or executor.boot != boot:
+            if not executor.is_up_since(boot):
                 return
             result = "confirmed" if ok else "timed out" if timed_out else "failed"
-            self.world.log(executor.name, "fence", f"{action} {target}: {result} after {duration_ms + late_ms} ms")
+            self._env.log(executor.name, "fence", f"{action} {target}: {result} after {duration_ms + late_ms} ms")
             finish(SwitchOutcome(ok, timed_out, duration_ms + late_ms))
 
-        self.world.agenda.after(duration_ms * MS, act)
+        self._env.agenda.after(duration_ms * MS, act)
 
-    def look(self, executor: Node, timeout_ms: int, finish: Callable[[SwitchOutcome], None]) -> None:
+    def look(self, executor: Host, timeout_ms: int, finish: Callable[[SwitchOutcome], None]) -> None:
         """Ask the switch whether it is there; hears nothing of a switch that hangs until the timeout."""
         fault = self._fault("")
         boot = executor.boot
@@ -85,10 +85,10 @@ class PowerSwitch:
         duration_ms = timeout_ms if hangs else LOOK_MS
 
         def end() -> None:
-            if executor.powered and executor.boot == boot:
+            if executor.is_up_since(boot):
                 finish(SwitchOutcome(not hangs and not (fault and fault.kind == "fails"), hangs, duration_ms))
 
-        self.world.agenda.after(duration_ms * MS, end)
+        self._env.agenda.after(duration_ms * MS, end)
 
     def _fault(self, target: str) -> SwitchFault | None:
         for fault in self.faults:
@@ -103,12 +103,10 @@ class PowerSwitch:
             case "off":
                 node.power_off("fenced")
             case "reboot":
-                was_on = node.powered
-                node.power_cycle("fenced")
-                if not was_on:
-                    self.world.boot_later(node)
+                node.power_off("fenced")
+                node.boot_later()
             case "on":
-                self.world.boot_later(node)
+                node.boot_later()
             case "monitor" | "status" | "list":
                 pass
             case _:

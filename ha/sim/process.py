@@ -12,10 +12,10 @@ Rules of this file
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from ha.heartbeat.msg import Deliver
-from ha.ipc import codec, ground
+from ha.ipc import codec, ground, links
 from ha.machine import (
     Arm,
     Client,
@@ -38,15 +38,12 @@ from ha.machine import (
     Reply,
     Send,
     Stopping,
-    Tickle,
     Wire,
 )
 from ha.sim.agenda import Ticket
-
-if TYPE_CHECKING:
-    from ha.sim.links import Connection
-    from ha.sim.node import Node
-    from ha.sim.programs import Program
+from ha.sim.environment import Environment
+from ha.sim.host import Host
+from ha.sim.links import Connection
 
 STEP_US = 20
 """What a step costs: enough that a storm of messages takes time, too little to matter to any deadline."""
@@ -58,14 +55,43 @@ MAX_INBOX = 200_000
 """A worker that falls this far behind shows a storm of messages: the run stops with a broken invariant."""
 
 
+class ProcessHooks(Protocol):
+    """Observes processes, and carries out those of their effects that reach beyond the host."""
+
+    def spawned(self, process: Process) -> None: ...
+    def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None: ...
+    def carrying_out(self, process: Process, effect: Effect) -> None: ...
+    def execute(self, process: Process, operation: str, request: object) -> None: ...
+    def transmit(self, process: Process, wire: Wire, data: bytes) -> None: ...
+
+
+class Parent(Protocol):
+    """The supervisor of a process. Both methods must remove the process from the process table."""
+
+    def died(self, process: Process) -> None: ...
+    def exited(self, process: Process) -> None: ...
+
+
+class ConnectedProgram(Protocol):
+    """The other end of a client connection."""
+
+    def answer(self, data: bytes) -> None: ...
+    def lose(self) -> None: ...
+
+
 class Process:
     """A worker that lives from its construction to `die`, which comes once."""
 
-    def __init__(self, node: Node, name: str, machine: Machine, incarnation: str) -> None:
-        self.node = node
-        self.world = node.world
+    def __init__(
+        self, env: Environment, host: Host, name: str, machine: Machine, incarnation: str, hooks: ProcessHooks,
+        parent: Parent,
+    ) -> None:  # fmt: skip
+        self.env = env
+        self.host = host
+        self._hooks = hooks
+        self._parent = parent
         self.name = name
-        self.label = f"{node.name}/{name}"
+        self.label = f"{host.name}/{name}"
         self.machine = machine
         self.incarnation = incarnation
         self.alive = True
@@ -75,7 +101,7 @@ class Process:
         self.steps = 0
         self.crash_after: int | None = None
         self.connections: dict[str, Connection] = {}
-        self.programs: dict[Client, Program] = {}
+        self.programs: dict[Client, ConnectedProgram] = {}
         self.unsent: dict[str, deque[bytes]] = {}
         self.running: dict[str, object] = {}
         self._inbox: deque[Event | tuple[Local | Client, bytes]] = deque()
@@ -104,9 +130,9 @@ class Process:
         self._outbox.clear()
         for connection in list(self.connections.values()):
             connection.hang_up(self)
-        for program in list(self.programs.values()):
+        for program in self.programs.values():
             program.lose()
-        self.node.forget(self)
+        self.programs.clear()
 
     def freeze(self) -> None:
         """SIGSTOP."""
@@ -138,8 +164,8 @@ class Process:
             self.post(Finished(operation, outcome))
 
     def _want_turn(self) -> None:
-        if self._turn is None and self._inbox and self.alive and not self.frozen and not self.node.paused:
-            self._turn = self.world.agenda.after(STEP_US, self._take_turn)
+        if self._turn is None and self._inbox and self.alive and not self.frozen and not self.host.paused:
+            self._turn = self.env.agenda.after(STEP_US, self._take_turn)
 
     def _take_turn(self) -> None:
         self._turn = None
@@ -160,7 +186,7 @@ class Process:
         return Received(sender, message)
 
     def _step(self, event: Event) -> None:
-        now = self.node.clock.instant(self.world.agenda.now_us)
+        now = self.host.clock.instant(self.env.agenda.now_us)
         assert now >= self._last_now, "a machine's time never goes back"
         self._last_now = now
         self.steps += 1
@@ -168,7 +194,7 @@ class Process:
             self._timers.pop(event.timer, None)
         effects = self.machine.step(event, now)
         assert isinstance(effects, list), f"{self!r} returned {type(effects).__name__}, not a list of effects"
-        self.world.stepped(self, event, effects)
+        self._hooks.stepped(self, event, effects)
         self._outbox.extend(effects)
         self.ending = self.ending or isinstance(event, Stopping)
         self.carry_out()
@@ -176,20 +202,20 @@ class Process:
     # Effects ---------------------------------------------------------------------------------------------------------
 
     def carry_out(self) -> None:
-        while self._outbox and not self._writing and self.alive and not self.frozen and not self.node.paused:
+        while self._outbox and not self._writing and self.alive and not self.frozen and not self.host.paused:
             if self.crash_after is not None:
                 if self.crash_after == 0:
-                    self.world.log(self.label, "crash", "dies between two effects")
-                    self.node.supervisor.died(self)
+                    self.env.log(self.label, "crash", "dies between two effects")
+                    self._parent.died(self)
                     return
                 self.crash_after -= 1
             effect = self._outbox.popleft()
-            self.world.carrying_out(self, effect)
+            self._hooks.carrying_out(self, effect)
             handler = _HANDLERS.get(type(effect))
-            assert handler is not None, f"{self!r} wants {type(effect).__name__}, which is no effect"
+            assert handler is not None, f"{self!r} wants {type(effect).__name__}, which a worker cannot do"
             handler(self, effect)
         if self.ending and self.alive and not self._outbox and not self._writing:
-            self.node.supervisor.exited(self)
+            self._parent.exited(self)
 
     def _send(self, effect: Send) -> None:
         to = effect.to
@@ -197,15 +223,15 @@ class Process:
             self.send_local(to.module, codec.encode(effect.message))
         elif isinstance(to, Wire):
             assert isinstance(effect.message, Packet), f"{self!r}: only packets travel on a wire"
-            self.world.network.send(self.node, to, effect.message.data)
+            self._hooks.transmit(self, to, effect.message.data)
         else:
             carrier, envelope = ground.envelope(to, effect.message)
             self.send_local(carrier, codec.encode(envelope))
 
     def send_local(self, module: str, data: bytes) -> None:
         """To a worker of this node: over the link that stands, else kept for the next one."""
-        assert self.node.may_link(self.name, module), f"{self!r} speaks to {module}, which ha.ipc.links forbids"
-        self.world.digest(data)
+        assert links.linked(self.name, module), f"{self!r} speaks to {module}, which ha.ipc.links forbids"
+        self.env.digest(data)
         connection = self.connections.get(module)
         if connection is not None:
             connection.send(self, data)
@@ -231,8 +257,8 @@ class Process:
 
     def _arm(self, effect: Arm) -> None:
         self._cancel(effect.timer)
-        at_us = max(self.node.clock.reaches(effect.deadline), self.world.agenda.now_us)
-        self._timers[effect.timer] = self.world.agenda.at(at_us, lambda: self._ring(effect.timer))
+        at_us = max(self.host.clock.reaches(effect.deadline), self.env.agenda.now_us)
+        self._timers[effect.timer] = self.env.agenda.at(at_us, lambda: self._ring(effect.timer))
 
     def armed(self) -> list[str]:
         """Its timers."""
@@ -259,10 +285,10 @@ class Process:
 
     def _persist(self, effect: Persist) -> None:
         self._writing = True
-        self.node.disk.write(self, effect.name, effect.data)
+        self.host.disk.write(self, effect.name, effect.data)
 
     def _keep(self, effect: Keep) -> None:
-        self.node.disk.keep(self, effect.name, effect.data)
+        self.host.disk.keep(self, effect.name, effect.data)
 
     def written(self) -> None:
         """The disk has the data: go on with what waited."""
@@ -273,13 +299,10 @@ class Process:
     def _execute(self, effect: Execute | Fence) -> None:
         assert effect.operation not in self.running, f"{self!r} runs {effect.operation!r} twice"
         self.running[effect.operation] = effect.request
-        self.world.execute(self, effect.operation, effect.request)
-
-    def _tickle(self, effect: Tickle) -> None:
-        self.node.tickled_us = self.world.agenda.now_us
+        self._hooks.execute(self, effect.operation, effect.request)
 
     def _note(self, effect: Note) -> None:
-        self.world.log(self.label, effect.level, effect.text)
+        self.env.log(self.label, effect.level, effect.text)
 
 
 _HANDLERS: dict[type, Any] = {
@@ -291,6 +314,5 @@ _HANDLERS: dict[type, Any] = {
     Keep: Process._keep,
     Execute: Process._execute,
     Fence: Process._execute,
-    Tickle: Process._tickle,
     Note: Process._note,
 }

@@ -4,14 +4,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from ha.ipc import codec
 from ha.machine import Client, Lost, Message
 from ha.sim.links import CARRY_US
-
-if TYPE_CHECKING:
-    from ha.sim.process import Process
+from ha.sim.process import Process
 
 ROOT_UID = 0
 
@@ -22,7 +19,7 @@ class Program:
     def __init__(self, name: str, process: Process, heard: Callable[[Message | None], None]) -> None:
         self.process = process
         self.heard = heard
-        self.client = Client(program=name, serial=process.world.next_serial(), uid=ROOT_UID, gid=0, pid=1)
+        self.client = Client(program=name, serial=process.env.next_serial(), uid=ROOT_UID, gid=0, pid=1)
         process.programs[self.client] = self
 
     @property
@@ -31,19 +28,18 @@ class Program:
 
     def say(self, message: Message) -> None:
         data = codec.encode(message)
-        self.process.world.digest(data)
-        self.process.world.agenda.after(CARRY_US, lambda: self.process.post((self.client, data)))
+        self.process.env.digest(data)
+        self.process.env.agenda.after(CARRY_US, lambda: self.process.post((self.client, data)))
 
     def answer(self, data: bytes) -> None:
         """The worker replied."""
-        self.process.world.agenda.after(CARRY_US, lambda: self.heard(codec.decode(data)))
+        self.process.env.agenda.after(CARRY_US, lambda: self.heard(codec.decode(data)))
 
     def lose(self) -> None:
         """The worker died."""
-        del self.process.programs[self.client]
-        self.process.world.agenda.after(CARRY_US, lambda: self.heard(None))
+        self.process.env.agenda.after(CARRY_US, lambda: self.heard(None))
 
     def hang_up(self) -> None:
         """The program ends."""
         if self.process.programs.pop(self.client, None) is not None:
-            self.process.world.agenda.after(CARRY_US, lambda: self.process.post(Lost(self.client)))
+            self.process.env.agenda.after(CARRY_US, lambda: self.process.post(Lost(self.client)))

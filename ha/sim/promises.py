@@ -88,7 +88,7 @@ class AgreedViews(Watcher):
             self._resigns(process)
 
     def _said(self, process: Process, event: MembershipEvent, view: View) -> None:
-        name = process.node.name
+        name = process.host.name
         members = tuple((member.node, member.born_on) for member in view.members)
         if name not in view.names():
             raise Violation("P2", f"{name} is told of a view that it is no member of: {view}")
@@ -105,7 +105,7 @@ class AgreedViews(Watcher):
         self.newest[name] = view.id
 
     def _leads(self, process: Process, message: Lead) -> None:
-        name = process.node.name
+        name = process.host.name
         known = self.views.get(message.view)
         if known is None:
             raise Violation("P2", f"{name} leads in view {message.view}, which no ccm has announced")
@@ -133,8 +133,8 @@ class OneQuorum(Watcher):
         if process.name != "ccm" or not isinstance(effect, Send) or not isinstance(effect.message, MembershipEvent):
             return
         view = effect.message.view
-        self.held[process.node.name] = view
-        self.boots[process.node.name] = process.node.boot
+        self.held[process.host.name] = view
+        self.boots[process.host.name] = process.host.boot
         if not self.armed or view is None or not self._stands(view):
             return
         for other in self.held.values():
@@ -160,9 +160,9 @@ class EqualCibs(Watcher):
         if not self.armed:
             return
         if isinstance(effect, Send) and isinstance(effect.message, Changed) and process.name == "cib":
-            self._published(process.node.name, effect.message)
+            self._published(process.host.name, effect.message)
         elif isinstance(effect, Execute) and isinstance(effect.request, PublishCib):
-            self._shown(process.node.name, effect.request)
+            self._shown(process.host.name, effect.request)
 
     def _shown(self, node: str, request: PublishCib) -> None:
         data = hashlib.sha256(b"".join(request.parts)).digest()
@@ -206,7 +206,7 @@ class CurrentOrders(Watcher):
                 raise Violation("P2", f"{process!r} sends {kind} of view {view}, though it was told of {newest}")
 
     def _lrmd(self, process: Process, order: RunOperation, effects: list[Effect]) -> None:
-        node = process.node.name
+        node = process.host.name
         if order.view is None:
             return
         newest = self._obeyed.get(node)
@@ -242,7 +242,7 @@ class OrderedMessages(Watcher):
     def carrying_out(self, process: Process, effect: Effect) -> None:
         if not isinstance(effect, Send):
             return
-        node = process.node.name
+        node = process.host.name
         message = effect.message
         if isinstance(effect.to, (Remote, Everyone)):
             _, message = ground.envelope(effect.to, message)
@@ -302,7 +302,7 @@ class ViewSynchrony(Watcher):
             is_early = process in self._first_runs and key not in self._hearers and not effects
             self._hearers[key] = _Hearer(is_early=is_early)
         elif isinstance(event, Received) and isinstance(event.message, Multicast):
-            self._said.setdefault((process.node.name, event.message.body), []).append((process, process.steps))
+            self._said.setdefault((process.host.name, event.message.body), []).append((process, process.steps))
         for effect in effects:
             match effect:
                 case Send(Local(module), Deliver() as message):
@@ -322,7 +322,7 @@ class ViewSynchrony(Watcher):
         raise Violation("synchrony", f"{process!r} delivers out of order or twice: {codec.decode(message.body)}")
 
     def _goes_on(self, process: Process, module: str, view: ViewId | None) -> None:
-        hearer, node = self._hearers[process, module], process.node.name
+        hearer, node = self._hearers[process, module], process.host.name
         if view == hearer.view:
             return
         if hearer.is_whole and hearer.view is not None and view is not None:

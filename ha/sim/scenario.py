@@ -375,7 +375,7 @@ def _signal(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
 @verb(r"rmd of (?P<node>\w+) gives (?P<worker>\w+) up")
 def _give_up(scenario: Scenario, match: re.Match[str], more: list[str]) -> None:
     process = scenario.cluster.process(match["node"], match["worker"])
-    process.node.supervisor.give_up(process)
+    scenario.cluster.node(match["node"]).supervisor.give_up(process)
 
 
 @verb(r"crash (?P<node>\w+) (?P<worker>\w+) after (?P<effects>\d+) effects")

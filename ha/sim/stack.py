@@ -29,7 +29,8 @@ from ha.sim.configuration import ConfigurationError
 from ha.sim.network import PING_ADDRESS, ucast_lines
 from ha.sim.plan import REPLICA, Plan
 from ha.sim.promises import all_promises
-from ha.sim.world import Service, Setup, Stack, WorkerKind, World, Wrap
+from ha.sim.workers import Setup, WorkerKind, Wrap
+from ha.sim.world import Service, Stack, World
 
 OLDER_FEATURE_SET = "3.1.0"
 KEYS = f"auth 1\n1 chacha20-poly1305 {bytes(range(32)).hex()}\n"
@@ -142,7 +143,7 @@ class Listener:
 
 
 CLASSIC_API: dict[type, Service] = dict.fromkeys(
-    (ApiSend, ApiHangUp), lambda process, operation, request: process.finish(operation, None)
+    (ApiSend, ApiHangUp), lambda world, process, operation, request: process.finish(operation, None)
 )
 """Nobody is connected to heartbeat's classic socket here."""
 

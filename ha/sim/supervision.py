@@ -7,7 +7,7 @@ linked, traced and ordered like the workers; the rest of the pair acts on proces
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from ha.ipc import codec
 from ha.machine import Connected, Effect, Event, Instant, Local, Received, Reply, Send, Stopping
@@ -28,13 +28,15 @@ from ha.rmd.msg import (
     Workers,
 )
 from ha.sim.agenda import MS, SECOND, Ticket
+from ha.sim.environment import Environment
+from ha.sim.host import Host
+from ha.sim.process import Process
+from ha.sim.process_table import ProcessTable
 from ha.sim.watchdog import WatchdogTwin
+from ha.sim.workers import Installation
 
 CRMD, LRMD = Local("crmd"), Local("lrmd")
 
-if TYPE_CHECKING:
-    from ha.sim.node import Node
-    from ha.sim.process import Process
 
 RESTART_US = 12 * MS
 """From a worker's death to its successor's first event (measured with forked workers: 6.6 ms, under load 20)."""
@@ -97,7 +99,7 @@ class RmdTwin:
         return Workers(
             workers=[
                 WorkerLine(worker=name, pid=1, state="RUNNING", restarts=len(restarts.get(name, [])), ready_ms=0)
-                for name in self.supervisor.node.processes
+                for name in self.supervisor.table.running
             ]
         )
 
@@ -105,28 +107,39 @@ class RmdTwin:
 class Supervisor:
     """The pair on one node, from power-on to power-off."""
 
-    def __init__(self, node: Node) -> None:
-        self.node = node
-        self.world = node.world
+    def __init__(
+        self, env: Environment, host: Host, table: ProcessTable, installation: Installation,
+        power_cycle: Callable[[str], None],
+    ) -> None:  # fmt: skip
+        self.env = env
+        self.host = host
+        self.table = table
+        self._installation = installation
+        self._power_cycle = power_cycle
         self.wanted: list[str] = []
         self.leaving = False
         self.has_given_up = False
         self.restarts: dict[str, list[int]] = {}
         self._hang: dict[Process, Ticket] = {}
-        timeout_ms = int(self.world.options.get("watchdog", "0"))
-        self.watchdog = WatchdogTwin(node, timeout_ms) if node.powered and timeout_ms else None
+        timeout_ms = int(installation.options.get("watchdog", "0"))
+        self.watchdog = WatchdogTwin(env, host, timeout_ms, power_cycle) if host.powered and timeout_ms else None
         """Its `watchdog` option is the timeout in milliseconds; none without."""
 
     def start(self) -> None:
-        """All workers of the stack that start with the node, in its order."""
-        self.has_given_up = False
+        """Start rmd, and all workers of the stack that start with the node, in its order."""
+        self.table.spawn("rmd", RmdTwin(self), self)
+        self.leaving = self.has_given_up = False
         delay_us = 0
-        for kind in self.world.stack.workers:
+        for kind in self._installation.kinds.values():
             if kind.on_demand:
                 continue
             self.wanted.append(kind.name)
             self._spawn_after(kind.name, delay_us)
             delay_us += SPAWN_US
+
+    def vanish(self) -> None:
+        """Start no more workers, as when rmd and apphbd have both been killed."""
+        self.wanted.clear()
 
     def want(self, name: str) -> None:
         """Not when the workers are being ended."""
@@ -142,11 +155,11 @@ class Supervisor:
             if process.alive:
                 self.died(process)
 
-        self.world.agenda.after(STOP_US, overdue)
+        self.env.agenda.after(STOP_US, overdue)
 
     def exited(self, process: Process) -> None:
         """Of itself, after its last words."""
-        self.node.kill(process)
+        self.table.kill(process)
         if process.name in self.wanted:
             self._spawn_after(process.name, RESTART_US)
 
@@ -154,28 +167,28 @@ class Supervisor:
         """SIGTERM, and SIGKILL when it takes too long."""
         if name in self.wanted:
             self.wanted.remove(name)
-        process = self.node.processes.get(name)
+        process = self.table.running.get(name)
         if process is not None:
             process.post(Stopping())
-            self.world.agenda.after(STOP_US, lambda: self._end(process))
+            self.env.agenda.after(STOP_US, lambda: self._end(process))
 
     def _end(self, process: Process) -> None:
         if process.alive and process.name not in self.wanted:
-            self.node.kill(process)
+            self.table.kill(process)
 
     def leave(self) -> None:
         """An orderly stop of the node was asked for: the crmd moves the resources off first."""
         self.leaving = True
-        rmd = self.node.processes["rmd"]
+        rmd = self.table.running["rmd"]
         rmd.send_local("crmd", codec.encode(LeaveCluster()))
 
     def give_up(self, process: Process) -> None:
         """It has died too often, and the node cannot leave without it: the lrmd stops everything."""
-        self.world.log(process.label, "supervision", "died too often: given up")
+        self.env.log(process.label, "supervision", "died too often: given up")
         self.has_given_up = True
         self.wanted.remove(process.name)
-        self.node.kill(process)
-        self.node.processes["rmd"].send_local("lrmd", codec.encode(StopResources()))
+        self.table.kill(process)
+        self.table.running["rmd"].send_local("lrmd", codec.encode(StopResources()))
 
     def stopped(self, failed: list[str]) -> None:
         if failed:
@@ -185,43 +198,43 @@ class Supervisor:
 
     def left(self) -> None:
         """The crmd has nothing running here any more: end the workers, the latest started first."""
-        self.world.log(f"{self.node.name}/rmd", "notice", "left the cluster, stopping the workers")
+        self.env.log(f"{self.host.name}/rmd", "notice", "left the cluster, stopping the workers")
         self.wanted.clear()
         delay_us = 0
-        for process in reversed(self.node.processes.values()):
+        for process in reversed(self.table.running.values()):
             delay_us += SPAWN_US
-            self.world.agenda.after(delay_us, lambda process=process: self._term(process))  # type: ignore[misc]
+            self.env.agenda.after(delay_us, lambda process=process: self._term(process))  # type: ignore[misc]
 
     def _term(self, process: Process) -> None:
         if process.alive:
             process.post(Stopping())
-            self.world.agenda.after(STOP_US, lambda: self._end(process))
+            self.env.agenda.after(STOP_US, lambda: self._end(process))
 
     def lease(self, until: Instant | None) -> None:
         if self.watchdog is not None:
             self.watchdog.told(until)
 
     def reset(self, sender: str, reason: str) -> None:
-        self.world.log(f"{self.node.name}/rmd", "critical", f"resets the node for {sender}: {reason}")
-        self.world.agenda.after(0, lambda: self.node.power_cycle("reset by its own rmd"))
+        self.env.log(f"{self.host.name}/rmd", "critical", f"resets the node for {sender}: {reason}")
+        self.env.agenda.after(0, lambda: self._power_cycle("reset by its own rmd"))
 
     def died(self, process: Process) -> None:
         """A worker is to end without a word; its successor comes at once."""
-        self.node.kill(process)
+        self.table.kill(process)
         if process.name not in self.wanted:
             return
         recent = self.restarts.setdefault(process.name, [])
-        recent.append(self.world.agenda.now_us)
-        while recent[0] < self.world.agenda.now_us - INTENSITY_PERIOD_US:
+        recent.append(self.env.agenda.now_us)
+        while recent[0] < self.env.agenda.now_us - INTENSITY_PERIOD_US:
             recent.pop(0)
         assert len(recent) <= INTENSITY, f"{process!r} is in a crash loop"
         self._spawn_after(process.name, RESTART_US)
 
     def froze(self, process: Process) -> None:
         """SIGSTOP: apphbd misses its beat at the deadline, rmd kills it and starts a successor."""
-        early_us = self.world.chance("supervision").randrange(BEAT_US)
-        deadline_us = self.world.stack.kind(process.name).deadline_ms * MS
-        ticket = self.world.agenda.after(max(deadline_us - early_us, MS), lambda: self._hung(process))
+        early_us = self.env.chance("supervision").randrange(BEAT_US)
+        deadline_us = self._installation.deadline_ms(process.name) * MS
+        ticket = self.env.agenda.after(max(deadline_us - early_us, MS), lambda: self._hung(process))
         self._hang[process] = ticket
 
     def thawed(self, process: Process) -> None:
@@ -232,14 +245,13 @@ class Supervisor:
     def _hung(self, process: Process) -> None:
         self._hang.pop(process, None)
         if process.alive and process.frozen:
-            self.world.log(f"{process!r}", "supervision", "hung beyond its deadline: killed")
+            self.env.log(f"{process!r}", "supervision", "hung beyond its deadline: killed")
             self.died(process)
 
     def _spawn_after(self, name: str, delay_us: int) -> None:
-        boot = self.node.boot
-        self.world.agenda.after(delay_us, lambda: self._spawn(name, boot))
+        boot = self.host.boot
+        self.env.agenda.after(delay_us, lambda: self._spawn(name, boot))
 
     def _spawn(self, name: str, boot: int) -> None:
-        node = self.node
-        if node.powered and node.boot == boot and name in self.wanted and name not in node.processes:
-            node.spawn(name)
+        if self.host.is_up_since(boot) and name in self.wanted and name not in self.table.running:
+            self.table.spawn(name, self._installation.build(self.host, name), self)

@@ -177,7 +177,7 @@ class Swarm:
 
     def _lose_for_good(self) -> None:
         self._casualty = self.trouble.node().name
-        self.world.hold_off(self._casualty)
+        self.world.nodes[self._casualty].is_held_off = True
         self.world.nodes[self._casualty].power_off("broken for good")
 
     def _confirm_casualty(self) -> None:
@@ -296,7 +296,7 @@ class Swarm:
         dcs = [node for node in self.cluster.powered() if "pengine" in node.processes]
         if not dcs:
             return []
-        shown, clock, now_us = segments(dcs[0]), dcs[0].clock, self.world.agenda.now_us
+        shown, clock, now_us = segments(dcs[0].host), dcs[0].clock, self.world.agenda.now_us
         cib = shown.kept[shown.newest].xml
         graph = schedule(cib, (clock.instant(now_us) + clock.wall_offset_ms(now_us)) // 1000).graph_xml
         root = etree.fromstring(cib)
@@ -315,7 +315,7 @@ class Swarm:
         views = self._watcher(AgreedViews)
         names = set(self.counted())
         if not views.views:
-            return [] if not any(kind.name == "ccm" for kind in self.world.stack.workers) else ["no view yet"]
+            return [] if "ccm" not in self.world.installation.kinds else ["no view yet"]
         wrong = []
         for name in names:
             view = views.newest.get(name)
@@ -327,7 +327,7 @@ class Swarm:
         return wrong
 
     def _wrong_dc(self) -> list[str]:
-        if not any(kind.name == "crmd" for kind in self.world.stack.workers):
+        if "crmd" not in self.world.installation.kinds:
             return []
         try:
             said = {name: self.cluster.state(name).dc for name in self.counted()}

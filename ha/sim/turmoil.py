@@ -323,6 +323,6 @@ class NoSpinning(Watcher):
 
     def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None:
         if process.name == "tengine" and isinstance(event, Received) and isinstance(event.message, StartTransition):
-            self._begun_us.append(process.world.agenda.now_us)
+            self._begun_us.append(process.env.agenda.now_us)
             if len(self._begun_us) == SPIN_TRANSITIONS and self._begun_us[-1] - self._begun_us[0] < SPIN_US:
                 raise Violation("liveness", f"{SPIN_TRANSITIONS} transitions in {SPIN_US // SECOND} s")

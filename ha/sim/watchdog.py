@@ -6,15 +6,14 @@ The device is hardware: it does not stand still with its machine. apphbd itself 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from ha.apphbd.core.lease import LeaseWatch
 from ha.apphbd.msg import Lease
 from ha.machine import Effect, Instant, Note
 from ha.sim.agenda import MS, SECOND, Ticket
-
-if TYPE_CHECKING:
-    from ha.sim.node import Node
+from ha.sim.environment import Environment
+from ha.sim.host import Host
 
 INTERVAL_US = SECOND
 """Between two pets, as apphbd.cf has it by default."""
@@ -23,12 +22,14 @@ INTERVAL_US = SECOND
 class WatchdogTwin:
     """From power-on to power-off of one machine."""
 
-    def __init__(self, node: Node, timeout_ms: int) -> None:
-        self.node = node
+    def __init__(self, env: Environment, host: Host, timeout_ms: int, power_cycle: Callable[[str], None]) -> None:
+        self._env = env
+        self._host = host
+        self._power_cycle = power_cycle
         self.timeout_ms = timeout_ms
-        self._agenda = node.world.agenda
+        self._agenda = env.agenda
         self._lease = LeaseWatch(None, timeout_ms)
-        self._boot = node.boot
+        self._boot = host.boot
         self._reset: Ticket | None = None
         self._turn()
 
@@ -46,14 +47,14 @@ class WatchdogTwin:
         return self._lease.in_force
 
     def _now(self) -> Instant:
-        return self.node.clock.instant(self._agenda.now_us)
+        return self._host.clock.instant(self._agenda.now_us)
 
     def _turn(self) -> None:
-        if not self.node.powered or self.node.boot != self._boot:
+        if not self._host.is_up_since(self._boot):
             if self._reset is not None:
                 self._reset.cancel()
             return
-        if not self.node.paused:
+        if not self._host.paused:
             effects: list[Effect] = []
             if self._lease.allows(self._now()):
                 self._pet()
@@ -68,10 +69,10 @@ class WatchdogTwin:
         self._reset = self._agenda.after(self.timeout_ms * MS, self._expired)
 
     def _expired(self) -> None:
-        if self.node.powered and self.node.boot == self._boot:
-            self.node.power_cycle("reset by its watchdog")
+        if self._host.is_up_since(self._boot):
+            self._power_cycle("reset by its watchdog")
 
     def _say(self, effects: list[Effect]) -> None:
         for effect in effects:
             if isinstance(effect, Note):
-                self.node.world.log(f"{self.node.name}/apphbd", effect.level, effect.text)
+                self._env.log(f"{self._host.name}/apphbd", effect.level, effect.text)

@@ -45,7 +45,7 @@ def run(seed: int, messages: int = MESSAGES) -> int:
     cluster.run_until_idle()
     cluster.configure(NODES[0], to_xml(CONFIGURATION))
     world.run_for(1_000)
-    served = [kind.name for kind in world.stack.workers if kind.name in PACKAGES]
+    served = [name for name in world.installation.kinds if name in PACKAGES]
     workers = chance.sample(served, chance.randint(1, 2))  # few, or the cluster is soon fenced and erased
     answers: list[object] = []
     said: deque[str] = deque(maxlen=SHOWN)

@@ -33,7 +33,7 @@ class Cluster:
 
     def run_sbd(self, *nodes):
         for name in ("n1", "n2", "n3"):
-            self.scenario.cluster.node(name).memory[SBD_DISKS] = frozenset(["/dev/a"] if name in nodes else [])
+            self.scenario.cluster.node(name).host.memory[SBD_DISKS] = frozenset(["/dev/a"] if name in nodes else [])
         self.play("run 2 s\nrun until idle")
 
 

@@ -48,7 +48,7 @@ class Removals(Watcher):
             return
         event, now_ms = effect.message, self.world.agenda.now_us // 1000
         if event.event == "NEW_MEMBERSHIP" and event.view is not None:
-            self.told[process.node.name] = (now_ms, event.view.names())
+            self.told[process.host.name] = (now_ms, event.view.names())
             for node in event.view.lost:
                 self.lost.setdefault((event.view.id.instance, node), now_ms)
 

@@ -21,16 +21,16 @@ class Recorder(Watcher):
 
     def spawned(self, process: Process) -> None:
         if process.name in BUILDERS:
-            header = Header(process.name, process.node.name, self._settings(process))
+            header = Header(process.name, process.host.name, self._settings(process))
             self.recordings[process] = bytearray(frame(header))
 
     def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None:
         if process in self.recordings:
-            now = process.node.clock.instant(self.world.agenda.now_us)
+            now = process.host.clock.instant(self.world.agenda.now_us)
             self.recordings[process] += frame(Step(now, event, effects))
 
     def _settings(self, process: Process) -> dict[str, object]:
-        setup = self.world.setup(process.node)
+        setup = self.world.installation.setup(process.host)
         ha_cf = settings(setup)
         known: dict[str, object] = {
             "node": setup.node,

@@ -42,9 +42,9 @@ class Views(Watcher):
         if not isinstance(effect, Send):
             return
         if isinstance(effect.message, Packet):
-            self.bytes[process.node.name] += len(effect.message.data)
+            self.bytes[process.host.name] += len(effect.message.data)
         elif process.name == "ccm" and isinstance(effect.message, MembershipEvent):
-            self.told.append((self.world.agenda.now_us // 1000, process.node.name, effect.message))
+            self.told.append((self.world.agenda.now_us // 1000, process.host.name, effect.message))
 
 
 @dataclass

@@ -12,6 +12,7 @@ from ha.machine import Effect, Event, Packet, Received, Wire
 from ha.sim.agenda import MS
 from ha.sim.closed_ports import end_stack
 from ha.sim.cluster import Cluster
+from ha.sim.network import PORT, address_of
 from ha.sim.process import Process
 from ha.sim.stack import make_world
 from ha.sim.world import Watcher
@@ -30,7 +31,7 @@ class Ears(Watcher):
     """What n1 and n3 get from n2's address."""
 
     def __init__(self, cluster: Cluster) -> None:
-        self.endpoint = cluster.node("n2").endpoint
+        self.endpoint = f"{address_of(2)}:{PORT}"
         self.heard_us: dict[str, int] = {}
         self.hints = 0
         cluster.world.watch(self)
@@ -38,7 +39,7 @@ class Ears(Watcher):
     def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None:
         match event:
             case Received(Wire(peer=self.endpoint), Packet()):
-                self.heard_us[process.node.name] = process.world.agenda.now_us
+                self.heard_us[process.host.name] = process.env.agenda.now_us
             case Received(Wire(peer=self.endpoint), PortClosed()):
                 self.hints += 1
 
@@ -60,7 +61,7 @@ def serving(options: dict[str, str], words: list[str] = WORDS, seed: int = 1) ->
 
 
 def stack_dies(cluster: Cluster) -> None:
-    end_stack(cluster.node("n2"))
+    end_stack(cluster.world, cluster.node("n2"))
 
 
 def power_fails(cluster: Cluster) -> None:

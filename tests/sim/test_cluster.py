@@ -138,7 +138,7 @@ def test_the_target_of_a_migration_is_probed_with_its_own_parameters() -> None:
     class Orders(Watcher):
         def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None:
             if process.name == "lrmd" and isinstance(event, Received) and isinstance(event.message, RunOperation):
-                ordered.add((process.node.name, event.message.operation, event.message.parameters["config"]))
+                ordered.add((process.host.name, event.message.operation, event.message.parameters["config"]))
 
     cluster = Cluster(make_world(NODES, {}, 1))
     cluster.start(NODES)

@@ -32,13 +32,14 @@ MAX_WORDS_PER_S = 8
 class Words(Watcher):
     """How often each ccm speaks to another node; to everybody counts for each."""
 
-    def __init__(self) -> None:
+    def __init__(self, nodes: int) -> None:
+        self.nodes = nodes
         self.said: Counter[str] = Counter()
 
     def carrying_out(self, process: Process, effect: Effect) -> None:
         if process.name == "ccm" and isinstance(effect, Send) and isinstance(effect.to, (Remote, Everyone)):
-            others = len(process.node.world.nodes) - 1
-            self.said[process.node.name] += others if isinstance(effect.to, Everyone) else 1
+            others = self.nodes - 1
+            self.said[process.host.name] += others if isinstance(effect.to, Everyone) else 1
 
 
 @pytest.mark.parametrize("seed", range(1, 21))
@@ -92,7 +93,7 @@ def test_a_node_with_a_bad_cable_does_not_make_the_others_talk() -> None:
     """It comes and goes all the time, and everybody passes on what it says of everybody."""
     names = [*NODES, "n4", "n5", "n6"]
     world = make_ground(names, {}, 5)
-    words = Words()
+    words = Words(len(names))
     world.watch(words)
     Cluster(world).start(names)
     world.run_for(15_000)
@@ -107,7 +108,7 @@ def test_of_nodes_that_crash_together_the_others_speak_once() -> None:
     hears, and which view it holds; the coordinator proposes one, and each accepts it."""
     names = [*NODES, "n4", "n5", "n6", "n7"]
     world = make_ground(names, {}, 5)
-    words = Words()
+    words = Words(len(names))
     world.watch(words)
     cluster = Cluster(world)
     for name in names:
@@ -165,7 +166,8 @@ def test_a_heavy_node_outweighs_two_light_ones() -> None:
 @pytest.mark.parametrize("seed", range(1, 7))
 def test_any_cuts_among_many_nodes_end_in_agreed_views_and_silence(seed: int) -> None:
     """With so many, only some pass a report on, a flood has not all of them, and news is reviewed together."""
-    names, chance, words = [f"n{number}" for number in range(1, 12)], Random(seed), Words()
+    names = [f"n{number}" for number in range(1, 12)]
+    chance, words = Random(seed), Words(len(names))
     world = make_ground(names, {}, seed)
     world.network.weather.jitter_us = 2_000
     world.watch(words)

@@ -17,7 +17,8 @@ from ha.sim.cluster import Cluster
 from ha.sim.process import Process
 from ha.sim.programs import Program
 from ha.sim.stack import make_world
-from ha.sim.world import Watcher, Wrap
+from ha.sim.workers import Wrap
+from ha.sim.world import Watcher
 from tests.sim.planted import Planted
 
 NODES = ["n1", "n2", "n3", "n4"]
@@ -38,9 +39,9 @@ class Group(Watcher):
     def stepped(self, process: Process, event: Event, effects: list[Effect]) -> None:
         match process.name, event:
             case "attrd", Received(Remote(), ClearNode(node=word)):
-                self.heard[process.node.name].append(word)
+                self.heard[process.host.name].append(word)
             case "attrd", Received(_, MembershipEvent(event="NEW_MEMBERSHIP", view=view)) if view is not None:
-                self.heard[process.node.name].append(f"view of {len(view.members)}")
+                self.heard[process.host.name].append(f"view of {len(view.members)}")
             case "ccm", Received(Remote(), message):
                 self.between_ccms[type(message).__name__] += 1
 

@@ -7,7 +7,8 @@ import pytest
 
 from ha.sim.stack import make_world, swarm_configuration
 from ha.sim.swarm import Result, Swarm
-from ha.sim.world import World, Wrap
+from ha.sim.workers import Wrap
+from ha.sim.world import World
 from tests.sim.planted import PLANTS, Plant
 
 

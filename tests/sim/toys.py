@@ -28,7 +28,8 @@ from ha.machine import (
     Started,
     Wire,
 )
-from ha.sim.world import Setup, Stack, WorkerKind, World
+from ha.sim.workers import Setup, WorkerKind
+from ha.sim.world import Stack, World
 
 MEDIUM = Wire("bcast eth0")
 

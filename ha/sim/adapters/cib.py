@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import errno
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from msgspec import Struct
 
@@ -19,13 +19,10 @@ from ha.cib.model.acl import User
 from ha.cib.model.store import AppendRecords, CheckpointCib, FindUser, KeepDropped, LoadCib, LoadedCib, PublishCib
 from ha.cib.msg import CibCopy, CibGone, ReadCib
 from ha.sim.agenda import MS, Ticket
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from ha.sim.node import Node
-    from ha.sim.process import Process
-    from ha.sim.world import Service
+from ha.sim.disk import Disk
+from ha.sim.host import Host
+from ha.sim.process import Process
+from ha.sim.world import Service, World
 
 STORE = "cib"
 MEMORY = "cib"
@@ -41,7 +38,7 @@ WRITE_US = MS // 20
 class CibStore(Struct):
     """The files of one node. `cached` are journal records that were written and not synced."""
 
-    node: Node
+    disk: Disk
     xml: bytes = b""
     journal: list[bytes] = []
     cached: list[bytes] = []
@@ -59,7 +56,7 @@ class CibStore(Struct):
             done()
 
         assert self._under_way is None, "one write at a time"
-        self._under_way = (self.node.world.agenda.after(delay_us, end), records)
+        self._under_way = (self.disk.agenda.after(delay_us, end), records)
 
     def process_died(self) -> None:
         if self._under_way is None:
@@ -67,12 +64,12 @@ class CibStore(Struct):
         ticket, records = self._under_way
         self._under_way = None
         ticket.cancel()
-        self.cached += records[: self.node.disk.chance.randrange(len(records) + 1)]
+        self.cached += records[: self.disk.chance.randrange(len(records) + 1)]
 
     def power_lost(self) -> None:
         """Some of what was only cached may have been on its way to the disk."""
-        if not self.node.disk.is_lazy:
-            self.journal += self.cached[: self.node.disk.chance.randrange(len(self.cached) + 1)]
+        if not self.disk.is_lazy:
+            self.journal += self.cached[: self.disk.chance.randrange(len(self.cached) + 1)]
         self.cached.clear()
 
     def sync(self) -> None:
@@ -89,19 +86,19 @@ class Segments(Struct):
     requests: bytes = b""
 
 
-def store(node: Node) -> CibStore:
-    found = node.disk.stores.setdefault(STORE, CibStore(node))
+def store(host: Host) -> CibStore:
+    found = host.disk.stores.setdefault(STORE, CibStore(host.disk))
     assert isinstance(found, CibStore)
     return found
 
 
-def segments(node: Node) -> Segments:
-    found = node.memory.setdefault(MEMORY, Segments())
+def segments(host: Host) -> Segments:
+    found = host.memory.setdefault(MEMORY, Segments())
     assert isinstance(found, Segments)
     return found
 
 
-def serve(process: Process, operation: str, request: object) -> None:
+def serve(world: World, process: Process, operation: str, request: object) -> None:
     match request:
         case LoadCib():
             _load(process, operation)
@@ -111,10 +108,10 @@ def serve(process: Process, operation: str, request: object) -> None:
             _checkpoint(process, operation, request)
         case PublishCib():
             _publish(process, operation, request)
-        case KeepDropped() if process.node.disk.full:
+        case KeepDropped() if process.host.disk.full:
             process.finish(operation, no_space())
         case KeepDropped():
-            store(process.node).dropped.append(request.xml)
+            store(process.host).dropped.append(request.xml)
             process.finish(operation, f"cib-dropped-{request.version}.xml")
         case FindUser(uid, _, wanted):
             process.finish(operation, User(wanted or str(uid), privileged=uid == 0))
@@ -129,7 +126,7 @@ def no_space() -> OSError:
 
 
 def _load(process: Process, operation: str) -> None:
-    found, shown = store(process.node), segments(process.node)
+    found, shown = store(process.host), segments(process.host)
     copy = shown.kept.get(shown.newest)
     loaded = LoadedCib(
         xml=found.xml,
@@ -139,15 +136,15 @@ def _load(process: Process, operation: str) -> None:
         term=copy.term if copy is not None else 0,
         requests=shown.requests,
     )
-    process.world.agenda.after(MS, lambda: process.finish(operation, loaded))
+    process.env.agenda.after(MS, lambda: process.finish(operation, loaded))
 
 
 def _append(process: Process, operation: str, request: AppendRecords) -> None:
-    found = store(process.node)
-    delay_us = process.node.disk.sync_us() if request.durable else WRITE_US
+    found = store(process.host)
+    delay_us = process.host.disk.sync_us() if request.durable else WRITE_US
 
     def done() -> None:
-        if process.node.disk.full:
+        if process.host.disk.full:
             process.finish(operation, no_space())
             return
         found.cached += request.records
@@ -159,7 +156,7 @@ def _append(process: Process, operation: str, request: AppendRecords) -> None:
 
 
 def _checkpoint(process: Process, operation: str, request: CheckpointCib) -> None:
-    found, disk = store(process.node), process.node.disk
+    found, disk = store(process.host), process.host.disk
 
     def document_replaced() -> None:
         if disk.full:
@@ -179,7 +176,7 @@ def _publish(process: Process, operation: str, request: PublishCib) -> None:
     def done() -> None:
         if not process.alive:
             return
-        shown = segments(process.node)
+        shown = segments(process.host)
         assert request.generation > shown.newest, "a generation is published once"
         shown.newest, shown.requests = request.generation, request.requests
         shown.kept[request.generation] = CibCopy(
@@ -191,11 +188,11 @@ def _publish(process: Process, operation: str, request: PublishCib) -> None:
             del shown.kept[generation]
         process.finish(operation, None)
 
-    process.world.agenda.after(PUBLISH_US, done)
+    process.env.agenda.after(PUBLISH_US, done)
 
 
 def _read(process: Process, operation: str, request: ReadCib) -> None:
-    shown = segments(process.node)
+    shown = segments(process.host)
     copy = shown.kept.get(request.generation or shown.newest)
     gone = CibGone("nothing is published yet" if not shown.newest else f"the newest is {shown.newest}")
     process.finish(operation, copy if copy is not None else gone)

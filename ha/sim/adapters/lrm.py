@@ -8,7 +8,6 @@ agents that are not installed.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
@@ -37,11 +36,10 @@ from ha.runner.model import Adopted, AdoptedJob
 from ha.sim.adapters.cib import segments
 from ha.sim.agenda import MS
 from ha.sim.agents import FAILED, OK, AgentCall, AgentOutcome
-
-if TYPE_CHECKING:
-    from ha.sim.node import Node
-    from ha.sim.process import Process
-    from ha.sim.world import Service
+from ha.sim.environment import Environment
+from ha.sim.host import Host
+from ha.sim.process import Process
+from ha.sim.world import Service, World
 
 CLAIM_US = 1 * MS
 """From the order to the runner that has taken it. A worker that dies meanwhile may leave an order nobody took."""
@@ -85,29 +83,29 @@ class Spool(Struct):
     jobs: dict[str, Job] = {}
 
 
-def spool(node: Node) -> Spool:
-    found = node.memory.setdefault(MEMORY, Spool())
+def spool(host: Host) -> Spool:
+    found = host.memory.setdefault(MEMORY, Spool())
     assert isinstance(found, Spool)
     return found
 
 
-def serve(process: Process, operation: str, request: object) -> None:
+def serve(world: World, process: Process, operation: str, request: object) -> None:
     match request:
         case RunAgent():
             _run(process, operation, request)
         case AwaitAgent():
             _await(process, operation, request)
         case KillAgent():
-            _kill(process.node, request.job)
+            _kill(process.host, request.job)
             process.finish(operation, Done())
         case DropJob():
-            spool(process.node).jobs.pop(request.job, None)
+            spool(process.host).jobs.pop(request.job, None)
             process.finish(operation, Done())
         case KeepRecord():
-            _keep(spool(process.node), request)
+            _keep(spool(process.host), request)
             process.finish(operation, Done())
         case AdoptAgents():
-            found = spool(process.node)
+            found = spool(process.host)
             jobs = tuple(AdoptedJob(job=job, ticket=entry.request.ticket) for job, entry in sorted(found.jobs.items()))
             process.finish(operation, Adopted(records=dict(sorted(found.records.items())), jobs=jobs))
         case FindProcess():
@@ -120,7 +118,7 @@ def serve(process: Process, operation: str, request: object) -> None:
         case FindAgents():
             process.finish(operation, AgentsFound(("Dummy",)))
         case ReadStopOrder():
-            shown = segments(process.node)
+            shown = segments(process.host)
             process.finish(operation, stop_order(shown.kept[shown.newest].xml) if shown.newest else FileNotFoundError())
         case RunAlertAgent():
             _alert(process, operation, request)
@@ -136,32 +134,32 @@ def _alert(process: Process, operation: str, request: RunAlertAgent) -> None:
         if name.startswith("CRM_alert_") and name != "CRM_alert_version"
     }
     text = " ".join(f"{name}={value!r}" for name, value in said.items())
-    process.node.world.log(process.node.name, "alert", f"{request.path} {text}")
+    process.env.log(process.host.name, "alert", f"{request.path} {text}")
     result = AgentResult(rc=OK, exec_ms=ALERT_US // MS)
-    process.node.world.agenda.after(ALERT_US, lambda: process.finish(operation, result))
+    process.env.agenda.after(ALERT_US, lambda: process.finish(operation, result))
 
 
 def _run(process: Process, operation: str, request: RunAgent) -> None:
-    node = process.node
-    found = spool(node)
+    host = process.host
+    found = spool(host)
     assert request.job not in found.jobs, f"{process!r} orders the job {request.job} twice"
     job = Job(request, waiting=lambda result: process.finish(operation, result))
     found.jobs[request.job] = job
-    boot = node.boot
+    boot = host.boot
 
     def claim() -> None:
-        orphan = not process.alive and node.world.chance("runners").random() < 0.5
-        if node.powered and node.boot == boot and request.job in found.jobs and not job.claimed and not orphan:
-            _begin(node, job)
+        orphan = not process.alive and process.env.chance("runners").random() < 0.5
+        if host.is_up_since(boot) and request.job in found.jobs and not job.claimed and not orphan:
+            _begin(process.env, host, job)
 
-    node.world.agenda.after(CLAIM_US, claim)
+    process.env.agenda.after(CLAIM_US, claim)
 
 
-def _begin(node: Node, job: Job) -> None:
+def _begin(env: Environment, host: Host, job: Job) -> None:
     request = job.request
     job.claimed = True
-    job.began_ms = node.clock.instant(node.world.agenda.now_us)
-    job.serial = node.agents.run(agent_call(request), lambda outcome: job.end(_result(job, outcome)))
+    job.began_ms = host.clock.instant(env.agenda.now_us)
+    job.serial = host.agents.run(agent_call(request), lambda outcome: job.end(_result(job, outcome)))
 
 
 def agent_call(request: RunAgent) -> AgentCall:
@@ -185,9 +183,9 @@ def _result(job: Job, outcome: AgentOutcome) -> AgentResult:
 
 
 def _await(process: Process, operation: str, request: AwaitAgent) -> None:
-    job = spool(process.node).jobs.get(request.job)
+    job = spool(process.host).jobs.get(request.job)
     if job is None or not job.claimed:
-        spool(process.node).jobs.pop(request.job, None)
+        spool(process.host).jobs.pop(request.job, None)
         process.finish(operation, AgentResult(rc=FAILED, status="cancelled", revoked=True))
     elif job.result is not None:
         process.finish(operation, job.result)
@@ -195,12 +193,12 @@ def _await(process: Process, operation: str, request: AwaitAgent) -> None:
         job.waiting = lambda result: process.finish(operation, result)
 
 
-def _kill(node: Node, name: str) -> None:
-    job = spool(node).jobs.get(name)
+def _kill(host: Host, name: str) -> None:
+    job = spool(host).jobs.get(name)
     if job is None or job.result is not None:
         return
     if job.serial is not None:
-        node.agents.kill(job.serial)
+        host.agents.kill(job.serial)
     job.claimed = True
     job.end(AgentResult(rc=FAILED, status="error", exit_reason="the agent was killed", started_ms=job.began_ms))
 

@@ -7,7 +7,6 @@ It keeps its model by diffs, as in production. Each decision that has looked at 
 from __future__ import annotations
 
 from itertools import chain
-from typing import TYPE_CHECKING
 
 from ha.cib.language.parse import parse
 from ha.cib.model.diff import apply_diff
@@ -19,11 +18,8 @@ from ha.pe.model.document import CibError
 from ha.pe.model.requests import Decide, Decided
 from ha.sim.adapters.cib import segments
 from ha.sim.agenda import MS
-from ha.sim.world import Violation
-
-if TYPE_CHECKING:
-    from ha.sim.process import Process
-    from ha.sim.world import Service
+from ha.sim.process import Process
+from ha.sim.world import Service, Violation, World
 
 DECIDE_US = 8 * MS
 """Median of the conformance cases in one process (design section 11)."""
@@ -43,7 +39,7 @@ class Kept:
 
     def follow(self, generation: int) -> bool:
         """False where diffs do not lead there."""
-        steps = [segments(self.process.node).diffs.get(each, ()) for each in range(self.generation + 1, generation + 1)]
+        steps = [segments(self.process.host).diffs.get(each, ()) for each in range(self.generation + 1, generation + 1)]
         if generation < self.generation or not all(steps):
             return False
         for diff in chain.from_iterable(steps):
@@ -55,9 +51,9 @@ class Kept:
 
 
 def _schedule(process: Process, request: Decide) -> Decision:
-    kept = process.node.memory.get(MEMORY)
+    kept = process.host.memory.get(MEMORY)
     if not (isinstance(kept, Kept) and kept.process is process and kept.follow(request.generation)):
-        kept = process.node.memory[MEMORY] = Kept(process, request)
+        kept = process.host.memory[MEMORY] = Kept(process, request)
     partial = kept.model.partial
     decision = kept.model.schedule(request.now_s)
     if kept.model.partial > partial and decision.graph_xml != schedule(request.cib_xml, request.now_s).graph_xml:
@@ -65,10 +61,10 @@ def _schedule(process: Process, request: Decide) -> Decision:
     return decision
 
 
-def serve(process: Process, operation: str, request: object) -> None:
+def serve(world: World, process: Process, operation: str, request: object) -> None:
     assert isinstance(request, Decide)
     decided = _decide(process, request)
-    process.world.agenda.after(DECIDE_US, lambda: process.finish(operation, decided))
+    process.env.agenda.after(DECIDE_US, lambda: process.finish(operation, decided))
 
 
 def _decide(process: Process, request: Decide) -> Decided:

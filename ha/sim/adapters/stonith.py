@@ -8,12 +8,14 @@ installed, targets that a device does not know.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
 from ha.runner.model import Adopted, AdoptedJob
+from ha.sim.host import Host
 from ha.sim.power import SwitchOutcome
+from ha.sim.process import Process
+from ha.sim.world import Service, World
 from ha.stonith.model.execution import (
     FAILURE,
     STATUS_OFF,
@@ -30,11 +32,6 @@ from ha.stonith.model.execution import (
     RunFenceAgent,
 )
 from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers
-
-if TYPE_CHECKING:
-    from ha.sim.node import Node
-    from ha.sim.process import Process
-    from ha.sim.world import Service
 
 MEMORY = "fence spool"
 SBD_DISKS = "sbd disks"
@@ -61,17 +58,17 @@ class Spool(Struct):
     jobs: dict[str, Job] = {}
 
 
-def spool(node: Node) -> Spool:
-    found = node.memory.setdefault(MEMORY, Spool())
+def spool(host: Host) -> Spool:
+    found = host.memory.setdefault(MEMORY, Spool())
     assert isinstance(found, Spool)
     return found
 
 
-def serve(process: Process, operation: str, request: object) -> None:
-    found = spool(process.node)
+def serve(world: World, process: Process, operation: str, request: object) -> None:
+    found = spool(process.host)
     match request:
         case RunFenceAgent():
-            _run(process, operation, request)
+            _run(world, process, operation, request)
         case AwaitFenceAgent():
             _await(process, operation, request)
         case KillFenceAgent():
@@ -91,28 +88,27 @@ def serve(process: Process, operation: str, request: object) -> None:
         case ReadFenceMetadata():
             process.finish(operation, FenceMetadata(parameters=PARAMETERS, actions=ACTIONS))
         case FindSbdWatchers():
-            disks = process.node.memory.get(SBD_DISKS, frozenset())
+            disks = process.host.memory.get(SBD_DISKS, frozenset())
             assert isinstance(disks, frozenset)
             process.finish(operation, SbdWatchers(disks))
         case _:
             raise AssertionError(f"no request of stonithd: {request!r}")
 
 
-def _run(process: Process, operation: str, request: RunFenceAgent) -> None:
-    found = spool(process.node)
+def _run(world: World, process: Process, operation: str, request: RunFenceAgent) -> None:
+    found = spool(process.host)
     assert request.job not in found.jobs, f"{process!r} orders the fence job {request.job} twice"
     job = Job(request, waiting=lambda result: process.finish(operation, result))
     found.jobs[request.job] = job
-    world = process.world
     target = request.options.get("plug") or request.options.get("port") or request.target
     if request.action in ("on", "off", "reboot"):
-        world.switch.order(process.node, target, request.action, request.timeout_ms, lambda o: job.end(_result(o)))
+        world.switch.order(process.host, target, request.action, request.timeout_ms, lambda o: job.end(_result(o)))
     else:
         if request.action == "status" and target in world.nodes:
-            world.switch.look(process.node, request.timeout_ms, lambda o: job.end(_power(o, world.nodes[target])))
+            world.switch.look(process.host, request.timeout_ms, lambda o: job.end(_power(o, world.nodes[target].host)))
             return
         output = "".join(f"{name},\n" for name in world.nodes) if request.action == "list" else ""
-        world.switch.look(process.node, request.timeout_ms, lambda outcome: job.end(_result(outcome, output)))
+        world.switch.look(process.host, request.timeout_ms, lambda outcome: job.end(_result(outcome, output)))
 
 
 def _result(outcome: SwitchOutcome, output: str = "") -> FenceAgentResult:
@@ -122,14 +118,14 @@ def _result(outcome: SwitchOutcome, output: str = "") -> FenceAgentResult:
     return FenceAgentResult(ok=False, rc=FAILURE, fate=fate, reason=reason, exec_ms=outcome.exec_ms)  # type: ignore[arg-type]
 
 
-def _power(outcome: SwitchOutcome, target: Node) -> FenceAgentResult:
+def _power(outcome: SwitchOutcome, target: Host) -> FenceAgentResult:
     if not outcome.ok or target.powered:
         return _result(outcome)
     return FenceAgentResult(ok=False, rc=STATUS_OFF, reason="Status: OFF", exec_ms=outcome.exec_ms)
 
 
 def _await(process: Process, operation: str, request: AwaitFenceAgent) -> None:
-    job = spool(process.node).jobs.get(request.job)
+    job = spool(process.host).jobs.get(request.job)
     if job is None:
         process.finish(operation, FenceAgentResult(ok=False, rc=FAILURE, fate="revoked"))
     elif job.result is not None:

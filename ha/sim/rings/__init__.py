@@ -15,8 +15,6 @@ Left out: tie-breakers, changes of the node list, what tools ask, lost packets, 
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-
 from ha.sim.rings.channels import Channels
 from ha.sim.rings.doors import CcmDoor, HeartbeatDoor
 from ha.sim.rings.membership import Membership
@@ -30,12 +28,8 @@ def put_beneath(world: World, *, votes: dict[str, int], media: tuple[str, ...], 
     """Take the place of heartbeat and ccm in a world whose nodes are all off still."""
     sight = Sight(world, media, deadtime_ms)
     channels, membership = Channels(sight), Membership(sight, votes)
-    doors = {
-        "heartbeat": lambda setup: HeartbeatDoor(setup.node, channels),
-        "ccm": lambda setup: CcmDoor(setup.node, membership),
-    }
-    workers = tuple(replace(kind, build=doors.get(kind.name, kind.build)) for kind in world.stack.workers)
-    world.stack = replace(world.stack, workers=workers)
+    world.installation.replace_core("heartbeat", lambda setup: HeartbeatDoor(setup.node, channels))
+    world.installation.replace_core("ccm", lambda setup: CcmDoor(setup.node, membership))
 
     def look() -> None:
         channels.look()

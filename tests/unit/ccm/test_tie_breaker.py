@@ -79,9 +79,9 @@ def test_a_server_that_rejects_every_claim_is_asked_ever_more_rarely(monkeypatch
     world, cluster = split("register")
     carried_out, writes = twin._carried_out, []
 
-    def rejecting(process, request):
+    def rejecting(register, process, request):
         if not isinstance(request, WriteRegister):
-            return carried_out(process, request)
+            return carried_out(register, process, request)
         writes.append(request)
         return Outdated()
 
