@@ -9,10 +9,11 @@ from __future__ import annotations
 
 import os
 import sys
+from pathlib import Path
 
-TYPE_CHECKING = False  # as in every module that short-lived programs import: see ha.cli.entry
-if TYPE_CHECKING:
-    from pathlib import Path
+from msgspec import Struct
+
+from ha.saved_text import ConfigError, decoded
 
 MAX_NODE_NAME_LENGTH = 100  # heartbeat's own limit
 MAX_NODEINFO_BYTES = 64 * 1024
@@ -28,22 +29,11 @@ class RootError(ValueError):
     """The root directory cannot be used; the text says why and what to do."""
 
 
-class Root:
-    """The places of one node. `prefix` is "" for the machine's own places. Roots of equal prefix are equal."""
+class Root(Struct, frozen=True):
+    """The paths of one node."""
 
-    __slots__ = ("prefix",)
-
-    def __init__(self, prefix: str) -> None:
-        self.prefix = prefix
-
-    def __repr__(self) -> str:
-        return f"Root({self.prefix!r})"
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, Root) and other.prefix == self.prefix
-
-    def __hash__(self) -> int:
-        return hash(self.prefix)
+    prefix: str
+    """The root directory, or "" for the machine's own paths."""
 
     @classmethod
     def choose(cls, option: str | os.PathLike[str] | None = None) -> Root:
@@ -55,8 +45,6 @@ class Root:
         if not prefix or prefix == "/":
             return cls("")
         if os.path.abspath(prefix) != prefix:
-            from pathlib import Path
-
             prefix = str(Path(prefix).absolute())
         if len(os.fsencode(prefix)) > MAX_ROOT_LENGTH:
             raise RootError(
@@ -67,8 +55,6 @@ class Root:
 
     def path(self, absolute: str) -> Path:
         """The place of an absolute path of the FHS under this root."""
-        from pathlib import Path
-
         assert absolute.startswith("/"), absolute
         return Path(self.prefix + absolute)
 
@@ -170,15 +156,10 @@ def _read_name(path: str) -> str:
     """Return the first line of a file that is neither empty nor a comment. Raises OSError, RootError."""
     with open(path, "rb") as file:
         data = file.read(MAX_NODEINFO_BYTES + 1)
-    if data.isascii() and b"\0" not in data and b"\r" not in data and len(data) <= MAX_NODEINFO_BYTES:
-        text = data.decode()  # every command comes here, and the usual file needs no import
-    else:
-        from ha.saved_text import ConfigError, decoded
-
-        try:
-            text = decoded(data, path, MAX_NODEINFO_BYTES)
-        except ConfigError as error:
-            raise RootError(str(error)) from error
+    try:
+        text = decoded(data, path, MAX_NODEINFO_BYTES)
+    except ConfigError as error:
+        raise RootError(str(error)) from error
     return next(filter(None, (line.partition("#")[0].strip() for line in text.split("\n"))), "")
 
 
@@ -190,8 +171,6 @@ def kernel_boot_id() -> str:
 
 def shipped(name: str) -> Path:
     """A folder that comes with the program (`supervisor.d`, `resource.d`), in a source tree or an installation."""
-    from pathlib import Path
-
     beside_package = Path(__file__).resolve().parent.parent / name
     if beside_package.is_dir():
         return beside_package

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ha.cli.entry import is_text
 from ha.cli.manuals.content import Item, Manual, manual
+from ha.cli.utf8 import is_text
 
 _PATH_VALUES = ("FILE", "DIR", "DIRECTORY", "PATH", "REPORT")
 _PATH_OPTIONS = ("--root", "--ha-cf", "--resource-d")

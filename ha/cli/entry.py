@@ -1,38 +1,27 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How every command is entered: `[project.scripts]` names `ha.cli.entry:COMMAND`, with `_` for `-`.
+"""The entry point of every command: `[project.scripts]` names `ha.cli.entry:COMMAND`, with `_` for `-`.
 
-Here is what all of them share and none should have to think of: `crm_mon -1 | head -1` ends quietly, Ctrl-C leaves no
-traceback, and a process that lives for some milliseconds does not look for garbage.
+It gives all commands the same behaviour: UTF-8 streams, a quiet end of `crm_mon -1 | head -1`, and no traceback after
+Ctrl-C.
 
-Shells and agents start these commands by the hundred, and a start is mostly imports. So, in whatever a common call
-imports:
-
-* What only some calls need is imported by the function that needs it.
-* What only mypy needs stands below `if TYPE_CHECKING:`, with `TYPE_CHECKING = False` above: `typing` itself is dear.
-* A class of a few fields, elsewhere a Struct, is a NamedTuple or written out, as msgspec is dear to import.
-* Messages are plain (`ha.ipc.plain`); lxml, msgspec, pathlib and socket wait until they cannot be done without.
-* Who looks at a cluster reads it (`ha.pe.core.reading`), and does not load what decides for it
-  (`ha.pe.core.late_modules`), nor kinds of resources that it does not have (`ha.pe.core.kinds`).
-
-tests/real/test_starts.py holds the common calls to it. On a node that runs, most of them do not even start Python: a
-worker that has everything loaded does the work (`ha.toolsd`).
+Start-up time is the concern of `ha.toolsd` alone: on a running node, it forks the common commands with their modules
+already loaded. Without it, a command may take about 250 ms. toolsd's modules are part of rmd's shared image, so the
+commands that it serves must not import click, rich or ruamel.yaml at module level.
 """
 
 from __future__ import annotations
 
 import gc
+import importlib
 import os
+import signal
 import sys
+from collections.abc import Callable
+from typing import NoReturn
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from typing import NoReturn
+from ha.cli.utf8 import is_text, speak_utf8
 
-    Main = Callable[[], int | None]
-
-SIGINT, SIGPIPE = 2, 13
-"""By POSIX; the module `signal` makes a table of all."""
+Main = Callable[[], int | None]
 
 FUNCTIONS = {
     "ha": ("ha.cli.ha.start", "main"),
@@ -64,19 +53,8 @@ def __getattr__(name: str) -> Main:
     return command
 
 
-def speak_utf8() -> None:
-    """A CIB may hold any character, and who reads our output expects UTF-8, whatever the locale."""
-    for stream, errors in (
-        (sys.stdin, "surrogateescape"), (sys.stdout, "surrogateescape"), (sys.stderr, "backslashreplace"),
-    ):  # fmt: skip
-        if stream is not None:  # closed by the caller
-            stream.reconfigure(encoding="utf-8", errors=errors)  # type: ignore[union-attr]
-
-
 def enter(name: str) -> int:
     """Import and run a command. Returns its exit code; 128 + the signal's number when a signal would have ended it."""
-    import importlib
-
     module, function = place_of(name)
     gc.set_threshold(GARBAGE_THRESHOLD)
     try:
@@ -89,19 +67,14 @@ def enter(name: str) -> int:
             sys.stdout.flush()
             sys.stderr.flush()
     except BrokenPipeError:
-        return 128 + SIGPIPE  # whoever read us has seen enough
+        return 128 + signal.SIGPIPE  # whoever read us has seen enough
     except KeyboardInterrupt:
-        return 128 + SIGINT
+        return 128 + signal.SIGINT
     except UnicodeEncodeError as error:  # a variable that the command was told to read, or a path that it must send
         given = (*sys.argv[1:], *os.environ.values())
         if not any(not is_text(each) and each in error.object for each in given):
             raise
         return _refuse(name, "an argument or environment variable")
-
-
-def is_text(word: str) -> bool:
-    """Return False for an argument or a variable with bytes that Python could not decode."""
-    return word.isascii() or not any("\udc80" <= character <= "\udcff" for character in word)
 
 
 def _not_utf8(name: str) -> str | None:
@@ -111,6 +84,7 @@ def _not_utf8(name: str) -> str | None:
             return f"the environment variable {variable}"
     if all(map(is_text, sys.argv[1:])):
         return None
+    # Imported here to keep click out of rmd's image and out of the compatible tools.
     from ha.cli.arguments import first_invalid
 
     return first_invalid(name, sys.argv[1:])

@@ -31,7 +31,7 @@ from ha.client.exit_codes import Exit
 from ha.client.masked_cib import merge_remote
 from ha.client.plan import model
 from ha.client.plan.model import Difference, Plan, SecretSource
-from ha.client.source.cib import read_stream
+from ha.client.source.xml_input import read_stream
 from ha.config.agents import installed_catalog
 from ha.config.form.merging import Merged, merge
 from ha.config.form.reading import Form, read_form

@@ -10,3 +10,7 @@ class ClientError(Exception):
     def __init__(self, code: int, text: str) -> None:
         super().__init__(text)
         self.code = code
+
+
+class SourceError(ClientError):
+    """The CIB cannot be read or changed."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 
 class Exit:
-    """Plain numbers: to make an enumeration of them would take each command a millisecond."""
+    """Named exit codes. They are plain integers, because agents and workers also return codes that are not listed."""
 
     OK = 0
     ERROR = 1

@@ -27,7 +27,8 @@ from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.plan.differences import differences
 from ha.client.plan.model import Difference, Plan
-from ha.client.source.cib import chosen_file, read_file
+from ha.client.source.cib import chosen_file
+from ha.client.source.xml_input import read_file
 from ha.root import Root
 
 _KEPT_OPTIONS = ("cluster-infrastructure", "cluster-name", "dc-version", "have-watchdog", "last-lrm-refresh",

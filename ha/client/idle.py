@@ -5,23 +5,14 @@ from __future__ import annotations
 
 import contextlib
 import time
+from collections.abc import Callable
 
+from ha.cib.msg import Answer, Query, Version
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
-from ha.ipc.client import NotConnected, TimedOut
-from ha.ipc.plain import connect, plain
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from ha.cib.msg import Answer, Query, Version
-    from ha.crm.msg import GetState, State
-    from ha.ipc.client import Connection
-    from ha.root import Root
-else:
-    Answer, Query = plain("cib", "Answer", "Query")
-    GetState, State = plain("crm", "GetState", "State")
+from ha.crm.msg import GetState, State
+from ha.ipc.client import Connection, NotConnected, TimedOut
+from ha.root import Root
 
 PROGRAM = "wait"
 EVERY_S = 0.01
@@ -45,7 +36,10 @@ def await_idle(
     on this node and, with `unless_stalled`, Stalled when waiting would not help.
     """
     timeout_ms = max(ASK_TIMEOUT_MS, int(min(deadline - time.monotonic(), BUSY_TIMEOUT_S) * 1000))
-    with connect(root, "cib", PROGRAM, timeout_ms) as cib, connect(root, "crmd", PROGRAM, timeout_ms) as crmd:
+    with (
+        Connection.open(root, "cib", program=PROGRAM, timeout_ms=timeout_ms) as cib,
+        Connection.open(root, "crmd", program=PROGRAM, timeout_ms=timeout_ms) as crmd,
+    ):
         wanted = _version_here(cib, timeout_ms)
         active_at = time.monotonic()
         while time.monotonic() < deadline:

@@ -7,14 +7,13 @@ from collections.abc import Iterable
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
+from ha.config.spelling import nearest
 
 MAX_LISTED = 10
 
 
 def unknown_name(kind: str, name: str, known: Iterable[str]) -> ClientError:
     """Return an error (105) that offers the nearest known name, or lists the names if there are few."""
-    from ha.config.spelling import nearest
-
     names = list(dict.fromkeys(known))
     text = f"{kind} {name!r} is not configured"
     if like := nearest(name, names):

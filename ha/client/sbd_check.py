@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Literal, TypeAlias
 
+from ha.apphbd.daemon import read_settings
 from ha.client.source.cib import chosen_file
 from ha.ipc.client import Connection, NotConnected
 from ha.root import Root
@@ -33,8 +34,6 @@ def sbd_findings(root: Root, cib: bytes | None) -> Iterator[SbdFinding]:
 
 def _settings(root: Root) -> Iterator[SbdFinding]:
     """Raises ConfigError."""
-    from ha.apphbd.daemon import read_settings
-
     sbd = read_sbd_settings(root)
     if sbd is None:
         return

@@ -7,12 +7,16 @@ It needs no running cluster. systemd units are found by their files, so it needs
 from __future__ import annotations
 
 import re
+import subprocess
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from ha.config.agent_metadata import Agent, AgentError
+from ha.lrm.model.metadata import heartbeat_metadata, lsb_metadata
+from ha.lrm.model.units import LISTED_SUFFIXES, resource_name, unit_metadata, unit_name
 from ha.root import Root
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents, list_providers
+from ha.stonith.io.plugins import STONITH, find_plugin, list_external, plugin_environment
 
 CLASSES = ("ocf", "stonith", "systemd", "lsb", "service", "heartbeat")
 METADATA_TIMEOUT_S = 30
@@ -34,8 +38,6 @@ class AgentFiles:
 
     def installed(self, agent_class: str) -> list[Agent]:
         """Return the installed agents of one class, sorted."""
-        from ha.stonith.io.plugins import list_external
-
         places = self._places
         match agent_class:
             case "ocf":
@@ -86,9 +88,6 @@ class AgentFiles:
         return self._generated_metadata(agent)
 
     def _generated_metadata(self, agent: Agent) -> str:
-        from ha.lrm.model.metadata import heartbeat_metadata, lsb_metadata
-        from ha.lrm.model.units import unit_metadata
-
         if agent.agent_class == "stonith":
             return self._plugin_metadata(agent.type)
         if agent.agent_class == "heartbeat":
@@ -106,8 +105,6 @@ class AgentFiles:
         return by_class.get(agent_class, ())
 
     def _output(self, command: Sequence[str], stdin: str = "", environment: Mapping[str, str] | None = None) -> str:
-        import subprocess
-
         try:
             done = subprocess.run(
                 command, input=stdin, env=environment or self._environment(), encoding="utf-8", errors="replace",
@@ -131,14 +128,10 @@ class AgentFiles:
         return list(dict.fromkeys(path for each in UNIT_DIRECTORIES for path in (self._root.path(each), Path(each))))
 
     def _units(self) -> list[str]:
-        from ha.lrm.model.units import LISTED_SUFFIXES, resource_name
-
         names = {path.name for directory in self._unit_directories() for path in directory.glob("*.*")}
         return sorted(resource_name(name) for name in names if name.endswith(LISTED_SUFFIXES))
 
     def _has_unit(self, name: str) -> bool:
-        from ha.lrm.model.units import unit_name
-
         try:
             unit = unit_name(name)
         except ValueError:
@@ -149,8 +142,6 @@ class AgentFiles:
     # Linux-HA plug-ins -----------------------------------------------------------------------------------------------
 
     def _has_plugin(self, name: str) -> bool:
-        from ha.stonith.io.plugins import find_plugin
-
         plugin = find_plugin(self._root, name)
         if plugin is None or plugin.external:
             return plugin is not None
@@ -160,6 +151,4 @@ class AgentFiles:
             return True  # reading its metadata then reports why the command fails
 
     def _plugin_metadata(self, name: str) -> str:
-        from ha.stonith.io.plugins import STONITH, plugin_environment
-
         return self._output([STONITH, "-t", name, "-m"], environment=plugin_environment(self._environment(), {}))

@@ -6,7 +6,18 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
+from lxml import etree
+
+from ha.cib.language.refusal import Refusal
+from ha.cib.model import acl
+from ha.cib.model.document import Document
+from ha.cib.model.references import dangling, duplicates
+from ha.cib.schema import load as load_schema
 from ha.config.cluster_findings import fences, unknown_options, value_errors
+from ha.pe.core.engine import schedule
+from ha.pe.core.reading import read
+from ha.pe.model.document import CibError
+from ha.pe.simulate.summary import TransitionSummary
 
 if TYPE_CHECKING:
     from ha.cib.model.document import Document
@@ -26,10 +37,6 @@ class Findings:
 def examine(data: bytes, now_s: int, *, decide: bool = False) -> Findings:
     """Everything found in the text of a CIB, or of its configuration alone, as crmsh gives it before each commit.
     Notices come with `decide` alone: they take as long as a decision. `now_s` is seconds since the epoch."""
-    from ha.cib.language.refusal import Refusal
-    from ha.pe.core.reading import read
-    from ha.pe.model.document import CibError
-
     try:
         document = _document(data)
     except Refusal as refusal:
@@ -48,10 +55,6 @@ def examine(data: bytes, now_s: int, *, decide: bool = False) -> Findings:
 
 def _document(data: bytes) -> Document:
     """With a status, even if it has none. Raises Refusal."""
-    from lxml import etree
-
-    from ha.cib.model.document import Document
-
     document = Document.from_bytes(data)
     if document.root.tag != "cib" or document.root.find("status") is not None:
         return document
@@ -61,10 +64,6 @@ def _document(data: bytes) -> Document:
 
 def _breaches(document: Document) -> Iterator[str]:
     """Of the grammar; identifiers given twice, references to nothing, ACLs that are not evaluated."""
-    from ha.cib.model import acl
-    from ha.cib.model.references import dangling, duplicates
-    from ha.cib.schema import load as load_schema
-
     breach = load_schema().check(document)
     if breach is not None:
         yield str(breach)
@@ -101,8 +100,5 @@ def _warnings(cluster: Cluster) -> Iterator[str]:
 
 
 def _notices(document: Document, now_s: int) -> Iterator[str]:
-    from ha.pe.core.engine import schedule
-    from ha.pe.simulate.summary import TransitionSummary
-
     for item in TransitionSummary(schedule(document.root, now_s).cluster).items():
         yield f"Actions: {item.text}"

@@ -6,8 +6,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
+from ha.cib.language.invalid_values import invalid_values
+from ha.cib.language.values import milliseconds
 from ha.config.cluster_options import KNOWN_NAMES
 from ha.config.spelling import nearest, with_suggestion
+from ha.lrm.model.limits import LIMITS, LimitError, read_limits
+from ha.pe.model.roles import Role, parse_role
 
 if TYPE_CHECKING:
     from ha.pe.model.cluster import Cluster
@@ -19,8 +23,6 @@ LIKE_ENOUGH = 0.85
 
 def value_errors(cluster: Cluster) -> Iterator[str]:
     """Values that the grammar allows and their options do not."""
-    from ha.cib.language.invalid_values import invalid_values
-
     yield from map(str, invalid_values(cluster.document.root))
     for resource in _all(cluster.resources):
         yield from _target_role_errors(resource)
@@ -33,8 +35,6 @@ def fences(cluster: Cluster) -> bool:
 
 
 def fences_by_watchdog(cluster: Cluster) -> bool:
-    from ha.cib.language.values import milliseconds
-
     return bool(milliseconds(cluster.options.get("stonith-watchdog-timeout")))
 
 
@@ -53,8 +53,6 @@ def _all(resources: list[Resource]) -> Iterator[Resource]:
 
 def _target_role_errors(resource: Resource) -> Iterator[str]:
     """A value that a member inherits is reported for its group or clone only."""
-    from ha.pe.model.roles import Role, parse_role
-
     value = resource.meta.get("target-role")
     above = None if resource.parent is None else resource.parent.meta.get("target-role")
     if value is None or value == above or value.lower() == "default":
@@ -68,8 +66,6 @@ def _target_role_errors(resource: Resource) -> Iterator[str]:
 
 def _limit_errors(resource: Resource) -> Iterator[str]:
     """Once for each, where it is written or comes to bear first."""
-    from ha.lrm.model.limits import LIMITS, LimitError, read_limits
-
     for name in LIMITS:
         value = resource.meta.get(name)
         if value is None or (resource.parent is not None and resource.parent.meta.get(name) == value):

@@ -9,5 +9,4 @@ ground       how a message for other nodes is handed over            pure
 hello        the first words on a link                               pure
 credentials  what the kernel says of a peer, and whether it may speak
 client       a blocking connection for programs
-plain        messages without types, for programs that ask one question and end
 """

@@ -3,20 +3,24 @@
 
 with Connection.open(root, "cib", program="ha") as cib:
     answer = cib.ask(Query(request_id=cib.new_request_id()), timeout_ms=30_000)
-
-`ha.ipc.plain.connect` makes one for programs that live too short to import what messages are made of.
 """
 
 from __future__ import annotations
 
-import _socket  # the part of `socket` that is in C: without its tables of names, which take 5 ms to make
 import os
 import select
+import socket
 import time
 from collections import deque
+from collections.abc import Callable
+from types import TracebackType
 
+from ha.ipc import codec
 from ha.ipc.frames import FrameError, FrameReader, frame
+from ha.ipc.hello import PROTOCOL, Hello, Refused, Welcome
 from ha.ipc.limits import CLIENT_READ_BYTES, CONNECT_TIMEOUT_MS, MAX_FRAME_BYTES
+from ha.machine import Message
+from ha.root import Root
 
 ONLY_ASKS = "HA_ONLY_ASKS"
 """In the environment of a program that must change nothing of the running cluster: `ha plan` says so to commands."""
@@ -28,16 +32,6 @@ ROOT_PAIR = ("rmd", "apphbd")
 REDIAL_S = 0.01
 MAX_SUCCESSORS = 3
 """So many are asked the same once more: a request that kills them all must end."""
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from types import TracebackType
-
-    from ha.ipc.dialect import Dialect
-    from ha.ipc.plain import PlainDialect
-    from ha.machine import Message
-    from ha.root import Root
 
 
 class NotConnected(Exception):
@@ -54,7 +48,7 @@ class Gone(NotConnected):
 
 def listens(address: str) -> bool:
     """Whether somebody has this socket open."""
-    probe = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM | _socket.SOCK_NONBLOCK | _socket.SOCK_CLOEXEC)
+    probe = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC)
     try:
         probe.connect(address)
     except OSError:
@@ -67,48 +61,35 @@ def listens(address: str) -> bool:
 class Connection:
     """One program's link to one worker. Not for threads."""
 
-    def __init__(
-        self, stream: _socket.socket, welcome_timeout_ms: int, program: str, worker: str,
-        dialect: Dialect | PlainDialect,
-    ) -> None:  # fmt: skip
+    def __init__(self, stream: socket.socket, welcome_timeout_ms: int, program: str, worker: str) -> None:
         self.worker = worker
         self._socket = stream
-        self._dialect = dialect
         self._successor: Callable[[], Connection] | None = None
         self._reader = FrameReader(MAX_FRAME_BYTES)
         self._arrived: deque[Message] = deque()
         self._requests = 0
         self._identity = f"{program}-{os.getpid()}-{time.time_ns():x}-{os.urandom(3).hex()}"
-        self.send(dialect.hello(program))
+        self.send(Hello(protocol=PROTOCOL, kind="program", name=program))
         reply = self.receive(welcome_timeout_ms)
-        if isinstance(reply, dialect.refused):
+        if isinstance(reply, Refused):
             raise NotConnected(f"{worker} rejected the connection: {reply.reason}")
-        if not isinstance(reply, dialect.welcome):
+        if not isinstance(reply, Welcome):
             raise NotConnected(
                 f"unexpected reply {type(reply).__name__} from {worker}: it may belong to another release"
             )
         self.node = reply.node
 
     @classmethod
-    def open(
-        cls, root: Root, worker: str, *, program: str, timeout_ms: int = CONNECT_TIMEOUT_MS,
-        dialect: Dialect | PlainDialect | None = None,
-    ) -> Connection:  # fmt: skip
+    def open(cls, root: Root, worker: str, *, program: str, timeout_ms: int = CONNECT_TIMEOUT_MS) -> Connection:
         """Raises NotConnected with a sentence for the operator.
 
         An agent may ask in the moment in which the worker is replaced: that must not fail its resource.
         """
-        if dialect is None:
-            from ha.ipc.dialect import Dialect
-
-            dialect = Dialect(worker)
         deadline = time.monotonic() + timeout_ms / 1000
         while True:
             try:
-                link = cls._dial(root.socket_address(worker), worker, program, timeout_ms, dialect)
-                link._successor = lambda: cls.open(
-                    root, worker, program=program, timeout_ms=timeout_ms, dialect=dialect
-                )
+                link = cls._dial(root.socket_address(worker), worker, program, timeout_ms)
+                link._successor = lambda: cls.open(root, worker, program=program, timeout_ms=timeout_ms)
                 return link
             except Gone:
                 if time.monotonic() > deadline or not any(listens(root.socket_address(one)) for one in ROOT_PAIR):
@@ -116,14 +97,12 @@ class Connection:
                 time.sleep(REDIAL_S)
 
     @classmethod
-    def _dial(
-        cls, path: str, worker: str, program: str, timeout_ms: int, dialect: Dialect | PlainDialect
-    ) -> Connection:  # fmt: skip
-        stream = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM | _socket.SOCK_CLOEXEC)
+    def _dial(cls, path: str, worker: str, program: str, timeout_ms: int) -> Connection:
+        stream = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
         stream.settimeout(timeout_ms / 1000)
         try:
             stream.connect(path)
-            return cls(stream, timeout_ms, program, worker, dialect)
+            return cls(stream, timeout_ms, program, worker)
         except (FileNotFoundError, ConnectionRefusedError) as error:
             stream.close()
             kind = NotConnected if isinstance(error, FileNotFoundError) else Gone
@@ -170,7 +149,7 @@ class Connection:
                 "would execute it immediately"
             )
         try:
-            self._socket.sendall(frame(self._dialect.encode(message), MAX_FRAME_BYTES))
+            self._socket.sendall(frame(codec.encode(message), MAX_FRAME_BYTES))
         except FrameError:
             raise
         except OSError as error:
@@ -187,7 +166,7 @@ class Connection:
                 data = self._socket.recv(CLIENT_READ_BYTES)
                 if not data:
                     raise Gone(f"{self.worker} closed the connection")
-                self._arrived.extend(self._dialect.decode(body) for body in self._reader.feed(data))
+                self._arrived.extend(codec.decode(body) for body in self._reader.feed(data))
             except OSError as error:
                 raise Gone(f"{self.worker} closed the connection: {error}") from error
             except (FrameError, ValueError) as error:

@@ -25,6 +25,7 @@ from typing import NoReturn, TextIO
 from setproctitle import setproctitle
 
 from ha.cli import entry
+from ha.cli.utf8 import speak_utf8
 from ha.ipc.credentials import Peer, peer_of
 from ha.toolsd.calls import is_served
 from ha.toolsd.request import GO, MAX_REQUEST_BYTES, NUMBER_BYTES, RequestError, number, read_number, unpack
@@ -181,7 +182,7 @@ def _open_streams() -> None:
     sys.stdin = open(0, encoding="utf-8", closefd=False)  # noqa: SIM115
     sys.stdout = _writer(1, lines=os.isatty(1))
     sys.stderr = _writer(2, lines=True)
-    entry.speak_utf8()
+    speak_utf8()
 
 
 def _writer(stream: int, *, lines: bool) -> TextIO:

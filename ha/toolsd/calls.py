@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import re
 
-from ha.cli.entry import is_text
 from ha.cli.ha.start import status_options
+from ha.cli.utf8 import is_text
 
 SERVED = frozenset((
     "attrd_updater", "cibadmin", "crm_attribute", "crm_diff", "crm_error", "crm_failcount", "crm_master", "crm_mon",

@@ -11,20 +11,16 @@ import sys
 from collections.abc import Sequence
 
 from ha import __version__
+from ha.attrd.msg import Attribute, Attributes, QueryAttributes, Refresh, UpdateAttribute, Updated
 from ha.cib.language.node_names import node_key
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of, for_terminal
 from ha.cli.render.result import emit
 from ha.client.exit_codes import Exit
-from ha.ipc.plain import connect, plain
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.attrd.msg import Attribute, Attributes, QueryAttributes, Refresh, UpdateAttribute, Updated
-    from ha.ipc.client import Connection
-else:
-    Attributes, QueryAttributes, Refresh, UpdateAttribute, Updated = plain(
-        "attrd", "Attributes", "QueryAttributes", "Refresh", "UpdateAttribute", "Updated"
-    )
+from ha.client.source.attributes import change
+from ha.client.source.durations import DurationError, parse_duration
+from ha.client.source.nodes import target_node
+from ha.ipc.client import Connection, NotConnected, TimedOut
+from ha.root import Root, RootError
 
 PROGRAM = "attrd_updater"
 TIMEOUT_MS = 25_000
@@ -89,16 +85,12 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _run(options: argparse.Namespace) -> list[Attribute]:
     """Carry the command out; the attributes asked for. Raises Failed."""
-    from ha.client.source.nodes import target_node
-    from ha.ipc.client import NotConnected, TimedOut
-    from ha.root import Root, RootError
-
     if options.command is None and not options.refresh:
         options.command = "query"
     options.node = node_key(target_node(options.node) or "")
     delay_ms = _delay_ms(options)
     try:
-        with connect(Root.choose(options.root), "attrd", PROGRAM) as attrd:
+        with Connection.open(Root.choose(options.root), "attrd", program=PROGRAM) as attrd:
             if options.refresh:
                 _refresh(attrd)
             if options.command == "query":
@@ -122,8 +114,6 @@ def _delay_ms(options: argparse.Namespace) -> int:
         raise Failed(Exit.USAGE, "-B and -Y need the dampening: -d TIME")
     if options.delay is None:
         return 0
-    from ha.client.source.durations import DurationError, parse_duration
-
     try:
         return round(parse_duration(options.delay) * 1000)
     except DurationError as error:
@@ -153,8 +143,6 @@ def _known(attrd: Connection, name: str, node: str) -> list[Attribute]:
 
 
 def _update(attrd: Connection, options: argparse.Namespace, delay_ms: int) -> None:
-    from ha.client.source.attributes import change
-
     value: str | None = options.operand
     if options.command == "delay-only":
         found = _known(attrd, options.name, options.node or attrd.node)

@@ -15,9 +15,9 @@ from collections.abc import Sequence
 from ha.cli.compat.tool_options import for_terminal
 from ha.cli.render.result import emit
 from ha.client.editing.transient import set_transient
-from ha.client.errors import ClientError
+from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit, words
-from ha.client.source.cib import SourceError, chosen_file, open_cib
+from ha.client.source.cib import chosen_file, open_cib
 from ha.client.source.nodes import target_node
 from ha.client.source.pairs import NODE_SECTIONS, SECTIONS, Pair, Pairs, listed
 from ha.escaping import printable

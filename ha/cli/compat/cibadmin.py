@@ -12,18 +12,27 @@ import os
 import sys
 from collections.abc import Iterator, Sequence
 
+from lxml import etree
+from lxml.etree import _Element as Element
+
 from ha import __version__
+from ha.cib.io.users import named_user
+from ha.cib.language.parse import parse, parse_own
+from ha.cib.language.refusal import Refusal
 from ha.cib.language.xml_text import as_xml, indented, quoteattr
+from ha.cib.model.document import Document
+from ha.cib.model.query import section, select
+from ha.cib.msg import Operation, Written
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit, words
+from ha.client.source.access import marked_lines
+from ha.client.source.checksums import on_disk_sum, versioned_sum
+from ha.client.source.cib import CibSource, open_cib, places
+from ha.client.source.durations import parse_duration
+from ha.client.source.xml_input import STANDARD_INPUT, read_argument, read_file
 from ha.escaping import printable
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from lxml.etree import _Element as Element
-
-    from ha.cib.msg import Operation, Written
-    from ha.client.source.cib import CibSource
+from ha.root import Root, RootError
 
 PROGRAM = "cibadmin"
 DEFAULT_TIMEOUT_S = 30
@@ -95,8 +104,6 @@ def parser() -> argparse.ArgumentParser:
 
 def _seconds(text: str) -> int:
     """As in Pacemaker, a number below 1 means the default."""
-    from ha.client.source.durations import parse_duration
-
     return DEFAULT_TIMEOUT_S if text.startswith("-") else round(parse_duration(text)) or DEFAULT_TIMEOUT_S
 
 
@@ -114,9 +121,6 @@ def main(argv: Sequence[str] | None = None) -> int:
     if options.command is None:
         print(f"{PROGRAM}: give a command, such as --query or --modify; see --help", file=sys.stderr)
         return Exit.USAGE
-    from ha.client.source.cib import SourceError
-    from ha.root import RootError
-
     try:
         return carry_out(options.command, options)
     except SourceError as error:
@@ -129,9 +133,6 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def carry_out(order: str, options: argparse.Namespace) -> int:
-    from ha.client.source.cib import SourceError, open_cib
-    from ha.root import Root
-
     if order == "empty":
         return print_empty(options.operand)
     if options.no_bcast and not options.force:
@@ -149,18 +150,12 @@ def carry_out(order: str, options: argparse.Namespace) -> int:
         with _as_user(options.user):
             return query(cib, options)
     if order.startswith("md5_sum"):
-        from ha.client.source.checksums import on_disk_sum, versioned_sum
-
         print((on_disk_sum if order == "md5_sum" else versioned_sum)(_parsed(cib.read() if xml is None else xml)))
         return Exit.OK
     return write(cib, order, xml or "", options)
 
 
 def print_empty(schema: str | None) -> int:
-    from lxml import etree
-
-    from ha.cib.model.document import Document
-
     root = Document.empty().root
     root.set("epoch", "1")
     if schema:
@@ -184,8 +179,6 @@ def _as_user(name: str) -> Iterator[None]:
 
 
 def query(cib: CibSource, options: argparse.Namespace) -> int:
-    from ha.client.source.cib import SourceError, places
-
     if options.node_path and options.xpath:
         found = places(cib.read(), options.xpath)
         if not found:
@@ -197,12 +190,6 @@ def query(cib: CibSource, options: argparse.Namespace) -> int:
 
 
 def show_access(cib: CibSource, options: argparse.Namespace) -> int:
-    from ha.cib.io.users import named_user
-    from ha.cib.language.refusal import Refusal
-    from ha.cib.model.query import section, select
-    from ha.client.source.access import marked_lines
-    from ha.client.source.cib import SourceError
-
     if not options.user:
         raise SourceError(Exit.USAGE, "--show-access needs --user")
     form = options.show_access if options.show_access != "auto" else "color" if sys.stdout.isatty() else "text"
@@ -220,10 +207,6 @@ def show_access(cib: CibSource, options: argparse.Namespace) -> int:
 
 
 def _parsed(xml: bytes | str) -> Element:
-    from ha.cib.language.parse import parse
-    from ha.cib.language.refusal import Refusal
-    from ha.client.source.cib import SourceError
-
     try:
         return parse(xml)
     except Refusal as refusal:
@@ -260,8 +243,6 @@ def explain(written: Written, order: str, options: argparse.Namespace) -> int:
 
 def read_xml(options: argparse.Namespace) -> str | None:
     """The operand, from wherever the options say. Raises SourceError."""
-    from ha.client.source.cib import STANDARD_INPUT, read_argument, read_file
-
     if options.xml_text is not None:
         return read_argument(options.xml_text).decode()
     if options.xml_file is not None:
@@ -273,8 +254,4 @@ def pretty(xml: str) -> str:
     """Indented, one element a line."""
     if (text := indented(xml)) is not None:
         return text
-    from lxml import etree
-
-    from ha.cib.language.parse import parse_own
-
     return etree.tostring(parse_own(xml, comments=True), encoding="unicode", pretty_print=True)

@@ -12,6 +12,9 @@ import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NoReturn
 
+from ha.heartbeat.io.api_client import ApiClient, ApiError, ApiTimeout, NotRunning, Refused
+from ha.root import Root, RootError
+
 if TYPE_CHECKING:
     from ha.heartbeat.io.api_client import ApiClient
 
@@ -72,9 +75,6 @@ def parser() -> Parser:
 def main(argv: list[str] | None = None) -> int:
     """The command; returns its exit code."""
     options = parser().parse_args(argv)
-    from ha.heartbeat.io.api_client import ApiClient, ApiError, ApiTimeout, NotRunning, Refused  # loaded late: start-up
-    from ha.root import Root, RootError
-
     try:
         root = Root.choose(options.root)
         with ApiClient(root, timeout_ms=getattr(options, "timeout_ms", DEFAULT_TIMEOUT_MS)) as heartbeat:

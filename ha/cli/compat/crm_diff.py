@@ -7,16 +7,21 @@ import argparse
 import sys
 from collections.abc import Sequence
 
+from lxml import etree
+from lxml.etree import _Element as Element
+
 from ha import __version__
+from ha.cib.language.parse import describe, parse
+from ha.cib.language.refusal import Rc, Refusal
+from ha.cib.model.diff import apply_diff, diff_of
+from ha.cib.model.document import Document
+from ha.cib.model.edit import Transaction
+from ha.cib.model.version import COUNTERS, version_of
 from ha.cli.compat.tool_options import ToolParser
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
+from ha.client.source.xml_input import read_argument, read_file, read_stream
 from ha.escaping import printable
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from lxml.etree import _Element as Element
-
-    from ha.cib.model.document import Document
 
 PROGRAM = "crm_diff"
 FRAGMENT_PATH = "/cib/configuration"
@@ -47,9 +52,6 @@ def main(argv: Sequence[str] | None = None) -> int:
         options = parser().parse_args(argv)
     except SystemExit as ended:
         return Exit.USAGE if ended.code else Exit.OK
-    from ha.cib.language.refusal import Rc, Refusal
-    from ha.client.source.cib import SourceError
-
     try:
         original = _input(options.original, options.original_string, "original", from_stdin=options.stdin)
         if options.patch is not None:
@@ -67,10 +69,6 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _input(file: str | None, text: str | None, name: str, *, from_stdin: bool) -> Element:
     """Return the root of the input called `name`. Raises SourceError."""
-    from ha.cib.language.parse import parse
-    from ha.cib.language.refusal import Refusal
-    from ha.client.source.cib import SourceError, read_argument, read_file, read_stream
-
     if text is not None:
         data = read_argument(text)
     elif from_stdin:
@@ -87,10 +85,6 @@ def _input(file: str | None, text: str | None, name: str, *, from_stdin: bool) -
 
 def _as_document(root: Element) -> Document:
     """Return a CIB as a document. Any other XML is put at FRAGMENT_PATH of an empty one."""
-    from lxml import etree
-
-    from ha.cib.model.document import Document
-
     if root.tag == "cib":
         return Document(root)
     cib = etree.Element("cib")
@@ -100,11 +94,6 @@ def _as_document(root: Element) -> Document:
 
 def compare(original: Element, new: Element, *, with_version: bool) -> int:
     """Print the patch that turns `original` into `new`, if they differ. Raises Refusal."""
-    from ha.cib.language.parse import describe
-    from ha.cib.language.refusal import Rc, Refusal
-    from ha.cib.model.diff import diff_of
-    from ha.cib.model.version import COUNTERS
-
     is_cib = original.tag == "cib"
     if original.tag != new.tag or (not is_cib and original.get("id") != new.get("id")):
         raise Refusal(Rc.DATA, f"cannot compare {describe(original)} with {describe(new)}")
@@ -127,11 +116,6 @@ def compare(original: Element, new: Element, *, with_version: bool) -> int:
 
 def apply_patch(original: Element, patch: Element, *, check_version: bool) -> int:
     """Print `original` with the patch applied. Raises Refusal."""
-    from ha.cib.language.refusal import Rc, Refusal
-    from ha.cib.model.diff import apply_diff
-    from ha.cib.model.edit import Transaction
-    from ha.cib.model.version import version_of
-
     document = _as_document(original)
     source = patch.find("version/source")
     if check_version and source is not None and (made_for := version_of(source)) != document.version:
@@ -144,6 +128,4 @@ def apply_patch(original: Element, patch: Element, *, check_version: bool) -> in
 
 
 def _print(root: Element) -> None:
-    from lxml import etree
-
     print(etree.tostring(root, encoding="unicode", pretty_print=True), end="")

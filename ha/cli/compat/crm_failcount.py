@@ -8,11 +8,18 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from ha.cib.language.scores import INFINITY, parse, readable
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
 from ha.cli.render.result import add_version
-from ha.client.errors import ClientError
+from ha.client.editing import failures
+from ha.client.editing.editor import Editor
+from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit, words
+from ha.client.source.cib import open_cib
+from ha.client.source.durations import DurationError, parse_duration
+from ha.client.source.pairs import Pairs
 from ha.escaping import printable
+from ha.root import Root, RootError
 
 if TYPE_CHECKING:
     from ha.root import Root
@@ -51,8 +58,6 @@ def main(argv: Sequence[str] | None = None) -> int:
         return Exit.USAGE
     if not options.operation:
         options.interval = None
-    from ha.root import Root, RootError
-
     try:
         root = Root.choose(options.root)
         node = options.node or root.node_name()
@@ -74,9 +79,6 @@ def _warn(text: str) -> None:
 
 def query(root: Root, node: str, options: argparse.Namespace) -> int:
     """Print the sum over all operations, or one operation's count. Without either, the old per-resource count holds."""
-    from ha.cib.language.scores import INFINITY, readable
-    from ha.client.source.durations import DurationError, parse_duration
-
     counts = _fail_counts(root, node)
     name = of_resource = f"fail-count-{options.resource}"
     if options.operation:
@@ -97,10 +99,6 @@ def query(root: Root, node: str, options: argparse.Namespace) -> int:
 
 def _fail_counts(root: Root, node: str) -> dict[str, int]:
     """Return the node's fail counts by attribute name. An unknown node has none, as in Pacemaker."""
-    from ha.cib.language.scores import parse
-    from ha.client.source.cib import SourceError, open_cib
-    from ha.client.source.pairs import Pairs
-
     try:
         pairs = Pairs(open_cib(root, PROGRAM), "status", node).find()
     except SourceError as error:
@@ -112,11 +110,6 @@ def _fail_counts(root: Root, node: str) -> dict[str, int]:
 
 
 def forget(root: Root, node: str, options: argparse.Namespace) -> int:
-    from ha.client.editing import failures
-    from ha.client.editing.editor import Editor
-    from ha.client.source.cib import open_cib
-    from ha.client.source.durations import DurationError, parse_duration
-
     try:
         interval_ms = int(parse_duration(options.interval or "0") * 1000)
     except DurationError as error:

@@ -13,21 +13,18 @@ import sys
 from collections.abc import Sequence
 
 from ha import __version__
+from ha.ccm.msg import GetMembership, MembershipEvent
 from ha.cib.language.node_names import node_key
+from ha.cib.language.values import is_true
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
+from ha.client.source.cib import open_cib
+from ha.client.source.nodes import node_entries, query_elements
+from ha.crm.msg import Done, RemoveNode
 from ha.escaping import printable
-from ha.ipc.client import ONLY_ASKS, NotConnected, TimedOut
-from ha.ipc.plain import connect, plain
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.ccm.msg import GetMembership, MembershipEvent
-    from ha.crm.msg import Done, RemoveNode
-    from ha.root import Root
-else:
-    GetMembership, MembershipEvent = plain("ccm", "GetMembership", "MembershipEvent")
-    Done, RemoveNode = plain("crm", "Done", "RemoveNode")
+from ha.ipc.client import ONLY_ASKS, Connection, NotConnected, TimedOut
+from ha.root import Root, RootError
 
 PROGRAM = "crm_node"
 TIMEOUT_MS = 10_000
@@ -59,9 +56,6 @@ def main(argv: Sequence[str] | None = None) -> int:
         return exit_code_of(ended)
     if options.command is None:
         return _fail(Exit.USAGE, "give a command, such as --list or --name; see --help")
-    from ha.client.source.cib import SourceError
-    from ha.root import Root, RootError
-
     try:
         return _run(Root.choose(options.root), options)
     except RootError as error:
@@ -113,7 +107,7 @@ def _numbered(root: Root, options: argparse.Namespace, name: str, members: Seque
 
 def _membership(root: Root) -> tuple[str, list[str], bool]:
     """Return the name of this node, the members of its partition, and whether they have quorum."""
-    with connect(root, "ccm", PROGRAM) as ccm:
+    with Connection.open(root, "ccm", program=PROGRAM) as ccm:
         answer = ccm.ask(GetMembership(), TIMEOUT_MS)
         if not isinstance(answer, MembershipEvent):
             raise NotConnected(f"unexpected reply {type(answer).__name__} from ccm: it may belong to another release")
@@ -124,10 +118,6 @@ def _membership(root: Root) -> tuple[str, list[str], bool]:
 
 def _planned_membership(root: Root) -> tuple[str, list[str], bool]:
     """Return the same from the CIB, for `ha plan`, whose command cannot reach the cluster's sockets."""
-    from ha.cib.language.values import is_true
-    from ha.client.source.cib import open_cib
-    from ha.client.source.nodes import query_elements
-
     cib = open_cib(root, PROGRAM)
     members = [
         node_key(state.get("uname", ""))
@@ -140,9 +130,6 @@ def _planned_membership(root: Root) -> tuple[str, list[str], bool]:
 
 def _numbers(root: Root, members: Sequence[str]) -> dict[str, str]:
     """Node name -> its id if that is a number, else its place. Members that the configuration lacks come last."""
-    from ha.client.source.cib import open_cib
-    from ha.client.source.nodes import node_entries
-
     ids = {node_key(node.name): node.id for node in node_entries(open_cib(root, PROGRAM)) if node.kind == "cluster"}
     for node in members:
         ids.setdefault(node, "")
@@ -156,7 +143,7 @@ def _remove(root: Root, node: str, force: bool) -> int:
         print(f"Remove node {node} with its history and attributes? [y/N] ", end="", flush=True)
         if sys.stdin.readline().strip().lower() not in ("y", "yes"):
             return _fail(Exit.ERROR, "nothing was changed")
-    with connect(root, "crmd", PROGRAM) as crmd:
+    with Connection.open(root, "crmd", program=PROGRAM) as crmd:
         answer = crmd.ask(RemoveNode(request_id=crmd.new_request_id(), node=node), TIMEOUT_MS)
     if not isinstance(answer, Done):
         raise NotConnected(f"unexpected reply {type(answer).__name__} from crmd: it may belong to another release")

@@ -4,13 +4,26 @@
 from __future__ import annotations
 
 import argparse
+import copy
 import sys
 import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from lxml import etree
+
+from ha.cib.language.date_rules import end_of_duration
+from ha.cib.language.dates import calendar_parts, parse_moment
+from ha.cib.language.parse import parse
+from ha.cib.language.refusal import Refusal
+from ha.cib.language.rules import RuleInput, evaluate
+from ha.cib.language.values import integer_range
 from ha.cli.render.result import add_output_options, add_version, emit
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
+from ha.client.source.cib import read_cib
+from ha.client.source.xml_input import read_argument, read_file
+from ha.root import Root, RootError
 
 if TYPE_CHECKING:
     from lxml import etree
@@ -59,12 +72,6 @@ def main(argv: Sequence[str] | None = None) -> int:
     if not options.check or not options.rule:
         mistake = "--check requires use of --rule=" if options.check else "No mode operation given"
         return emit(options, [PROGRAM, *request], [], code=Exit.USAGE, errors=[mistake])
-    from ha.cib.language.dates import parse_moment
-    from ha.cib.language.parse import parse
-    from ha.cib.language.refusal import Refusal
-    from ha.client.source.cib import SourceError
-    from ha.root import RootError
-
     now = parse_moment(options.date, int(time.time())) if options.date is not None else int(time.time())
     if now is None:
         mistake = f"Invalid date specified: '{options.date}'"
@@ -79,9 +86,6 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _configuration(options: argparse.Namespace) -> bytes:
-    from ha.client.source.cib import read_argument, read_cib, read_file
-    from ha.root import Root
-
     if options.xml_text == STANDARD_INPUT:
         return read_file(STANDARD_INPUT)
     if options.xml_text is not None:
@@ -109,8 +113,6 @@ def check(root: etree._Element, now: int, options: argparse.Namespace, request: 
 
 def judge(rule: etree._Element, now: int) -> int:
     """OK, EXPIRED, NOT_YET_IN_EFFECT or UNSATISFIED. Raises Undecided."""
-    from ha.cib.language.rules import RuleInput, evaluate
-
     dates = list(rule.iter("date_expression"))
     if not dates:
         raise Undecided(Exit.UNIMPLEMENTED, "Rule does not have a date expression")
@@ -129,9 +131,6 @@ def judge(rule: etree._Element, now: int) -> int:
 
 def _specified(specification: etree._Element | None, now: int) -> int:
     """Of a date specification: the first part that does not fit decides whether it is over or still to come."""
-    from ha.cib.language.dates import calendar_parts
-    from ha.cib.language.values import integer_range
-
     if specification is None or specification.get("years") is None or specification.get("moon") is not None:
         raise Undecided(
             Exit.UNIMPLEMENTED, "Rule must either not use date_spec, or use date_spec with years= but not moon="
@@ -153,10 +152,6 @@ def _specified(specification: etree._Element | None, now: int) -> int:
 
 def _alone(date: etree._Element) -> etree._Element:
     """A rule of this one condition."""
-    import copy
-
-    from lxml import etree
-
     rule = etree.Element("rule", id="checked")
     rule.append(copy.deepcopy(date))
     return rule
@@ -164,9 +159,6 @@ def _alone(date: etree._Element) -> etree._Element:
 
 def _limits(date: etree._Element, now: int) -> tuple[int | None, int | None]:
     """First and last second at which the condition can hold, None for open. Raises Undecided."""
-    from ha.cib.language.date_rules import end_of_duration
-    from ha.cib.language.dates import parse_moment
-
     operation = (date.get("operation") or "in_range").lower()
     start, end = parse_moment(date.get("start"), now), parse_moment(date.get("end"), now)
     for name, parsed in (("start", start), ("end", end)):

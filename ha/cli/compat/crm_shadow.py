@@ -14,11 +14,20 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from lxml import etree
+
 from ha import whole_file
+from ha.cib.language.refusal import Refusal
+from ha.cib.model.diff import diff_of
+from ha.cib.model.document import Document
 from ha.cli.compat.tool_options import ToolParser
 from ha.cli.render.result import add_version
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
+from ha.client.source.cib import open_cib, shadow_file
+from ha.client.source.xml_input import read_file
 from ha.escaping import printable
+from ha.root import Root, RootError
 
 if TYPE_CHECKING:
     from lxml import etree
@@ -74,9 +83,6 @@ def main(argv: Sequence[str] | None = None) -> int:
         options = parser().parse_args(argv)
     except SystemExit as ended:
         return Exit.USAGE if ended.code else Exit.OK
-    from ha.client.source.cib import SourceError
-    from ha.root import RootError
-
     order = next(name for name in ORDERS if getattr(options, name) not in (None, False))
     try:
         return ORDERS[order](options)
@@ -99,10 +105,6 @@ def edit(options: argparse.Namespace) -> int:
 
 
 def diff(options: argparse.Namespace) -> int:
-    from ha.cib.language.refusal import Refusal
-    from ha.cib.model.diff import diff_of
-    from ha.cib.model.document import Document
-
     name = _active()
     try:
         patch = diff_of(Document.from_bytes(_cluster(options)), Document.from_bytes(_read(name)), True)
@@ -119,8 +121,6 @@ def diff(options: argparse.Namespace) -> int:
 
 def diff_lines(patch: etree._Element) -> Iterator[str]:
     """A patch as people read it: -- what goes, ++ what comes, + and - for attributes, > for what moves."""
-    from lxml import etree
-
     for change in patch.iterfind("change"):
         path = change.get("path", "")
         match change.get("operation"):
@@ -145,10 +145,6 @@ def create(options: argparse.Namespace) -> int:
 
 
 def create_empty(options: argparse.Namespace) -> int:
-    from lxml import etree
-
-    from ha.cib.model.document import Document
-
     _refuse_existing(options.create_empty, options.force)
     root = Document.empty().root
     if options.validate_with:
@@ -170,11 +166,6 @@ def switch(options: argparse.Namespace) -> int:
 
 
 def commit(options: argparse.Namespace) -> int:
-    from lxml import etree
-
-    from ha.cib.language.refusal import Refusal
-    from ha.cib.model.document import Document
-
     _require_force(options)
     try:
         whole = Document.from_bytes(_read(options.commit)).root
@@ -210,8 +201,6 @@ def _active() -> str:
 
 
 def _file(name: str) -> Path:
-    from ha.client.source.cib import shadow_file
-
     return shadow_file(name)
 
 
@@ -222,8 +211,6 @@ def _require_existing(name: str) -> None:
 
 
 def _read(name: str) -> bytes:
-    from ha.client.source.cib import SourceError, read_file
-
     try:
         return read_file(_file(name))
     except SourceError as error:
@@ -238,9 +225,6 @@ def _write(name: str, data: bytes) -> None:
 
 def _source(options: argparse.Namespace) -> CibSource:
     """The cluster's CIB (or CIB_file's), not the shadow copy that may be in use."""
-    from ha.client.source.cib import open_cib
-    from ha.root import Root
-
     return open_cib(Root.choose(options.root), PROGRAM, shadow=False)
 
 

@@ -14,13 +14,21 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from lxml import etree
+
+from ha.cib.language.parse import parse
+from ha.cib.language.refusal import Refusal
 from ha.cib.language.values import is_true
 from ha.cib.language.web_tokens import is_token
 from ha.cib.language.xml_text import quoteattr
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
 from ha.cli.render.result import add_version
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
+from ha.client.source.cib import open_cib
+from ha.client.source.xml_input import read_file
 from ha.escaping import printable, printable_lines
+from ha.root import Root, RootError
 
 if TYPE_CHECKING:
     from lxml import etree
@@ -111,9 +119,6 @@ def main(argv: Sequence[str] | None = None) -> int:
         options = parser().parse_args(argv)
     except SystemExit as ended:
         return exit_code_of(ended)
-    from ha.client.source.cib import SourceError, open_cib
-    from ha.root import Root, RootError
-
     try:
         _check(options)
         return carry_out(open_cib(Root.choose(options.root), PROGRAM), options, int(time.time()))
@@ -150,8 +155,6 @@ def carry_out(cib: CibSource, options: argparse.Namespace, now: int) -> int:
         return change(cib, _parsed(cib.read()), options, now)
     if options.command == "cleanup":
         return cleanup(cib, _parsed(cib.read()), options)
-    from ha.client.source.cib import read_file
-
     root = _parsed(read_file(options.xml_file) if options.xml_file else cib.read())
     if options.command == "get-attr":
         return get_attribute(root, options)
@@ -163,9 +166,6 @@ def carry_out(cib: CibSource, options: argparse.Namespace, now: int) -> int:
 
 
 def _parsed(data: bytes) -> etree._Element:
-    from ha.cib.language.parse import parse
-    from ha.cib.language.refusal import Refusal
-
     try:
         return parse(data, comments=False)
     except Refusal as refusal:
@@ -174,8 +174,6 @@ def _parsed(data: bytes) -> etree._Element:
 
 def constraints(root: etree._Element, options: argparse.Namespace) -> int:
     """Print one constraint bare, and several inside <xpath-query>."""
-    from lxml import etree
-
     found = [c for c in root.iterfind("configuration/constraints/rsc_ticket") if _meant(c.get("ticket"), options)]
     if not found:
         raise TicketError(Exit.NO_SUCH_OBJECT, f"no constraint depends on {options.ticket or 'a ticket'}")
@@ -228,8 +226,6 @@ def _shown(name: str, value: str) -> str:
 
 
 def query_xml(root: etree._Element, options: argparse.Namespace) -> int:
-    from lxml import etree
-
     path = f"status/tickets/ticket_state[@id={_literal(options.ticket)}]" if options.ticket else "status/tickets"
     found = root.find(path)
     if found is None:

@@ -8,10 +8,15 @@ import sys
 import time
 from collections.abc import Sequence
 
+from ha.cib.language.refusal import Refusal
 from ha.cli.render.help import Help
 from ha.cli.render.result import add_output_options, add_version, emit
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
+from ha.client.source.cib import read_cib
+from ha.client.source.xml_input import read_argument, read_file
 from ha.config.cib_findings import Findings, examine
+from ha.root import Root, RootError
 
 PROGRAM = "crm_verify"
 WARNINGS_FROM = 2
@@ -66,10 +71,6 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def check(options: argparse.Namespace) -> tuple[int, list[str], Findings]:
     """(exit code, why it could not be checked, what is wrong)."""
-    from ha.cib.language.refusal import Refusal
-    from ha.client.source.cib import SourceError
-    from ha.root import RootError
-
     try:
         data = read(options)
         found = examine(data, int(time.time()), decide=options.verbose >= NOTICES_FROM)
@@ -106,9 +107,6 @@ def _shown_warnings(options: argparse.Namespace, found: Findings) -> Sequence[st
 
 def read(options: argparse.Namespace) -> bytes:
     """Raises SourceError, RootError."""
-    from ha.client.source.cib import read_argument, read_cib, read_file
-    from ha.root import Root
-
     if options.live_check:
         return read_cib(Root.choose(options.root), PROGRAM)
     if options.xml_file is None and options.xml_text is not None:

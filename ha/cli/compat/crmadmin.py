@@ -12,27 +12,25 @@ import sys
 import time
 from collections.abc import Sequence
 
+from lxml import etree
+
 from ha import __version__
 from ha.cib.language.node_names import node_key
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
-from ha.cli.render.result import emit
+from ha.cli.render.result import Item, emit
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import SourceError, open_cib
+from ha.client.source.cib import open_cib
+from ha.client.source.durations import DurationError, parse_duration
+from ha.client.source.nodes import guest_nodes, node_entries, remote_nodes
+from ha.crm.msg import GetState, State
 from ha.escaping import printable
-from ha.ipc.plain import connect, plain
+from ha.ipc.client import Connection, NotConnected, TimedOut
+from ha.rmd.msg import GetWorkers, Workers
+from ha.root import Root, RootError
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.cli.render.result import Item
-    from ha.crm.msg import GetState, State
-    from ha.rmd.msg import GetWorkers, Workers
-    from ha.root import Root
-
-    Report = tuple[list[str], list[Item]]
-    """The lines of the text form, and the elements of the XML form."""
-else:
-    GetState, State = plain("crm", "GetState", "State")
-    GetWorkers, Workers = plain("rmd", "GetWorkers", "Workers")
+Report = tuple[list[str], list[Item]]
+"""The lines of the text form, and the elements of the XML form."""
 
 PROGRAM = "crmadmin"
 DEFAULT_TIMEOUT_MS = 30_000
@@ -66,9 +64,6 @@ def main(argv: Sequence[str] | None = None) -> int:
         options = parser().parse_args(arguments)
     except SystemExit as ended:
         return exit_code_of(ended)
-    from ha.ipc.client import NotConnected, TimedOut
-    from ha.root import Root, RootError
-
     request = [PROGRAM, *arguments]
     try:
         lines, items = _report(Root.choose(options.root), options)
@@ -119,9 +114,7 @@ def _dc(root: Root, timeout_ms: int, quiet: bool) -> Report:
 
 
 def _ask_state(root: Root, node: str, timeout_ms: int) -> State:
-    from ha.ipc.client import NotConnected
-
-    with connect(root, "crmd", PROGRAM) as crmd:
+    with Connection.open(root, "crmd", program=PROGRAM) as crmd:
         answer = crmd.ask(GetState(request_id=crmd.new_request_id(), node=node), timeout_ms)
     if not isinstance(answer, State):
         raise NotConnected(f"unexpected reply {type(answer).__name__} from crmd: it may belong to another release")
@@ -129,8 +122,6 @@ def _ask_state(root: Root, node: str, timeout_ms: int) -> State:
 
 
 def _nodes(root: Root, options: argparse.Namespace) -> Report:
-    from ha.client.source.nodes import guest_nodes, node_entries, remote_nodes
-
     kinds = {"cluster" if word == "member" else word for word in (options.operand or "all").split(",")}
     if unknown := kinds - {"all", *NODE_KINDS}:
         raise SourceError(Exit.USAGE, f"invalid node type {min(unknown)!r}: expected all, {', '.join(NODE_KINDS)}")
@@ -140,8 +131,6 @@ def _nodes(root: Root, options: argparse.Namespace) -> Report:
     known = [node for node in entries if node.kind == "cluster" or node_key(node.name) not in defined] + by_resource
     nodes = [node for kind in NODE_KINDS for node in known if node.kind == kind and kinds & {"all", kind}]
     if options.output_as == "xml":
-        from lxml import etree
-
         listed = etree.Element("nodes")
         for node in nodes:
             etree.SubElement(listed, "node", type=node.kind, name=node.name, id=node.id)
@@ -154,7 +143,7 @@ def _nodes(root: Root, options: argparse.Namespace) -> Report:
 
 
 def _running(root: Root, timeout_ms: int, quiet: bool) -> Report:
-    with connect(root, "rmd", PROGRAM) as rmd:
+    with Connection.open(root, "rmd", program=PROGRAM) as rmd:
         answer = rmd.ask(GetWorkers(), timeout_ms)
     workers = answer.workers if isinstance(answer, Workers) else []
     down = [
@@ -172,8 +161,6 @@ def _milliseconds(text: str) -> int | None:
     """Plain numbers are ms here, as in Pacemaker's crmadmin; with a unit they are what it says."""
     if text.isdecimal() and len(text) < 10:
         return int(text)
-    from ha.client.source.durations import DurationError, parse_duration
-
     try:
         return round(parse_duration(text) * 1000)
     except DurationError:

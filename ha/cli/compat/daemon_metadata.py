@@ -9,14 +9,13 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 
+from lxml import etree
+
 from ha.cib.language.daemon_options import BASE, CONTROLLER, DEVICE, SCHEDULER, Parameter
+from ha.cib.language.options import OPTIONS
 from ha.cib.language.value_types import FENCE_ACTIONS
 from ha.cli.compat.pacemaker_version import COMPATIBLE_VERSION
 from ha.client.exit_codes import Exit
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from lxml import etree
 
 VERSION = "1.1"
 TYPES = {"boolean": "boolean", "duration": "time", "count": "integer", "score": "integer", "word": "select",
@@ -26,8 +25,6 @@ TYPES = {"boolean": "boolean", "duration": "time", "count": "integer", "score": 
 
 def scheduler() -> Iterator[Parameter]:
     """The policy engine's options, under their older names, too, which clients of Pacemaker 2.1 know."""
-    from ha.cib.language.options import OPTIONS
-
     for option in OPTIONS.values():
         words = tuple(getattr(option.allows, "words", ()))
         meaning = option.meaning[0].upper() + option.meaning[1:]
@@ -49,8 +46,6 @@ def fence_devices() -> Iterator[Parameter]:
 
 def metadata(daemon: str, text: str, parameters: Iterator[Parameter]) -> str:
     """The document that `DAEMON metadata` prints."""
-    from lxml import etree
-
     root = etree.Element("resource-agent", name=daemon, version=VERSION)
     _text(root, "version", VERSION, language=False)
     _text(root, "longdesc", text)
@@ -68,8 +63,6 @@ def metadata(daemon: str, text: str, parameters: Iterator[Parameter]) -> str:
 
 
 def _text(parent: etree._Element, tag: str, text: str, *, language: bool = True) -> None:
-    from lxml import etree
-
     etree.SubElement(parent, tag, {"lang": "en"} if language else {}).text = text
 
 

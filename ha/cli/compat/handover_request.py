@@ -9,6 +9,9 @@ from collections.abc import Sequence
 
 from ha.cli.render.result import add_output_options, add_version, emit
 from ha.client.exit_codes import Exit
+from ha.haresources.msg import Answer, ConfirmDead, GoStandby, Message, TakeOver, What
+from ha.ipc.client import Connection, NotConnected
+from ha.root import Root, RootError
 
 WHAT = ("all", "local", "foreign", "failback")
 TIMEOUT_MS = 5_000
@@ -44,10 +47,6 @@ def run(p: argparse.ArgumentParser, argv: Sequence[str] | None) -> int:
 
 
 def _ask(program: str, options: argparse.Namespace) -> tuple[int, str]:
-    from ha.haresources.msg import Answer, ConfirmDead, GoStandby, Message, TakeOver, What
-    from ha.ipc.client import Connection, NotConnected
-    from ha.root import Root, RootError
-
     what: What = "foreign" if options.what == "failback" else options.what
     dead = getattr(options, "dead", None)
     message: Message = GoStandby(what=what)

@@ -12,11 +12,15 @@ import signal
 import sys
 from collections.abc import Sequence
 
+from lxml import etree
+
 from ha import __version__
 from ha.cli.compat.pacemaker_version import COMPATIBLE_VERSION
 from ha.cli.compat.tool_options import ToolParser, exit_code_of
 from ha.cli.render.result import emit
 from ha.client.exit_codes import Exit
+from ha.rmd.io import pidfile
+from ha.root import Root, RootError
 
 PROGRAM = "pacemakerd"
 FEATURE_SET = "3.16.2"
@@ -65,8 +69,6 @@ def features(options: argparse.Namespace, request: Sequence[str], build: str) ->
     lines = [f"Pacemaker {COMPATIBLE_VERSION} (Build: {build})", f" Supporting v{FEATURE_SET}: {' '.join(FEATURES)}"]
     if options.output_as != "xml":
         return emit(options, request, lines)
-    from lxml import etree
-
     element = etree.Element("pacemakerd", version=COMPATIBLE_VERSION, build=build, feature_set=FEATURE_SET)
     listed = etree.SubElement(element, "features")
     for feature in FEATURES:
@@ -76,9 +78,6 @@ def features(options: argparse.Namespace, request: Sequence[str], build: str) ->
 
 def shutdown(options: argparse.Namespace, request: Sequence[str]) -> int:
     """Ask rmd to stop, which moves the resources first. It does not wait for the end, as Pacemaker's does not."""
-    from ha.rmd.io import pidfile
-    from ha.root import Root, RootError
-
     try:
         pid = pidfile.holder(Root.choose(options.root).run_dir / "rmd.pid")
         if pid is None:

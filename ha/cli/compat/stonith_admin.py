@@ -10,21 +10,34 @@ import argparse
 import contextlib
 import math
 import os
+import subprocess
 import sys
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
+from lxml import etree
+
 from ha import __version__
 from ha.cib.language.node_names import node_key
 from ha.cib.language.xml_text import as_xml
 from ha.cli.compat.tool_options import ToolParser
+from ha.cli.render.xml_result import XmlResult
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
-from ha.client.fencing.history import moment
+from ha.client.fencing.history import append_events, moment
+from ha.client.fencing.requests import confirm, fence, history
+from ha.client.source.cib import open_cib
 from ha.client.source.durations import DurationError, parse_duration
+from ha.client.source.nodes import node_entries
+from ha.client.workers import ask
 from ha.escaping import printable, printable_lines
+from ha.lrm.msg import GetMetadata, Metadata
+from ha.root import Root, RootError
+from ha.runner.places import AgentPlaces, agent_environment, find, list_agents
+from ha.stonith.io.plugins import list_external
+from ha.stonith.msg import Devices, DrillDevices, DrillsBegun, FencingStatus, GetFencingStatus, ListDevices
 
 if TYPE_CHECKING:
     from subprocess import CompletedProcess
@@ -136,9 +149,6 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _run(options: argparse.Namespace, argv: Sequence[str] | None) -> int:
-    from ha.cli.render.xml_result import XmlResult
-    from ha.root import Root, RootError
-
     request = [PROGRAM, *(argv if argv is not None else sys.argv[1:])]
     result = XmlResult(request) if options.output_as == "xml" else None
     code, error = 0, ""
@@ -159,8 +169,6 @@ class _Command:
     """One run of the command. `xml` collects the answer when it is to be XML."""
 
     def __init__(self, options: argparse.Namespace, root: Root, xml: object) -> None:
-        from ha.cli.render.xml_result import XmlResult
-
         self.options = options
         self.root = root
         self.program: str = options.tag or PROGRAM
@@ -203,15 +211,11 @@ class _Command:
 
     def _ask(self, kind: type[T], message_of: Callable[[str], Message], worker: str = "stonithd") -> T:
         """The answer, of type `kind`; `message_of` makes the question from a request id."""
-        from ha.client.workers import ask
-
         return ask(self.root, worker, kind, message_of, timeout_ms=self.options.timeout * 1000, program=self.program)
 
     # Fencing ---------------------------------------------------------------------------------------------------------
 
     def _fence(self, target: str, action: FenceAction) -> int:
-        from ha.client.fencing.requests import fence
-
         options = self.options
         if options.tolerance and self._was_done(target, action, options.tolerance):
             return Exit.OK
@@ -226,23 +230,18 @@ class _Command:
         )
 
     def _confirm(self, target: str) -> int:
-        from ha.client.fencing.requests import confirm
-
         confirm(self.root, target, timeout_ms=self.options.timeout * 1000, program=self.program)
         return Exit.OK
 
     # Devices ---------------------------------------------------------------------------------------------------------
 
     def _list(self, target: str) -> int:
-        from ha.stonith.msg import Devices, ListDevices
-
         answer = self._ask(Devices, lambda number: ListDevices(request_id=number, target=target))
         self._print_list(answer.devices, "fence device", "Registered fence devices", "device")
         return Exit.OK
 
     def _targets(self, device: str) -> int:
         """Nodes that the device reaches, or may reach where only trying would tell."""
-        from ha.stonith.msg import Devices, ListDevices
 
         def known(target: str) -> list[str]:
             return self._ask(Devices, lambda number: ListDevices(request_id=number, target=target)).devices
@@ -254,14 +253,10 @@ class _Command:
         return Exit.OK
 
     def _status(self) -> FencingStatus:
-        from ha.stonith.msg import FencingStatus, GetFencingStatus
-
         return self._ask(FencingStatus, lambda number: GetFencingStatus(request_id=number))
 
     def _query(self, device: str) -> int:
         """A drill of the device, as far as this node does it."""
-        from ha.stonith.msg import DrillDevices, DrillsBegun
-
         begun = self._ask(DrillsBegun, lambda number: DrillDevices(request_id=number, device=device))
         here = (begun.order, device, self.root.node_name())
         if here[1:] not in begun.expected:
@@ -283,9 +278,6 @@ class _Command:
 
     def _installed(self) -> int:
         """Fence agents, and Linux-HA plug-ins where cluster-glue is installed."""
-        from ha.runner.places import AgentPlaces, list_agents
-        from ha.stonith.io.plugins import list_external
-
         agents = list_agents(AgentPlaces.choose(self.root).fence, prefix="fence_")
         self._print_list([*agents, *list_external(self.root)], "fence device", "Installed fence devices", "device")
         return Exit.OK
@@ -296,8 +288,6 @@ class _Command:
         if not self.options.quiet:
             self.say(f"{len(names) or 'No'} {what}{'' if len(names) == 1 else 's'} found")
         if self.xml is not None:
-            from lxml import etree
-
             listed = etree.SubElement(self.xml.root, "list", {"name": title, "count": str(len(names))})
             for name in names:
                 etree.SubElement(listed, "item", {"name": item} if item else {}).text = name
@@ -314,14 +304,10 @@ class _Command:
             xml = done.stdout
         self.say(xml.rstrip("\n"))
         if self.xml is not None:
-            from lxml import etree
-
             etree.SubElement(self.xml.root, "metadata").text = as_xml(xml)
         return Exit.OK
 
     def _metadata_from_executor(self) -> str:
-        from ha.lrm.msg import GetMetadata, Metadata
-
         agent = self.options.agent
         answer = self._ask(
             Metadata,
@@ -334,10 +320,6 @@ class _Command:
 
     def _run_agent(self, lines: Sequence[str]) -> CompletedProcess[str]:
         """Run the fence agent with these lines as its input. This needs no cluster."""
-        import subprocess
-
-        from ha.runner.places import AgentPlaces, agent_environment, find
-
         agent = self.options.agent
         path = find(AgentPlaces.choose(self.root).fence, agent)
         if path is None:
@@ -370,8 +352,6 @@ class _Command:
     # History ---------------------------------------------------------------------------------------------------------
 
     def _events(self, target: str, *, forget: bool = False) -> list[FenceEvent]:
-        from ha.client.fencing.requests import history
-
         node = "" if target == "*" else target
         return history(self.root, node, forget=forget, timeout_ms=self.options.timeout * 1000, program=self.program)
 
@@ -402,15 +382,10 @@ class _Command:
             return Exit.OK
         self.say(printable(f"Node {target} last fenced at: {moment(done[-1].at_s)}"))
         if self.xml is not None:
-            from lxml import etree
-
             etree.SubElement(self.xml.root, "last-fenced", target=target, when=moment(done[-1].at_s))
         return Exit.OK
 
     def _name_for_id(self, node_id: str) -> str:
-        from ha.client.source.cib import open_cib
-        from ha.client.source.nodes import node_entries
-
         names = {node.id: node.name for node in node_entries(open_cib(self.root, PROGRAM))}
         if node_id not in names:
             raise ClientError(Exit.NO_SUCH_OBJECT, f"no node has the id {node_id} (crm_node -l lists them)")
@@ -430,20 +405,12 @@ def _sentence(event: FenceEvent) -> str:
 
 
 def _events_as_xml(root: object, events: Sequence[FenceEvent]) -> None:
-    from lxml import etree
-
-    from ha.client.fencing.history import append_events
-
     assert isinstance(root, etree._Element)
     listed = etree.SubElement(root, "list", {"name": "Fencing history", "count": str(len(events))})
     append_events(listed, events)
 
 
 def _validation(root: object, agent: str, valid: bool, done: object) -> None:
-    import subprocess
-
-    from lxml import etree
-
     assert isinstance(root, etree._Element)
     assert isinstance(done, subprocess.CompletedProcess)
     element = etree.SubElement(root, "validate", {"agent": agent, "valid": "true" if valid else "false"})

@@ -5,15 +5,12 @@ from __future__ import annotations
 
 import argparse
 import sys
+from collections.abc import Sequence
+from typing import Any, NoReturn
 
 from ha.cli.render.help import Help, Parser
 from ha.client.exit_codes import Exit
 from ha.escaping import printable
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from typing import Any, NoReturn
 
 HIDDEN = argparse.SUPPRESS
 

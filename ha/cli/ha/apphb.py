@@ -23,6 +23,7 @@ from ha.cli.ha.conventions import examples
 from ha.client.exit_codes import Exit
 from ha.ipc.client import Connection, NotConnected, TimedOut
 from ha.machine import Message
+from ha.rmd.io.child import bind_to_parent
 from ha.root import Root, RootError
 
 ASK_TIMEOUT_MS = 5_000
@@ -196,7 +197,6 @@ def _unregister(application: Application) -> bool:
 
 def _start(command: tuple[str, ...], said: int) -> subprocess.Popen[bytes]:
     """With every descriptor of the caller, and `said` for its beats. Raises OSError."""
-    from ha.rmd.io.child import bind_to_parent  # it brings supervisor along, which no other command here needs
 
     def prepare(parent: int) -> None:
         os.dup2(said, BEATS_DESCRIPTOR)

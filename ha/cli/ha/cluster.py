@@ -20,7 +20,14 @@ from ha.client import configuration
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.setup import plan
-from ha.client.setup.invitation import Invitation, InvitationError, invite, read_invitation, same_fingerprint
+from ha.client.setup.invitation import (
+    MAX_TEXT_BYTES,
+    Invitation,
+    InvitationError,
+    invite,
+    read_invitation,
+    same_fingerprint,
+)
 from ha.client.setup.keys import HEADER, new_keys
 from ha.client.setup.own import adapt, adapt_to_newcomer, interface_of
 from ha.client.setup.placing import NewFile, PlacingError, in_the_way, place
@@ -264,8 +271,6 @@ def join(
 
 
 def _given(file: str) -> str:
-    from ha.client.setup.invitation import MAX_TEXT_BYTES
-
     try:
         if file == "-":
             return decoded(sys.stdin.buffer.read(MAX_TEXT_BYTES + 1), "standard input", MAX_TEXT_BYTES)

@@ -10,11 +10,20 @@ from collections.abc import Callable
 from pathlib import Path
 
 import click
+from lxml import etree
 from msgspec.structs import asdict
 
+from ha.cib.language.xml_text import as_xml
 from ha.cli.conversion import INCOMPLETE, RESOURCE_D, fail, report, script_names, stonith_parameters, text_of
+from ha.cli.render.xml_result import XmlResult
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit, words
-from ha.client.source.cib import SourceError, read_file
+from ha.client.source.xml_input import read_file
+from ha.config.convert import corosync as from_corosync
+from ha.config.convert import haresources as from_haresources
+from ha.config.convert import node_attributes as from_node_attributes
+from ha.config.convert import older_cib as from_older_cib
+from ha.config.convert import pacemaker as from_pacemaker
 from ha.config.convert.model import Conversion, ConversionError
 from ha.escaping import printable
 
@@ -58,11 +67,9 @@ def haresources(
     Example:
       ha config convert haresources --to converted
     """
-    from ha.config.convert.haresources import Surroundings, convert
-
-    around = Surroundings(script_names(resource_d), stonith_parameters, monitors=not no_monitor)
+    around = from_haresources.Surroundings(script_names(resource_d), stonith_parameters, monitors=not no_monitor)
     sources = ((haresources, text_of(haresources)), (ha_cf, text_of(ha_cf)))
-    _run(lambda: convert(*sources, around), directory, force, output_as)
+    _run(lambda: from_haresources.convert(*sources, around), directory, force, output_as)
 
 
 @convert.command()
@@ -82,8 +89,6 @@ def corosync(
     Example:
       ha config convert corosync --interface 0=eth0
     """
-    from ha.config.convert.corosync import Surroundings, convert
-
     named = {}
     for pair in interfaces:
         ring, equals, name = pair.partition("=")
@@ -91,7 +96,7 @@ def corosync(
             raise click.UsageError(f"invalid --interface {pair!r}: expected RING=NAME")
         named[int(ring)] = name
     source = (corosync_conf, text_of(corosync_conf))
-    _run(lambda: convert(source, Surroundings(named, resolve)), directory, force, output_as)
+    _run(lambda: from_corosync.convert(source, from_corosync.Surroundings(named, resolve)), directory, force, output_as)
 
 
 @convert.command()
@@ -106,10 +111,8 @@ def cib(cib: str, directory: str | None, force: bool, output_as: str) -> None:
     Example:
       ha config convert cib old-cib.xml --to converted
     """
-    from ha.config.convert.older_cib import convert
-
     source = (cib, _bytes(cib))
-    _run(lambda: convert(source), directory, force, output_as)
+    _run(lambda: from_older_cib.convert(source), directory, force, output_as)
 
 
 @convert.command()
@@ -126,10 +129,8 @@ def attributes(cib: str, directory: str | None, force: bool, output_as: str) -> 
     Example:
       cibadmin --query | ha config convert attributes - --to converted
     """
-    from ha.config.convert.node_attributes import convert
-
     source = (cib, _bytes(cib))
-    _run(lambda: convert(source), directory, force, output_as)
+    _run(lambda: from_node_attributes.convert(source), directory, force, output_as)
 
 
 @convert.command()
@@ -145,8 +146,6 @@ def pacemaker(cib: str, nodeids: tuple[str, ...], directory: str | None, force: 
     Example:
       cibadmin --query | ha config convert pacemaker - --nodeid n1=1 --nodeid n2=2
     """
-    from ha.config.convert.pacemaker import convert
-
     ids = {}
     for pair in nodeids:
         name, equals, number = pair.partition("=")
@@ -154,7 +153,7 @@ def pacemaker(cib: str, nodeids: tuple[str, ...], directory: str | None, force: 
             raise click.UsageError(f"invalid --nodeid {pair!r}: expected NAME=NUMBER")
         ids[name] = number
     source = (cib, _bytes(cib))
-    _run(lambda: convert(source, ids), directory, force, output_as)
+    _run(lambda: from_pacemaker.convert(source, ids), directory, force, output_as)
 
 
 def resolve(name: str) -> str | None:
@@ -220,11 +219,6 @@ def _emit(form: str, made: Conversion | None, code: int, problems: tuple[str, ..
                   "files": files, "remarks": [asdict(remark) for remark in remarks]}  # fmt: skip
         click.echo(json.dumps(result, indent=2))
         return
-    from lxml import etree
-
-    from ha.cib.language.xml_text import as_xml
-    from ha.cli.render.xml_result import XmlResult
-
     result_xml = XmlResult(["ha", *sys.argv[1:]])
     for name, text in files.items():
         etree.SubElement(result_xml.root, "file", {"name": name}).text = as_xml(text)

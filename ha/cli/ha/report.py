@@ -10,6 +10,7 @@ import click
 from ha.cli.report.making import Wanted, fail, make
 from ha.client.exit_codes import Exit
 from ha.client.source.durations import DurationError, parse_duration
+from ha.playground.layout import PlaygroundError, load
 from ha.root import Root, RootError
 
 
@@ -49,8 +50,6 @@ def report(
 
 
 def _playground(folder: Path) -> list[Root]:
-    from ha.playground.layout import PlaygroundError, load
-
     try:
         place = load(folder)
     except PlaygroundError as error:

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import importlib
+
 import click
 
 from ha import __version__
@@ -49,8 +51,6 @@ class LazyGroup(click.Group):
     def get_command(self, context: click.Context, name: str) -> click.Command | None:
         if name not in self.COMMANDS:
             return None
-        import importlib
-
         module, attribute, _ = self.COMMANDS[name]
         command = getattr(importlib.import_module(module), attribute)
         assert isinstance(command, click.Command), command

@@ -9,6 +9,10 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 
+from ha.cli.ha.status import show
+from ha.client.exit_codes import Exit
+from ha.root import Root, RootError
+
 _FLAGS = {"--check": "check", "--full": "full", "--output-as=json": "as_json"}
 
 
@@ -22,16 +26,12 @@ def status_options(arguments: Sequence[str]) -> dict[str, bool] | None:
 
 def main() -> int | None:
     if (options := status_options(sys.argv[1:])) is not None:
-        from ha.cli.ha.status import show
-        from ha.root import Root, RootError
-
         try:
             return show(Root.choose(), **options)
         except RootError as error:
-            from ha.client.exit_codes import Exit
-
             print(f"ha: {error}", file=sys.stderr)
             return Exit.USAGE
+    # Imported here to keep click out of rmd's image, which contains this module.
     from ha.cli.ha.root_group import main as by_click
 
     by_click()

@@ -15,6 +15,7 @@ from ha.client.exit_codes import Exit
 from ha.client.source.durations import DurationError, parse_duration
 from ha.client.timeline.document import as_document
 from ha.client.timeline.reading import Timeline, read_timeline
+from ha.playground.layout import PlaygroundError, load
 from ha.root import Root
 
 
@@ -54,8 +55,6 @@ def timeline(
 
 
 def _playground_roots(folder: Path) -> list[Root]:
-    from ha.playground.layout import PlaygroundError, load
-
     try:
         place = load(folder)
         return [place.root(node) for node in place.nodes]

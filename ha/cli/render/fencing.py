@@ -7,10 +7,13 @@ import json
 import time
 from collections.abc import Iterator, Sequence
 
+from lxml import etree
 from msgspec.structs import replace
 
+from ha.cib.language.xml_text import as_xml, yes_no
 from ha.cli.render import terminal
 from ha.cli.render.terminal import Styled
+from ha.cli.render.xml_result import XmlResult
 from ha.client.fencing.document import as_document
 from ha.stonith.msg import DeviceDrill, FencingStatus, NodeFencing
 
@@ -112,11 +115,6 @@ def as_json(answer: FencingStatus) -> str:
 
 
 def result_as_xml(answer: FencingStatus, request: Sequence[str], code: int, words: str) -> str:
-    from lxml import etree
-
-    from ha.cib.language.xml_text import as_xml, yes_no
-    from ha.cli.render.xml_result import XmlResult
-
     result = XmlResult(request)
     attributes = {
         "enabled": yes_no(answer.enabled), "armed": yes_no(not answer.disarmed_until_s),

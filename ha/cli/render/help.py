@@ -7,11 +7,8 @@ from __future__ import annotations
 import argparse
 import os
 import sys
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-    from typing import Any
+from collections.abc import Iterable, Iterator
+from typing import Any
 
 DEFAULT_COLUMNS = 80
 argparse._ = str  # type: ignore[attr-defined]

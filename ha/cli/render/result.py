@@ -7,16 +7,15 @@ import argparse
 import sys
 from collections.abc import Mapping, Sequence
 
+from lxml import etree
+
 from ha import __version__
+from ha.cli.render.xml_result import XmlResult
 from ha.client.exit_codes import Exit, words
 from ha.escaping import printable_lines
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from lxml import etree
-
-    Item = tuple[str, Mapping[str, str]] | etree._Element
-    """An element of the XML form: tag and attributes, or the element itself."""
+Item = tuple[str, Mapping[str, str]] | etree._Element
+"""An element of the XML form: tag and attributes, or the element itself."""
 
 
 def add_version(parser: argparse.ArgumentParser) -> None:
@@ -41,10 +40,6 @@ def emit(
     """Print the result in the form that was asked for; errors of the text form go to standard error. Returns the exit
     code: `code`, or CANNOT_CREATE when --output-to cannot be written."""
     if options.output_as == "xml":
-        from lxml import etree
-
-        from ha.cli.render.xml_result import XmlResult
-
         result = XmlResult(request)
         for item in items:
             if isinstance(item, tuple):

@@ -6,83 +6,18 @@ Every line begins with its bullet; a nested list is indented by two blanks.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
-from ha.cib.language.history import split_key
-from ha.cib.language.node_names import is_same_node
-from ha.cib.language.values import integer, is_true
-from ha.client.exit_codes import words
+from ha.cli.render.resource_text import resource_lines
+from ha.cli.render.status_style import EVERYTHING, Style, is_listed, parts_of
 from ha.escaping import printable
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.placement.health import health_grade
-from ha.pe.core.status.history_facts import masks_probe_failure
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE, Node
 from ha.pe.model.resource import Resource
-from ha.pe.model.roles import Role, parse_role
-from ha.pe.view import displayed_role, is_in_maintenance, is_there
-
-_PENDING_STATES = {
-    "start": "Starting", "stop": "Stopping", "migrate_to": "Migrating", "migrate_from": "Migrating",
-    "promote": "Promoting", "demote": "Demoting",
-}  # fmt: skip
-_AGENT_WORDS = {
-    4: "Insufficient privileges", 6: "Not configured", 8: "Promoted", 9: "Failed in promoted role",
-    190: "Service is active but might fail soon", 191: "Service is promoted but might fail soon",
-}  # fmt: skip
-"""Exit codes that agents have and commands have not."""
-_WITH_PROVIDER = ("ocf",)
-
-
-class Style:
-    """How nodes and resources are listed.
-
-    `detail`: with ids of nodes, and each instance of a clone by itself. `places`: where a resource runs; not in a list
-    that belongs to a node. `nodes` and `resources` are names; only what is called so is shown, and what runs on such a
-    node or nowhere. None means all.
-    """
-
-    __slots__ = ("detail", "inactive", "nodes", "pending", "places", "resources")
-
-    def __init__(
-        self, *, inactive: bool = True, pending: bool = True, detail: bool = False, places: bool = True,
-        nodes: frozenset[str] | None = None, resources: frozenset[str] | None = None,
-    ) -> None:  # fmt: skip
-        self.inactive = inactive
-        self.pending = pending
-        self.detail = detail
-        self.places = places
-        self.nodes = nodes
-        self.resources = resources
-
-    def shows(self, resource: Resource) -> bool:
-        """Whether anything of it is to be seen."""
-        return self.is_named(resource) and self.is_placed(resource)
-
-    def shows_node(self, node: Node) -> bool:
-        return self.nodes is None or node.name in self.nodes
-
-    def is_named(self, resource: Resource) -> bool:
-        """Whether it, what it belongs to, or a part of it is among the resources to be seen."""
-        if self.resources is None:
-            return True
-        above: Resource | None = resource
-        while above is not None:
-            if self.resources & {above.id, above.id.partition(":")[0]}:
-                return True
-            above = above.parent
-        return any(self.is_named(part) for part in _parts(resource))
-
-    def is_placed(self, resource: Resource) -> bool:
-        """Return True if the resource is stopped or runs on a node that is shown."""
-        if self.nodes is None or not resource.is_active(False):
-            return True
-        if resource.children:
-            return any(self.is_placed(child) for child in resource.children if child.is_active(False))
-        return any(node.name in self.nodes for node in resource.active)
-
-
-EVERYTHING = Style()
+from ha.pe.model.roles import Role
+from ha.pe.view import is_in_maintenance, is_there
 
 
 def status_lines(cluster: Cluster, *, pending: bool = True) -> Iterator[str]:
@@ -101,13 +36,6 @@ def status_lines(cluster: Cluster, *, pending: bool = True) -> Iterator[str]:
         yield "  * No resources"
     for line in lines:
         yield f"  {line}"
-
-
-def is_listed(resource: Resource, style: Style = EVERYTHING) -> bool:
-    """Whether a list of resources has this one."""
-    if (resource.removed and not resource.is_active(True)) or not style.shows(resource):
-        return False
-    return style.inactive or resource.is_active(False)
 
 
 # Nodes ---------------------------------------------------------------------------------------------------------------
@@ -184,157 +112,6 @@ def _health(cluster: Cluster, node: Node) -> str:
     return " (health is RED)" if health < 0 else " (health is YELLOW)" if health == 0 else ""
 
 
-# Resources -----------------------------------------------------------------------------------------------------------
-
-
-def resource_lines(resource: Resource, style: Style = EVERYTHING) -> Iterator[str]:
-    """A resource and what is in it."""
-    if resource.is_clone or resource.is_bundle:
-        from ha.cli.render.instances_text import lines_of_instances
-
-        yield from lines_of_instances(resource, style)
-    elif resource.is_group:
-        # Of a removed group all members are shown, also those that are stopped.
-        members = [c for c in resource.children if style.shows(c) and (style.inactive or c.is_active(False))]
-        if members:
-            yield f"* {group_title(resource, style.inactive)}:"
-        for child in members:
-            for line in resource_lines(child, style):
-                yield f"  {line}"
-    elif style.detail or not is_internal(resource):
-        node = resource.current_node or resource.pending_node
-        yield f"* {primitive_text(resource, resource.printable_id, node, style)}"
-
-
-def is_internal(resource: Resource) -> bool:
-    """The connection to a guest: nobody has configured it."""
-    return resource.meta.get("internal_rsc") == "true"
-
-
-def primitive_text(resource: Resource, name: str, node: Node | None, style: Style = EVERYTHING) -> str:
-    """One instance: agent, role, place and what is special."""
-    if not style.places:
-        node = None
-    elif node is None:
-        node = resource.lock_node
-    several = len(resource.active) > 1
-    if several:
-        node = None
-    orphaned = " ORPHANED" if resource.removed else ""
-    text = f"{orphaned} {_role_words(resource, style.pending)}"
-    if node is not None:
-        text += f" {node.name}"
-    if displayed_role(resource) is Role.STOPPED:
-        probed = failed_probe(resource, node.name if node is not None else None)
-        if probed is not None:
-            text += f" ({code_words(probed)}) "
-    flags = list(_flag_words(resource, node, style.pending))
-    if flags:
-        text += f" ({', '.join(flags)})"
-    if (several or not style.places) and (description := resource.xml.get("description")):
-        text += f" ({description})"
-    if several and style.places:
-        text += f" [ {' '.join(node.name for node in resource.active)} ]"
-    return "\t".join(map(printable, (name, f"({agent_of(resource)}):", text)))
-
-
-def agent_of(resource: Resource) -> str:
-    standard, kind = resource.xml.get("class"), resource.xml.get("type")
-    provider = resource.xml.get("provider") if standard in _WITH_PROVIDER else None
-    return f"{standard}:{provider}:{kind}" if provider else f"{standard}:{kind}"
-
-
-def _role_words(resource: Resource, pending: bool) -> str:
-    role = displayed_role(resource)
-    if resource.failed:
-        return f"FAILED {role.text}" if role > Role.UNPROMOTED else "FAILED"
-    under_way = _PENDING_STATES.get(resource.pending_action or "") if pending else None
-    return under_way or role.text
-
-
-def _flag_words(resource: Resource, node: Node | None, pending: bool) -> Iterator[str]:
-    if node is not None and not node.online and node.unclean:
-        yield "UNCLEAN"
-    if node is not None and node is resource.lock_node:
-        yield "LOCKED"
-    if pending and resource.pending_action == "monitor":
-        yield "Monitoring"
-    target = resource.meta.get("target-role")
-    wanted = parse_role(target)
-    if wanted is Role.STOPPED:
-        yield "disabled"
-    elif wanted is Role.UNPROMOTED and resource.top.promotable:
-        yield f"target-role:{target}"
-    if resource.blocked:
-        yield "blocked"
-    elif is_pending_recovery(resource):
-        yield "pending recovery"
-    elif resource.maintenance:
-        yield "unmanaged" if _is_held_by_lost_node(resource) else "maintenance"
-    elif not resource.managed:
-        yield "unmanaged"
-    if resource.ignore_failure:
-        yield "failure ignored"
-
-
-def is_pending_recovery(resource: Resource) -> bool:
-    """Return True if the scheduler leaves a managed resource alone only because its node is unreachable."""
-    managed = resource.meta.get("is-managed", "default")
-    return _is_held_by_lost_node(resource) and (managed.lower() == "default" or is_true(managed))
-
-
-def _is_held_by_lost_node(resource: Resource) -> bool:
-    if resource.cluster.in_maintenance or is_true(resource.meta.get("maintenance")):
-        return False
-    return any(node.awaited for node in resource.active) and not any(map(is_in_maintenance, resource.active))
-
-
-def failed_probe(resource: Resource, node_name: str | None) -> int | None:
-    """The exit code of a probe that says that the resource cannot run on a node (None: on some node) at all."""
-    id = resource.id
-    if resource.top.is_clone:
-        from ha.cli.render.instances_text import cloned_id
-
-        id = cloned_id(resource.top)
-    for failure in resource.cluster.failed:
-        element = failure.element
-        probed_on = element.get("on_node")
-        is_wanted = probed_on is not None and (node_name is None or is_same_node(node_name, probed_on))
-        if is_wanted and masks_probe_failure(element):
-            parts = split_key(failure.key)
-            if parts is not None and parts[0] == id:
-                return integer(element.get("rc-code")) or 0
-    return None
-
-
-def code_words(code: int) -> str:
-    """The exit code of an agent in words."""
-    return _AGENT_WORDS.get(code) or words(code)
-
-
-# Groups, and what other collections share ----------------------------------------------------------------------------
-
-
-def titled(title: str, remarks: list[str]) -> str:
-    return printable(f"{title} ({', '.join(remarks)})" if remarks else title)
-
-
-def management(resource: Resource) -> list[str]:
-    return ["maintenance"] if resource.maintenance else [] if resource.managed else ["unmanaged"]
-
-
-def group_title(group: Resource, inactive: bool) -> str:
-    remarks: list[str] = []
-    if not inactive and group.is_active(False):
-        idle = sum(not child.is_active(True) for child in group.children)
-        if idle:
-            remarks.append(f"{idle} member{'' if idle == 1 else 's'} inactive")
-    if is_disabled(group):
-        remarks.append("disabled")
-    kind = str(group.xml.tag).capitalize()
-    return titled(f"Resource {kind}: {group.id}", remarks + management(group))
-
-
 # Counts --------------------------------------------------------------------------------------------------------------
 
 
@@ -351,15 +128,7 @@ def resource_counts(cluster: Cluster) -> tuple[int, int, int]:
 
 def _instances(resource: Resource) -> Iterator[Resource]:
     if resource.is_bundle or resource.children:
-        for part in _parts(resource):
+        for part in parts_of(resource):
             yield from _instances(part)
     else:
         yield resource
-
-
-def _parts(resource: Resource) -> Iterable[Resource]:
-    if resource.is_bundle:
-        from ha.cli.render.instances_text import parts_of_replicas
-
-        return parts_of_replicas(resource)
-    return resource.children

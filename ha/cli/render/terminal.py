@@ -4,7 +4,7 @@
 On a terminal, output has colour (unless NO_COLOR is set) and wraps at the terminal's width. In a pipe it is plain, and
 each line or row stays one line. Text is never markup, nothing is truncated, and control characters are escaped.
 
-rich is imported only for a terminal, so scripts do not pay for it.
+rich is imported inside the functions that draw on a terminal, because this module is part of rmd's image (`ha status`).
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ def line(*parts: Part, indent: int = 0, hang: int = 2, err: bool = False) -> Non
     if not stream.isatty():
         print(" " * indent + _plain(parts), file=stream, flush=True)
         return
-    from rich.text import Text
+    from rich.text import Text  # keeps rich out of rmd's image
 
     console, text = _console(stream), _rich_text(parts)
     if indent + text.cell_len <= console.width:
@@ -109,8 +109,8 @@ def progress(text: str) -> Iterator[Callable[[str], None]]:
     if not sys.stderr.isatty():
         yield lambda _: None
         return
-    from rich.live import Live
-    from rich.spinner import Spinner
+    from rich.live import Live  # keeps rich out of rmd's image
+    from rich.spinner import Spinner  # keeps rich out of rmd's image
 
     spinner = Spinner("line", _rich_text(text))
     _spinning.append(console := _console(sys.stderr))
@@ -122,7 +122,7 @@ def progress(text: str) -> Iterator[Callable[[str], None]]:
 
 
 def _table_on_terminal(cells: list[list[Cell]], widths: list[int], indent: int, *, has_header: bool) -> None:
-    from rich.text import Text
+    from rich.text import Text  # keeps rich out of rmd's image
 
     console = _console(sys.stdout)
     fitted = _fit(widths, console.width - indent - len(_GAP) * (len(widths) - 1))
@@ -161,7 +161,7 @@ def _fit(widths: list[int], available: int) -> list[int] | None:
 
 
 def _console(stream: TextIO) -> Console:
-    from rich.console import Console
+    from rich.console import Console  # keeps rich out of rmd's image
 
     return _spinning[-1] if _spinning else Console(file=stream, markup=False, highlight=False, emoji=False)
 
@@ -175,7 +175,7 @@ def _plain(cell: Cell) -> str:
 
 
 def _rich_text(cell: Cell) -> Text:
-    from rich.text import Text
+    from rich.text import Text  # keeps rich out of rmd's image
 
     text = Text()
     for part in _parts(cell):

@@ -18,12 +18,12 @@ from ha.cli.render.monitor.sections import ALL, Sections
 from ha.cli.render.monitor.text_report import report
 from ha.cli.render.screen import Screen
 from ha.cli.render.status import status_lines
-from ha.cli.render.status_text import Style
+from ha.cli.render.status_style import Style
 from ha.cli.report.masking import mask_cib, masked_ha_cf, masked_keys, secrets_of, secrets_of_stanza
 from ha.client.check import examine
-from ha.client.errors import ClientError
+from ha.client.errors import ClientError, SourceError
 from ha.client.masking import MASK, mask_text
-from ha.client.source.cib import SourceError, connect
+from ha.client.source.cib import connect
 from ha.client.source.report_archive import Evidence
 from ha.client.status.reading import live_status
 from ha.client.timeline.log_lines import own_logs

@@ -14,16 +14,19 @@ from typing import TYPE_CHECKING
 
 from ha.client.check import cib, last_result, node_files, timing
 from ha.client.check.finding import Finding
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
 from ha.client.sbd_check import sbd_findings
-from ha.client.source.cib import SourceError, chosen_file, read_cib
+from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.disks import disk_findings
+from ha.client.tie_breaker_check import tie_breaker_errors
 from ha.config.watchdog_findings import watchdog_concerns
 from ha.heartbeat.io.config import load
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.pe.model.document import CibError
 from ha.pe.view import view_of
 from ha.rmd.io.mode import haresources_mode
+from ha.rmd.io.trial import problems
 from ha.root import Root, RootError
 
 if TYPE_CHECKING:
@@ -108,11 +111,7 @@ def _node_findings(root: Root, ha_cf: HaCf | None, data: bytes | None) -> Iterat
 
 
 def _slow_findings(root: Root, ha_cf: HaCf | None, known_errors: list[str]) -> Iterator[Finding]:
-    from ha.rmd.io.trial import problems
-
     if ha_cf is not None and ha_cf.tie_breaker is not None:
-        from ha.client.tie_breaker_check import tie_breaker_errors
-
         for what, remedy in tie_breaker_errors(root, ha_cf.tie_breaker):
             yield Finding("error", what, remedy, "tie-breaker")
     yield from (Finding("error", problem, code="worker") for problem in problems(root, known_errors))

@@ -15,7 +15,9 @@ from ha.client.check.finding import Finding
 from ha.client.source.cib import chosen_file
 from ha.config import validation
 from ha.config.agents import installed_catalog
+from ha.config.cib_traps import traps
 from ha.config.cluster_findings import fences, fences_by_watchdog, unknown_options, value_errors
+from ha.config.fence_traps import fence_traps
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.view import primitives
 from ha.root import Root
@@ -49,9 +51,6 @@ def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Fin
 
 def warnings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Finding]:
     """Yield what is valid but probably not meant, and the mistakes that `errors` leaves out."""
-    from ha.config.cib_traps import traps
-    from ha.config.fence_traps import fence_traps
-
     yield from _without_fencing(cluster)
     yield from (Finding("warning", warning, code="option") for warning in unknown_options(cluster))
     active = _active(cluster)

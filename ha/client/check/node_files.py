@@ -6,10 +6,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.client.check.finding import Finding
+from ha.haresources.io.config import load_haresources, settings_of
+from ha.haresources.model.haresources import HaresourcesError
 from ha.heartbeat.io.config import check_membership, load_key_file
 from ha.heartbeat.model import hostcache
 from ha.heartbeat.model.authkeys import LEGACY, AuthKeys, AuthKeysError
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
+from ha.rmd.io.directories import DirectoryError, check_readable, cluster_owner
 from ha.rmd.io.mode import haresources_mode
 from ha.rmd.io.pacemaker import running_pacemaker
 from ha.root import Root
@@ -39,8 +42,6 @@ def other_managers(root: Root) -> Iterator[Finding]:
 
 
 def _unreadable_for_workers(root: Root) -> Iterator[Finding]:
-    from ha.rmd.io.directories import DirectoryError, check_readable, cluster_owner
-
     owner = cluster_owner(root)
     try:
         if owner is not None:
@@ -50,9 +51,6 @@ def _unreadable_for_workers(root: Root) -> Iterator[Finding]:
 
 
 def _haresources(root: Root, ha_cf: HaCf | None) -> Iterator[Finding]:
-    from ha.haresources.io.config import load_haresources, settings_of
-    from ha.haresources.model.haresources import HaresourcesError
-
     try:
         haresources = load_haresources(root, ha_cf.nodes if ha_cf is not None else ())
         settings = settings_of(root, ha_cf, haresources) if ha_cf is not None else None

@@ -7,11 +7,14 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
+from ha.apphbd.daemon import read_settings as read_apphbd_settings
 from ha.client.check.finding import Finding
 from ha.config.timing_conditions import Timing, breaches
+from ha.crm.model.configuration import read_configuration
 from ha.directives import ConfigError
 from ha.heartbeat.model.ha_cf import HaCf
 from ha.pe.model.document import CibError, lxml_tree
+from ha.rmd.io.configuration import read_settings as read_rmd_settings
 from ha.root import Root
 
 
@@ -40,9 +43,6 @@ def timing_findings(root: Root, ha_cf: HaCf | None, data: bytes | None) -> Itera
 
 def _with_the_root_pair(root: Root, timing: Timing) -> Timing:
     """Raises ConfigError."""
-    from ha.apphbd.daemon import read_settings as read_apphbd_settings
-    from ha.rmd.io.configuration import read_settings as read_rmd_settings
-
     rmd, apphbd = read_rmd_settings(root), read_apphbd_settings(root)
     return replace(
         timing,
@@ -55,8 +55,6 @@ def _with_the_root_pair(root: Root, timing: Timing) -> Timing:
 
 def _with_the_cib(data: bytes, timing: Timing) -> Timing:
     """Return `timing` unchanged for an invalid CIB, which is reported elsewhere."""
-    from ha.crm.model.configuration import read_configuration
-
     try:
         element = lxml_tree(data).find("configuration")
     except CibError:

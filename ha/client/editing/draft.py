@@ -14,7 +14,7 @@ from ha.cib.model.judge import apply_write
 from ha.cib.model.query import answer
 from ha.cib.msg import Operation, Write, Written
 from ha.cib.schema import load as load_schema
-from ha.client.source.cib import SourceError
+from ha.client.errors import SourceError
 
 REQUEST_ID = "draft"
 

@@ -8,18 +8,17 @@ from collections.abc import Iterable, Iterator
 from functools import cached_property
 from itertools import chain, count
 
+from ha.cib.language.element import Element
 from ha.cib.language.ids import derive_id
+from ha.cib.msg import Operation
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.names import unknown_name
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.cib.language.element import Element
-    from ha.cib.msg import Operation
-    from ha.client.source.cib import CibSource
-    from ha.pe.model.cluster import Cluster
-    from ha.pe.model.resource import Resource
+from ha.client.source.cib import CibSource
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.document import CibError
+from ha.pe.model.resource import Resource
+from ha.pe.view import view_of
 
 
 class Editor:
@@ -34,9 +33,6 @@ class Editor:
 
     @cached_property
     def cluster(self) -> Cluster:
-        from ha.pe.model.document import CibError
-        from ha.pe.view import view_of
-
         try:
             return view_of(self._given or self.cib.read(), int(time.time()))
         except CibError as error:

@@ -10,16 +10,10 @@ from ha.client.editing.editor import Editor
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import chosen_file
-from ha.ipc.client import NotConnected, TimedOut
-from ha.ipc.plain import connect, plain
+from ha.crm.msg import Cleanup, Done, FailResource
+from ha.ipc.client import Connection, NotConnected, TimedOut
 from ha.pe.view import primitives
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.crm.msg import Cleanup, Done, FailResource
-    from ha.root import Root
-else:
-    Cleanup, Done, FailResource = plain("crm", "Cleanup", "Done", "FailResource")
+from ha.root import Root
 
 PROGRAM = "crm_resource"
 ASK_TIMEOUT_MS = 30_000
@@ -59,7 +53,7 @@ def send(root: Root, request: Cleanup | FailResource) -> None:
     if (file := chosen_file()) is not None:
         raise ClientError(Exit.UNIMPLEMENTED, f"this needs a running cluster, but the CIB is the file {file}")
     try:
-        with connect(root, "crmd", PROGRAM) as crmd:
+        with Connection.open(root, "crmd", program=PROGRAM) as crmd:
             answer = crmd.ask(request, ASK_TIMEOUT_MS)
     except NotConnected as error:
         raise ClientError(Exit.TIMEOUT if isinstance(error, TimedOut) else Exit.NOT_CONNECTED, str(error)) from error

@@ -3,24 +3,15 @@
 
 from __future__ import annotations
 
+import re
+
+from ha.attrd.msg import Attributes, QueryAttributes, UpdateAttribute, Updated
 from ha.cib.language.node_names import node_key
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.attributes import change
-from ha.ipc.client import NotConnected
-from ha.ipc.plain import connect, plain
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    import re
-
-    from ha.attrd.msg import Attributes, QueryAttributes, UpdateAttribute, Updated
-    from ha.ipc.client import Connection
-    from ha.root import Root
-else:
-    Attributes, QueryAttributes, UpdateAttribute, Updated = plain(
-        "attrd", "Attributes", "QueryAttributes", "UpdateAttribute", "Updated"
-    )
+from ha.ipc.client import Connection, NotConnected
+from ha.root import Root
 
 ASK_TIMEOUT_MS = 30_000
 
@@ -31,7 +22,7 @@ def set_transient(
     """Set the attribute `name`, or all that match a pattern. The value None deletes. Raises ClientError."""
     node = node_key(node)
     try:
-        with connect(root, "attrd", program) as attrd:
+        with Connection.open(root, "attrd", program=program) as attrd:
             names = [name] if isinstance(name, str) else [each for each in _names(attrd, node) if name.search(each)]
             for each in names:
                 request = UpdateAttribute(

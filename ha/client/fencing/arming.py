@@ -5,15 +5,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import CibSource, SourceError
+from ha.client.source.cib import CibSource
+from ha.machine import Message
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.machine import Message
-
-    Question = Callable[[str], Message]
-    """Makes the message from a request id."""
+Question = Callable[[str], Message]
+"""Makes the message from a request id."""
 
 OPTION = "fencing-disarmed-until"
 PAIR_ID = f"cib-bootstrap-options-{OPTION}"

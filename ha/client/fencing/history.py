@@ -14,16 +14,13 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Sequence
 
-from ha.ipc.plain import connect, plain
+from lxml import etree
+from lxml.etree import _Element as Element
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from lxml.etree import _Element as Element
-
-    from ha.root import Root
-    from ha.stonith.msg import FenceEvent, FenceHistory, GetFenceHistory
-else:
-    FenceHistory, GetFenceHistory = plain("stonith", "FenceHistory", "GetFenceHistory")
+from ha.cib.language.xml_text import as_xml
+from ha.ipc.client import Connection, NotConnected
+from ha.root import Root
+from ha.stonith.msg import FenceEvent, FenceHistory, GetFenceHistory
 
 FULL = 3
 LEVELS = ("0", "1", "2", "3")
@@ -39,10 +36,8 @@ class HistoryError(Exception):
 
 def ask(root: Root, program: str) -> list[FenceEvent]:
     """All that this node's stonithd knows, newest first. Raises HistoryError."""
-    from ha.ipc.client import NotConnected
-
     try:
-        with connect(root, "stonithd", program, ASK_TIMEOUT_MS) as link:
+        with Connection.open(root, "stonithd", program=program, timeout_ms=ASK_TIMEOUT_MS) as link:
             answer = link.ask(GetFenceHistory(request_id=link.new_request_id()), ASK_TIMEOUT_MS)
     except NotConnected as error:
         raise HistoryError(str(error)) from error
@@ -104,10 +99,6 @@ def sentence(event: FenceEvent, events: Sequence[FenceEvent], *, full: bool) -> 
 
 def append_events(parent: Element, events: Sequence[FenceEvent]) -> None:
     """One <fence_event> each, as pcs reads them."""
-    from lxml import etree
-
-    from ha.cib.language.xml_text import as_xml
-
     for event in events:
         attributes = {
             "action": event.action, "target": event.target, "client": event.client, "origin": event.origin,

@@ -22,10 +22,11 @@ from ha.cib.model.edit import PASSING_ATTRIBUTES
 from ha.cib.model.judge import apply_write
 from ha.cib.msg import Write
 from ha.cib.schema import load as load_schema
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
 from ha.client.plan.isolation import run_on_copy
 from ha.client.plan.model import PlanError
-from ha.client.source.cib import SourceError, read_file
+from ha.client.source.xml_input import read_file
 from ha.root import Root
 
 REQUEST_ID = "ha-plan"

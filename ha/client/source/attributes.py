@@ -3,13 +3,9 @@
 
 from __future__ import annotations
 
-from ha.ipc.client import Gone, NotConnected
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.attrd.msg import UpdateAttribute
-    from ha.ipc.client import Connection
-    from ha.machine import Message
+from ha.attrd.msg import UpdateAttribute
+from ha.ipc.client import Connection, Gone, NotConnected
+from ha.machine import Message
 
 
 def change(attrd: Connection, request: UpdateAttribute, timeout_ms: int) -> Message:

@@ -1,50 +1,38 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Where a tool's CIB comes from: the running cluster, a file (CIB_file), or a shadow copy (CIB_shadow).
 
-Source: every tool of Pacemaker honours these variables, and `pcs -f FILE` is nothing but CIB_file. What only the
-running cluster needs is imported when it is asked.
+Source: every tool of Pacemaker honours these variables, and `pcs -f FILE` is nothing but CIB_file.
 """
 
 from __future__ import annotations
 
 import os
-import sys
+from collections.abc import Callable
+from pathlib import Path
+from typing import Protocol
 
-from ha.cib.language.limits import MAX_DOCUMENT_BYTES
-from ha.client.errors import ClientError
+from lxml import etree
+from lxml.etree import _Element as Element
+
+from ha.cib.io.glance import newest_xml
+from ha.cib.io.layout import SharedMemoryError
+from ha.cib.language.parse import parse
+from ha.cib.language.refusal import Refusal
+from ha.cib.model.document import Document
+from ha.cib.model.query import answer, select
+from ha.cib.msg import Answer, Operation, Query, Write, Written
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
+from ha.client.source.file import CibFile
+from ha.ipc.client import Connection, NotConnected, TimedOut, listens
 from ha.ipc.limits import CONNECT_TIMEOUT_MS
-from ha.ipc.plain import connect as connect_plainly
-from ha.ipc.plain import plain
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-    from typing import BinaryIO, Protocol
-
-    from lxml.etree import _Element as Element
-
-    from ha.cib.msg import Answer, Operation, Query, Write, Written
-    from ha.ipc.client import Connection
-    from ha.root import Root
-else:
-    Protocol = object
-    Answer, Query, Write, Written = plain("cib", "Answer", "Query", "Write", "Written")
+from ha.root import Root
 
 DEFAULT_TIMEOUT_MS = 30_000
 PATIENCE_MS = 300
 """After that a part is looked for in shared memory: the cib hangs, or has much to do."""
-MAX_FILE_BYTES = MAX_DOCUMENT_BYTES
-STANDARD_INPUT = "-"
 MAX_SHOWN_BYTES = 1024 * 1024
 """A larger CIB is asked for: to find a part of it in its text takes longer than to ask."""
-
-_from_pipes: dict[object, bytes] = {}
-
-
-class SourceError(ClientError):
-    """The CIB cannot be read or changed."""
 
 
 class CibSource(Protocol):
@@ -102,13 +90,8 @@ class LiveCib:
     def _shown(self) -> bytes | None:
         """The whole CIB from shared memory; None when it has to be asked for: it is not there, this user may not read
         it, or another user's view of it is wanted."""
-        from ha.ipc.client import listens
-
         if os.environ.get("CIB_user") or not listens(self._root.socket_address("cib")):
             return None
-        from ha.cib.io.glance import newest_xml
-        from ha.cib.io.layout import SharedMemoryError
-
         try:
             shown = newest_xml(self._root)
         except SharedMemoryError:
@@ -161,8 +144,6 @@ class LiveCib:
     def _ask(self, request: Callable[[str], Query | Write], timeout_ms: int) -> object:
         """`request` is made from its id: what a cib has done before it died, its successor does not do again. Raises
         SourceError."""
-        from ha.ipc.client import NotConnected, TimedOut
-
         link = self._linked(timeout_ms)
         try:
             return link.ask_patiently(request(link.new_request_id()), timeout_ms)
@@ -173,11 +154,10 @@ class LiveCib:
             raise SourceError(Exit.NOT_CONNECTED, str(error)) from error
 
     def _linked(self, timeout_ms: int) -> Connection:
-        from ha.ipc.client import NotConnected
-
         try:
             if self._link is None:
-                self._link = connect_plainly(self._root, "cib", self._program, min(timeout_ms, CONNECT_TIMEOUT_MS))
+                wait_ms = min(timeout_ms, CONNECT_TIMEOUT_MS)
+                self._link = Connection.open(self._root, "cib", program=self._program, timeout_ms=wait_ms)
         except NotConnected as error:
             raise SourceError(Exit.NOT_CONNECTED, str(error)) from error
         return self._link
@@ -185,12 +165,6 @@ class LiveCib:
 
 def part_of(cib: bytes, scope: str, xpath: str, no_children: bool) -> str:
     """What the cib would answer from this text, which is its own. Raises SourceError."""
-    from lxml import etree
-
-    from ha.cib.language.parse import parse
-    from ha.cib.language.refusal import Refusal
-    from ha.cib.model.query import answer
-
     try:
         found = answer(parse(cib, is_own=True), scope, xpath, no_children)
     except Refusal as refusal:
@@ -200,10 +174,6 @@ def part_of(cib: bytes, scope: str, xpath: str, no_children: bool) -> str:
 
 def places(cib: bytes, xpath: str) -> list[str]:
     """The way from the top to each match, by identifiers where elements have one. Raises SourceError."""
-    from ha.cib.language.refusal import Refusal
-    from ha.cib.model.document import Document
-    from ha.cib.model.query import select
-
     try:
         found = select(Document.from_bytes(cib).root, xpath)
     except Refusal as refusal:
@@ -226,8 +196,6 @@ def shadow_file(name: str) -> Path:
     temporary one, as crmsh looks for it too. Raises SourceError for a name that is no file name."""
     if not name or "/" in name or "\0" in name:
         raise SourceError(Exit.USAGE, f"{name!r} cannot name a shadow copy: use letters and digits")
-    from pathlib import Path
-
     if folder := os.environ.get("CIB_shadow_dir"):
         return Path(folder) / f"shadow.{name}"
     if os.getuid() == 0 and os.path.isdir(PACEMAKER_CIB_FOLDER):
@@ -241,65 +209,8 @@ def chosen_file(*, shadow: bool = True) -> Path | None:
     if shadow and (copy := os.environ.get("CIB_shadow")):
         return shadow_file(copy)
     if name := os.environ.get("CIB_file"):
-        from pathlib import Path
-
         return Path(name)
     return None
-
-
-def read_file(path: str | Path) -> bytes:
-    """Return the XML in a file, a pipe or standard input ("-") as plain UTF-8. Raises SourceError.
-
-    A pipe can be read only once, so its content is kept for later calls.
-    """
-    name = os.fspath(path)
-    if name == STANDARD_INPUT:
-        if sys.stdin is None:
-            raise SourceError(Exit.NO_INPUT, "standard input is closed")
-        return _read_once(sys.stdin, lambda: read_stream(sys.stdin.buffer))
-    return _read_path(name) if os.path.isfile(name) else _read_once(name, lambda: _read_path(name))
-
-
-def _read_once(pipe: object, read: Callable[[], bytes]) -> bytes:
-    if pipe not in _from_pipes:
-        _from_pipes[pipe] = read()
-    return _from_pipes[pipe]
-
-
-def _read_path(path: str) -> bytes:
-    try:
-        with open(path, "rb") as file:
-            return read_stream(file, path)
-    except FileNotFoundError:
-        raise SourceError(Exit.NO_INPUT, f"{path}: no such file") from None
-    except OSError as error:
-        raise SourceError(Exit.NO_INPUT, f"{path}: {error.strerror}") from error
-
-
-def read_stream(stream: BinaryIO, name: str = "standard input") -> bytes:
-    """Return the XML in a stream as plain UTF-8. Raises SourceError; no more than the limit is ever read."""
-    try:
-        data = stream.read(MAX_FILE_BYTES + 1)
-    except OSError as error:
-        raise SourceError(Exit.NO_INPUT, f"{name}: {error.strerror}") from error
-    if len(data) > MAX_FILE_BYTES:
-        raise SourceError(Exit.DATA_ERROR, f"{name} is larger than a CIB can be ({MAX_FILE_BYTES} bytes)")
-    return _as_utf8(data, name)
-
-
-def read_argument(text: str) -> bytes:
-    """Return XML that was given on the command line as plain UTF-8. Raises SourceError."""
-    return _as_utf8(text.encode("utf-8", "surrogateescape"), "the XML argument")
-
-
-def _as_utf8(data: bytes, name: str) -> bytes:
-    from ha.cib.language.refusal import Refusal
-    from ha.cib.language.saved_xml import to_utf8
-
-    try:
-        return to_utf8(data)
-    except Refusal as refusal:
-        raise SourceError(refusal.rc, f"{name}: {refusal}") from refusal
 
 
 def open_cib(root: Root, program: str, timeout_ms: int = DEFAULT_TIMEOUT_MS, *, shadow: bool = True) -> CibSource:
@@ -307,8 +218,6 @@ def open_cib(root: Root, program: str, timeout_ms: int = DEFAULT_TIMEOUT_MS, *, 
     path = chosen_file(shadow=shadow)
     if path is None:
         return connect(root, program, timeout_ms)
-    from ha.client.source.file import CibFile
-
     return CibFile(path, program)
 
 

@@ -5,16 +5,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ha.cib.msg import GetStorage, Storage
 from ha.client.source.cib import chosen_file
-from ha.ipc.client import NotConnected
-from ha.ipc.plain import connect, plain
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.cib.msg import GetStorage, Storage
-    from ha.root import Root
-else:
-    GetStorage, Storage = plain("cib", "GetStorage", "Storage")
+from ha.ipc.client import Connection, NotConnected
+from ha.root import Root
 
 ANSWER_TIMEOUT_MS = 2_000
 
@@ -24,7 +18,7 @@ def disk_findings(root: Root) -> Iterator[tuple[str, str]]:
     if chosen_file() is not None:
         return
     try:
-        with connect(root, "cib", "ha", ANSWER_TIMEOUT_MS) as cib:
+        with Connection.open(root, "cib", program="ha", timeout_ms=ANSWER_TIMEOUT_MS) as cib:
             answer = cib.ask(GetStorage(request_id=cib.new_request_id()), ANSWER_TIMEOUT_MS)
     except NotConnected:
         return

@@ -4,20 +4,26 @@
 from __future__ import annotations
 
 import os
+import tempfile
+from pathlib import Path
+from typing import IO
 
+from lxml import etree
+from lxml.etree import _Element as Element
+
+from ha.cib.io.users import named_user
+from ha.cib.language.parse import parse
+from ha.cib.language.refusal import Refusal
+from ha.cib.language.saved_xml import compress, compression_of
+from ha.cib.model.acl import Permissions, User, is_judged
+from ha.cib.model.document import Document
+from ha.cib.model.judge import apply_write
+from ha.cib.model.query import answer
+from ha.cib.msg import Operation, Write, Written
+from ha.cib.schema import load as load_schema
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import STANDARD_INPUT, SourceError, read_file
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from pathlib import Path
-    from typing import IO
-
-    from lxml.etree import _Element as Element
-
-    from ha.cib.model.acl import User
-    from ha.cib.model.document import Document
-    from ha.cib.msg import Operation, Written
+from ha.client.source.xml_input import STANDARD_INPUT, read_file
 
 
 class CibFile:
@@ -31,11 +37,6 @@ class CibFile:
         return self.query().encode() if os.environ.get("CIB_user") else read_file(self._path)
 
     def query(self, *, scope: str = "", xpath: str = "", no_children: bool = False) -> str:
-        from lxml import etree
-
-        from ha.cib.language.refusal import Refusal
-        from ha.cib.model.query import answer
-
         try:
             found = answer(_visible_part(self._tree()), scope, xpath, no_children)
         except Refusal as refusal:
@@ -46,13 +47,6 @@ class CibFile:
         self, operation: Operation, *, scope: str = "", xpath: str = "", xml: str = "", allow_create: bool = False,
         force: bool = False, user: str = "",
     ) -> Written:  # fmt: skip
-        from lxml import etree
-
-        from ha.cib.language.refusal import Refusal
-        from ha.cib.model.judge import apply_write
-        from ha.cib.msg import Write, Written
-        from ha.cib.schema import load as load_schema
-
         order = Write(
             request_id=self._request_id, operation=operation, scope=scope, xpath=xpath, xml=xml,
             allow_create=allow_create, force=force, user=user,
@@ -67,9 +61,6 @@ class CibFile:
         return Written(request_id=order.request_id, outcome="committed", version=document.version)
 
     def _tree(self) -> Element:
-        from ha.cib.language.parse import parse
-        from ha.cib.language.refusal import Refusal
-
         try:
             tree = parse(read_file(self._path))
         except Refusal as refusal:
@@ -79,9 +70,6 @@ class CibFile:
         return tree
 
     def _document(self) -> Document:
-        from ha.cib.language.refusal import Refusal
-        from ha.cib.model.document import Document
-
         try:
             return Document(self._tree())
         except Refusal as refusal:
@@ -90,8 +78,6 @@ class CibFile:
 
 def _acl_user(name: str = "") -> User:
     """Return the user whose ACLs apply: `name`, else CIB_user. Without either, whoever can open the file may do all."""
-    from ha.cib.io.users import named_user
-
     return named_user(name or os.environ.get("CIB_user", ""))
 
 
@@ -99,8 +85,6 @@ def _visible_part(cib: Element) -> Element:
     """Return the CIB as far as CIB_user may see it. Raises SourceError (4) if that is nothing."""
     if not os.environ.get("CIB_user"):
         return cib
-    from ha.cib.model.acl import Permissions, is_judged
-
     user = _acl_user()
     visible = Permissions(cib, user).visible() if is_judged(cib, user) else cib
     if visible is None:
@@ -114,8 +98,6 @@ def overwrite(path: Path, xml: bytes) -> None:
     The file keeps its inode, because pcs reads the result through a descriptor that it holds open. A complete copy is
     on disk before the file is touched; if the file cannot be written, the copy is kept and the error names it.
     """
-    from ha.cib.language.saved_xml import compress, compression_of
-
     if str(path) == STANDARD_INPUT or not path.is_file():
         raise SourceError(Exit.IO_ERROR, f"cannot store the change: {path} is not a regular file")
     try:
@@ -134,8 +116,6 @@ def overwrite(path: Path, xml: bytes) -> None:
 
 
 def _copy(path: Path, data: bytes) -> Path:
-    import tempfile
-
     with tempfile.NamedTemporaryFile(dir=path.parent, prefix=f"{path.name}.", delete=False) as file:
         try:
             _fill(file, data)

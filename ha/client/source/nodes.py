@@ -4,17 +4,13 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterator
 
 from ha.cib.language.node_names import find_node_name
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import SourceError
+from ha.client.source.cib import CibSource
 from ha.client.source.elements import elements
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from ha.client.source.cib import CibSource
 
 
 class KnownNode:

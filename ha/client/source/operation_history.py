@@ -5,6 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from msgspec import Struct
+
 from ha.cib.language.element import Element, children
 from ha.cib.language.scores import INFINITY
 from ha.cib.language.values import integer
@@ -14,22 +16,17 @@ from ha.pe.model.node import Node
 from ha.pe.model.resource import Resource
 
 
-class ResourceHistory:
+class ResourceHistory(Struct):
     """`operations` are those worth showing, in order of their calls. `resource` is None for one no longer known.
 
     `last_failure` is in seconds since the epoch, 0 for none.
     """
 
-    __slots__ = ("fail_count", "id", "last_failure", "operations", "resource")
-
-    def __init__(
-        self, id: str, resource: Resource | None, operations: tuple[Element, ...], fail_count: int, last_failure: int
-    ) -> None:
-        self.id = id
-        self.resource = resource
-        self.operations = operations
-        self.fail_count = fail_count
-        self.last_failure = last_failure
+    id: str
+    resource: Resource | None
+    operations: tuple[Element, ...]
+    fail_count: int
+    last_failure: int
 
     @property
     def orphan(self) -> bool:

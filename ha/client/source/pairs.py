@@ -3,18 +3,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ha.cib.language.ids import derive_id
 from ha.cib.language.xml_text import quoteattr
+from ha.cib.msg import Operation
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import SourceError
+from ha.client.source.cib import CibSource
 from ha.client.source.nodes import find_node, query_elements
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from ha.cib.msg import Operation
-    from ha.client.source.cib import CibSource
 
 NODE_SECTIONS = ("nodes", "status")
 SECTIONS = (*NODE_SECTIONS, "crm_config", "rsc_defaults", "op_defaults", "tickets")

@@ -6,15 +6,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.client.source.cib import chosen_file
-from ha.ipc.client import NotConnected
-from ha.ipc.plain import connect, plain
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.heartbeat.msg import GetStrangers, Strangers
-    from ha.root import Root
-else:
-    GetStrangers, Strangers = plain("heartbeat", "GetStrangers", "Strangers")
+from ha.heartbeat.msg import GetStrangers, Strangers
+from ha.ipc.client import Connection, NotConnected
+from ha.root import Root
 
 ANSWER_TIMEOUT_MS = 2_000
 
@@ -24,7 +18,7 @@ def stranger_findings(root: Root) -> Iterator[tuple[str, str]]:
     if chosen_file() is not None:
         return
     try:
-        with connect(root, "heartbeat", "ha", ANSWER_TIMEOUT_MS) as heartbeat:
+        with Connection.open(root, "heartbeat", program="ha", timeout_ms=ANSWER_TIMEOUT_MS) as heartbeat:
             answer = heartbeat.ask(GetStrangers(), ANSWER_TIMEOUT_MS)
     except NotConnected:
         return

@@ -6,7 +6,12 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
+from ha.ccm import proof_file
+from ha.ccm.io import register_of
+from ha.ccm.model.proof import problem
 from ha.client.source.cib import chosen_file
+from ha.heartbeat.io.config import load
+from ha.heartbeat.model.ha_cf import HaCfError
 from ha.root import Root
 
 
@@ -15,10 +20,6 @@ def tie_breaker_findings(root: Root) -> Iterator[tuple[str, str]]:
     path = root.tie_breaker_proof
     if chosen_file() is not None or not os.path.exists(path):
         return
-    # The imports are late because they would slow down `ha status` in every cluster.
-    from ha.ccm import proof_file
-    from ha.ccm.model.proof import problem
-
     try:
         proof = proof_file.load(path)
     except OSError as error:
@@ -26,10 +27,6 @@ def tie_breaker_findings(root: Root) -> Iterator[tuple[str, str]]:
         return
     if proof is None or not proof.trouble:
         return
-    from ha.ccm.io import register_of
-    from ha.heartbeat.io.config import load
-    from ha.heartbeat.model.ha_cf import HaCfError
-
     try:
         config = load(root).tie_breaker
     except HaCfError:

@@ -4,15 +4,9 @@
 from __future__ import annotations
 
 from ha.client.source.cib import chosen_file
-from ha.ipc.client import NotConnected
-from ha.ipc.plain import connect, plain
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.crm.msg import GetState
-    from ha.root import Root
-else:
-    (GetState,) = plain("crm", "GetState")
+from ha.crm.msg import GetState
+from ha.ipc.client import Connection, NotConnected
+from ha.root import Root
 
 ANSWER_TIMEOUT_MS = 500
 """Short, because the DC may just have been lost."""
@@ -23,7 +17,7 @@ def dc_waits(root: Root) -> tuple[str, ...]:
     if chosen_file() is not None:
         return ()
     try:
-        with connect(root, "crmd", "ha", ANSWER_TIMEOUT_MS) as crmd:
+        with Connection.open(root, "crmd", program="ha", timeout_ms=ANSWER_TIMEOUT_MS) as crmd:
             state = crmd.ask(GetState(request_id=crmd.new_request_id(), node="dc"), ANSWER_TIMEOUT_MS)
     except NotConnected:
         return ()

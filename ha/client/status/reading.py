@@ -12,10 +12,10 @@ from msgspec.structs import replace
 
 from ha.apphbd.msg import Clients, GetClients
 from ha.client.check import current_findings
-from ha.client.errors import ClientError
+from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
 from ha.client.fencing import history
-from ha.client.source.cib import SourceError, chosen_file, read_cib
+from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.disks import disk_findings
 from ha.client.source.strangers import stranger_findings
 from ha.client.source.tie_breaker import tie_breaker_findings

@@ -13,6 +13,7 @@ import msgspec
 
 from ha.escaping import printable
 from ha.log_events import LogEvent, event_of
+from ha.logd.daemon import read_settings
 from ha.logd.model import EVENT_SEPARATOR
 from ha.root import Root
 
@@ -154,8 +155,6 @@ def own_logs(root: Root) -> Iterator[Path]:
 
     Raises ha.logd.model.ConfigError.
     """
-    from ha.logd.daemon import read_settings
-
     logfile = read_settings(root).logfile
     if not logfile:
         return

@@ -15,13 +15,6 @@ html_report     the same as a page
 xml_report      for programs
 """
 
-from __future__ import annotations
+from ha.cli.compat.crm_mon.command import main
 
-from collections.abc import Sequence
-
-
-def main(argv: Sequence[str] | None = None) -> int:
-    """The command. Who wants its reports alone, as crm_simulate does, does not wait for it."""
-    from ha.cli.compat.crm_mon.command import main as run
-
-    return run(argv)
+__all__ = ["main"]

@@ -36,6 +36,7 @@ def changes_of_cluster(root: Root, interval_s: float) -> Iterator[str]:
 
 def changes_of_file(path: Path, interval_s: float) -> Iterator[str]:
     """The folder is watched: editors and our own tools put a new file in the place of the old one."""
+    # Imported here to keep watchdog out of rmd's image: toolsd never serves a display that follows a file.
     from watchdog.events import EVENT_TYPE_CREATED, EVENT_TYPE_MODIFIED, EVENT_TYPE_MOVED, FileSystemEvent
     from watchdog.events import FileSystemEventHandler as Handler
     from watchdog.observers import Observer

@@ -8,29 +8,34 @@ import os
 import sys
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from copy import copy
+from typing import TextIO
 
 from ha import __version__
 from ha.cib.language.node_names import is_same_node
+from ha.cli.compat.crm_mon.background import keep_up_to_date
+from ha.cli.compat.crm_mon.changes import changes_of_cluster, changes_of_file
+from ha.cli.compat.crm_mon.external_agent import ExternalAgent
 from ha.cli.render.help import Help
+from ha.cli.render.monitor import xml_report
 from ha.cli.render.monitor.fences import Fences
+from ha.cli.render.monitor.html_report import page
 from ha.cli.render.monitor.sections import ALL, DEFAULT, FENCING, SectionError, Sections, chosen
 from ha.cli.render.monitor.text_report import counted, report
-from ha.cli.render.status_text import Style, resource_counts
+from ha.cli.render.status_style import Style
+from ha.cli.render.status_text import resource_counts
+from ha.cli.render.xml_result import XmlResult
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit, words
 from ha.client.fencing import history as fencing_history
-from ha.client.source.cib import SourceError, chosen_file, read_cib
+from ha.client.source.cib import chosen_file, read_cib
 from ha.client.source.durations import DurationError, parse_duration
 from ha.escaping import printable
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError
 from ha.pe.view import is_there, view_of
 from ha.root import Root, RootError
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from typing import TextIO
-
-    from ha.cli.compat.crm_mon.external_agent import ExternalAgent
 
 PROGRAM = "crm_mon"
 DEFAULT_INTERVAL_S = 5.0
@@ -163,8 +168,6 @@ def narrowed(sections: Sections, options: argparse.Namespace, cluster: Cluster) 
     """With what --node and --resource name, each itself or the members of a tag (which are ids, also of nodes)."""
     if options.node is None and options.resource is None:
         return sections
-    from copy import copy
-
     nodes = resources = None
     if options.node not in (None, "*"):
         tagged = cluster.tags.get(options.node, ())
@@ -213,13 +216,9 @@ def main(argv: Sequence[str] | None = None) -> int:
         if (options.as_html or options.output_to) == "-" and not options.external_agent:
             print(f"{PROGRAM}: --daemonize needs --as-html=FILE, --output-to=FILE or --external-agent", file=sys.stderr)
             return Exit.USAGE
-        from ha.cli.compat.crm_mon.background import keep_up_to_date
-
         keep_up_to_date(root, options.pid_file, interval_s, lambda: show_once(root, options, form, request))
     is_once = options.one_shot or options.output_to != "-"
     if form == "console" and not is_once and (chosen_file() is None or sys.stdout.isatty()):
-        from contextlib import suppress
-
         with suppress(KeyboardInterrupt):
             watch(root, options, interval_s)
         return Exit.OK
@@ -229,8 +228,6 @@ def main(argv: Sequence[str] | None = None) -> int:
 def _caller(options: argparse.Namespace) -> ExternalAgent | None:
     if not options.external_agent:
         return None
-    from ha.cli.compat.crm_mon.external_agent import ExternalAgent
-
     return ExternalAgent(os.path.abspath(options.external_agent), options.external_recipient)
 
 
@@ -286,16 +283,11 @@ def print_result(
 ) -> None:  # fmt: skip
     sections = options.sections if cluster is None else narrowed(options.sections, options, cluster)
     if form == "xml":
-        from ha.cli.render.monitor import xml_report
-        from ha.cli.render.xml_result import XmlResult
-
         result = XmlResult([PROGRAM, *request])
         if cluster is not None:
             xml_report.report(result.root, cluster, sections, fences)
         out.write(xml_report.legacy(result.root) if _is_legacy(options) else result.finish(code, words(code), errors))
     elif form == "html" and cluster is not None:
-        from ha.cli.render.monitor.html_report import page
-
         if options.html_cgi:
             print("Content-Type: text/html\n", file=out)
         refresh_s = round(parse_duration(options.interval)) if options.daemonize else 0
@@ -341,8 +333,6 @@ def simple_status(root: Root) -> int:
 
 def watch(root: Root, options: argparse.Namespace, interval_s: float) -> None:
     """Draw the state again on each change of the CIB, and each `interval_s` at least, until interrupted."""
-    from ha.cli.compat.crm_mon.changes import changes_of_cluster, changes_of_file
-
     path = chosen_file()
     for trouble in changes_of_cluster(root, interval_s) if path is None else changes_of_file(path, interval_s):
         if trouble:

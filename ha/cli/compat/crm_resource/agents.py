@@ -8,6 +8,8 @@ from pathlib import Path
 
 from ha.cli.compat.crm_resource.session import OrderError, Session
 from ha.client.exit_codes import Exit
+from ha.config.agent_files import CLASSES, AgentFiles
+from ha.config.agent_metadata import Agent, AgentError
 from ha.runner.places import AgentPlaces, find, list_providers
 
 STANDARDS = ("lsb", "ocf", "service", "stonith", "systemd")
@@ -46,8 +48,6 @@ def list_of_class(session: Session) -> int:
 
 def of_class(session: Session) -> list[str]:
     """Return the agents of --list-agents CLASS[:PROVIDER]."""
-    from ha.config.agent_files import CLASSES, AgentFiles  # loads lxml, which the other lists do without
-
     agent_class, _, provider = session.options.list_agents.partition(":")
     if agent_class not in CLASSES:
         raise OrderError(Exit.ERROR, f"unknown class {agent_class!r}; see --list-standards")
@@ -65,9 +65,6 @@ def show_metadata(session: Session) -> int:
 
 def metadata(session: Session) -> str:
     """Return the metadata of --show-metadata CLASS[:PROVIDER]:TYPE."""
-    from ha.config.agent_files import AgentFiles  # as in of_class
-    from ha.config.agent_metadata import Agent, AgentError
-
     parts = session.options.show_metadata.split(":")
     if len(parts) not in (2, 3):
         raise OrderError(Exit.NO_SUCH_OBJECT, "name the agent as CLASS:TYPE or CLASS:PROVIDER:TYPE")
@@ -82,9 +79,6 @@ def agent_path(
     session: Session, agent_class: str, provider: str, agent_type: str, *, code: int = Exit.NOT_INSTALLED
 ) -> Path:
     """Return the agent's executable. Raises OrderError with `code` if this node has none."""
-    from ha.config.agent_files import AgentFiles  # as in of_class
-    from ha.config.agent_metadata import Agent
-
     agent = Agent(agent_class, provider, agent_type)
     path = AgentFiles(session.root).path(agent)
     if path is None:

@@ -8,57 +8,68 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import redirect_stdout
-from importlib import import_module
 
 from ha import __version__
+from ha.cli.compat.crm_resource import (
+    agents,
+    constraints,
+    digests,
+    listing,
+    manual,
+    orders,
+    parameters,
+    relations,
+    restart,
+    why,
+)
+from ha.cli.compat.crm_resource.in_xml import FORMS
 from ha.cli.compat.crm_resource.session import OrderError, Session, tell
 from ha.cli.render.help import Help, Parser
 from ha.cli.render.result import emit
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit, words
 from ha.escaping import printable
+from ha.root import Root, RootError
 
 Order = Callable[[Session], int]
 
 RUNS_AGENT = ("validate", "force_start", "force_stop", "force_check", "force_promote", "force_demote")
 
-ORDERS: dict[str, str] = {
-    "list": "listing.list_resources",
-    "list_raw": "listing.list_raw",
-    "list_cts": "listing.list_raw",
-    "locate": "listing.locate",
-    "query_xml": "listing.query_xml",
-    "query_xml_raw": "listing.query_xml_raw",
-    "list_operations": "listing.list_operations",
-    "list_all_operations": "listing.list_operations",
-    "constraints": "relations.direct",
-    "stack": "relations.chained",
-    "list_standards": "agents.list_standards",
-    "list_ocf_providers": "agents.list_ocf_providers",
-    "list_ocf_alternatives": "agents.list_alternatives",
-    "list_agents": "agents.list_of_class",
-    "show_metadata": "agents.show_metadata",
-    "get_parameter": "parameters.get_parameter",
-    "set_parameter": "parameters.set_parameter",
-    "delete_parameter": "parameters.delete_parameter",
-    "get_property": "parameters.get_property",
-    "set_property": "parameters.set_property",
-    "move": "constraints.move",
-    "ban": "constraints.ban",
-    "clear": "constraints.clear",
-    "cleanup": "orders.cleanup",
-    "refresh": "orders.refresh",
-    "delete": "orders.delete",
-    "fail": "orders.fail",
-    "restart": "restart.restart",
-    "wait": "orders.wait",
-    "why": "why.why",
-    "digests": "digests.digests",
-    **dict.fromkeys(RUNS_AGENT, "manual.run"),
+ORDERS: dict[str, Order] = {
+    "list": listing.list_resources,
+    "list_raw": listing.list_raw,
+    "list_cts": listing.list_raw,
+    "locate": listing.locate,
+    "query_xml": listing.query_xml,
+    "query_xml_raw": listing.query_xml_raw,
+    "list_operations": listing.list_operations,
+    "list_all_operations": listing.list_operations,
+    "constraints": relations.direct,
+    "stack": relations.chained,
+    "list_standards": agents.list_standards,
+    "list_ocf_providers": agents.list_ocf_providers,
+    "list_ocf_alternatives": agents.list_alternatives,
+    "list_agents": agents.list_of_class,
+    "show_metadata": agents.show_metadata,
+    "get_parameter": parameters.get_parameter,
+    "set_parameter": parameters.set_parameter,
+    "delete_parameter": parameters.delete_parameter,
+    "get_property": parameters.get_property,
+    "set_property": parameters.set_property,
+    "move": constraints.move,
+    "ban": constraints.ban,
+    "clear": constraints.clear,
+    "cleanup": orders.cleanup,
+    "refresh": orders.refresh,
+    "delete": orders.delete,
+    "fail": orders.fail,
+    "restart": restart.restart,
+    "wait": orders.wait,
+    "why": why.why,
+    "digests": digests.digests,
+    **dict.fromkeys(RUNS_AGENT, manual.run),
 }
-"""Option -> the function of this folder that carries it out. Imported when it is called: half of what the whole command
-has to import is the policy engine, and crmsh lists agents by a call for each."""
-
+"""Option -> the function that carries it out."""
 
 SILENT = (
     "set_parameter", "delete_parameter", "set_property", "move", "ban", "clear", "cleanup", "refresh", "delete", "fail",
@@ -231,8 +242,6 @@ def _checked_order(options: argparse.Namespace) -> str:
 
 
 def _run(options: argparse.Namespace, request: list[str]) -> int:
-    from ha.root import Root, RootError
-
     try:
         name = options.order = _checked_order(options)
         if options.xml_file is not None:
@@ -240,12 +249,8 @@ def _run(options: argparse.Namespace, request: list[str]) -> int:
             os.environ.pop("CIB_shadow", None)
         session = Session(Root.choose(options.root), options, request)
         if options.output_as == "xml" and name not in IN_XML:
-            from ha.cli.compat.crm_resource.in_xml import FORMS
-
             return emit(options, request, [], [FORMS[name](session)])
-        module, _, function = ORDERS[name].partition(".")
-        order: Order = getattr(import_module(f"ha.cli.compat.crm_resource.{module}"), function)
-        code = order(session)
+        code = ORDERS[name](session)
         return emit(options, request, []) if options.output_as == "xml" and name in SILENT else code
     except ClientError as error:
         code, text = error.code, str(error)

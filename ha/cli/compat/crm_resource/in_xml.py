@@ -14,9 +14,11 @@ from ha.cli.compat.crm_resource.listing import definition_text, entries_of, exec
 from ha.cli.compat.crm_resource.parameters import definition, value_of
 from ha.cli.compat.crm_resource.relations import subject
 from ha.cli.compat.crm_resource.session import OrderError, Session
-from ha.cli.render.status_text import is_pending_recovery
+from ha.cli.render.monitor.xml_report import append_resource, append_resources
+from ha.cli.render.primitive_text import is_pending_recovery
 from ha.client.exit_codes import Exit
 from ha.pe.core.configuration.resources import target_role
+from ha.pe.core.constraints.section import read_constraints
 from ha.pe.core.placement.health import health_grade
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import Node
@@ -48,8 +50,6 @@ def _list(name: str, items: Iterable[tuple[dict[str, str], str]]) -> etree._Elem
 
 
 def _resources(session: Session) -> etree._Element:
-    from ha.cli.render.monitor.xml_report import append_resources
-
     parent = etree.Element("parent")
     append_resources(parent, session.cluster)
     return parent[0]
@@ -68,8 +68,6 @@ def _places(session: Session) -> etree._Element:
 
 
 def _definition(session: Session) -> etree._Element:
-    from ha.cli.render.monitor.xml_report import append_resource
-
     resource = session.resource()
     element = etree.Element("resource_config")
     append_resource(element, resource)
@@ -101,8 +99,6 @@ def _agent(resource: Resource) -> str:
 
 
 def _constraints(session: Session) -> etree._Element:
-    from ha.pe.core.constraints.section import read_constraints
-
     resource = subject(session)
     read_constraints(session.cluster)
     recursive = session.options.recursive or session.options.stack

@@ -5,11 +5,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from lxml import etree
+
 from ha.cib.language.element import Element, children
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.values import integer
 from ha.cli.compat.crm_resource.session import Session, tell
+from ha.cli.render.monitor.text_report import STATUS_WORDS
 from ha.cli.render.people import echo
+from ha.cli.render.primitive_text import primitive_text
+from ha.cli.render.resource_text import resource_lines
+from ha.cli.render.status_style import Style, parts_of
 from ha.client.exit_codes import Exit
 from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
@@ -18,8 +24,6 @@ from ha.pe.view import instances, moment, primitives
 
 def list_resources(session: Session) -> int:
     """--list: as crm_mon prints them."""
-    from ha.cli.render.status_text import Style, resource_lines
-
     if not session.cluster.resources:
         print("No resources")
         return Exit.OK
@@ -60,9 +64,7 @@ def places(session: Session) -> list[tuple[str, bool]]:
     if resource.is_clone:
         parts = resource.children
     elif resource.is_bundle:
-        from ha.cli.render.instances_text import parts_of_replicas
-
-        everything = list(parts_of_replicas(resource))
+        everything = list(parts_of(resource))
         parts = [each for each in everything if each.top.is_clone and each.active] or everything
     elif resource.top.is_clone and ":" not in session.options.resource:
         parts = [each for each in _within(resource.top) if each.xml.get("id") == resource.xml.get("id")]
@@ -94,8 +96,6 @@ def query_xml_raw(session: Session) -> int:
 
 
 def _print_definition(resource: Resource, element: Element) -> int:
-    from ha.cli.render.status_text import Style, resource_lines
-
     lines = list(resource_lines(resource, Style(inactive=False)))
     for line in lines[1:] if resource.children else lines:
         print(line.strip().removeprefix("* "))
@@ -106,7 +106,6 @@ def _print_definition(resource: Resource, element: Element) -> int:
 
 def definition_text(element: Element) -> str:
     """Return the XML with standard indentation, whatever its layout in the CIB."""
-    from lxml import etree
 
     def copy(element: Element) -> etree._Element:
         copied = etree.Element(element.tag, dict(element.items()))
@@ -171,8 +170,6 @@ def operations_of(session: Session, entry: Element) -> list[Element]:
 
 
 def _print_operations(session: Session, node: str, entry: Element) -> None:
-    from ha.cli.render.status_text import Style, primitive_text
-
     name = str(entry.get("id"))
     known = session.cluster.find(name)
     if known is None or not known.is_primitive:
@@ -190,7 +187,5 @@ def _print_operations(session: Session, node: str, entry: Element) -> None:
 
 def execution_words(status: str | None) -> str:
     """How an operation's execution ended, in the words that clients expect."""
-    from ha.cli.render.monitor.text_report import STATUS_WORDS
-
     code = integer(status)
     return "UNKNOWN!" if code is None else STATUS_WORDS.get(code, "UNKNOWN!")

@@ -11,6 +11,9 @@ from ha.cib.language.xml_text import quoteattr
 from ha.cli.compat.crm_resource.session import OrderError, Session, tell
 from ha.client.editing.values import META, PARAMETERS, UTILIZATION, Values, find_pair
 from ha.client.exit_codes import Exit
+from ha.pe.core.configuration.operations import parameters
+from ha.pe.core.constraints.section import read_constraints
+from ha.pe.model.node import Candidate
 
 if TYPE_CHECKING:
     from ha.pe.model.resource import Resource
@@ -55,9 +58,6 @@ def value_of(session: Session) -> str | None:
     if session.options.utilization:
         pair = find_pair(resource.xml, UTILIZATION, name)
         return None if pair is None else str(pair.get("value"))
-    from ha.pe.core.configuration.operations import parameters
-    from ha.pe.model.node import Candidate
-
     nodes = list(resource.active)
     return parameters(resource, Candidate(nodes[0], 0) if len(nodes) == 1 else None).get(name)
 
@@ -99,8 +99,6 @@ def _holders(session: Session, resource: Resource, name: str) -> list[Element]:
 
 def _dependents(session: Session, resource: Resource) -> list[Resource]:
     """Return the resources that are colocated with this one, directly or through others."""
-    from ha.pe.core.constraints.section import read_constraints
-
     read_constraints(session.cluster)
     found, seen = [resource], {resource.id}
     for primary in found:

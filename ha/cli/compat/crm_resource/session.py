@@ -8,15 +8,12 @@ from functools import cached_property
 
 from ha.cli.render.people import echo
 from ha.client.editing.editor import Editor
-from ha.client.errors import ClientError
+from ha.client.errors import ClientError, SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import CibSource, SourceError, open_cib
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.pe.model.cluster import Cluster
-    from ha.pe.model.resource import Resource
-    from ha.root import Root
+from ha.client.source.cib import CibSource, open_cib
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.resource import Resource
+from ha.root import Root
 
 PROGRAM = "crm_resource"
 

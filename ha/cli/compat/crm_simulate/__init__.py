@@ -15,15 +15,13 @@ from __future__ import annotations
 import gc
 from collections.abc import Sequence
 
+from ha.cli.compat.crm_simulate.command import run
 from ha.pe.io.collector import paused_collector
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The command, from its first import to its end without the garbage collector: it would look through the same
-    modules and clusters a dozen times for a tenth of the time, and find nothing."""
+    """Run crm_simulate with the garbage collector paused, which would cost a tenth of the time and free nothing."""
     with paused_collector():
-        from ha.cli.compat.crm_simulate.command import run
-
         code = run(argv)
         if argv is None:  # this process ends, and nobody has to look through it all once more
             gc.freeze()

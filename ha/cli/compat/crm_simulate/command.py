@@ -10,25 +10,32 @@ import sys
 import time
 from collections.abc import Sequence
 from functools import cached_property
+from pathlib import Path
+from typing import TextIO
 
+from lxml import etree
+
+from ha.cib.language.dates import moment_text, parse_moment
+from ha.cib.language.saved_xml import compress
 from ha.cib.language.values import integer
 from ha.cli.compat.crm_simulate import report as sections
+from ha.cli.compat.crm_simulate.dot import dot_text
+from ha.cli.compat.crm_simulate.injections import inject, with_known_node
 from ha.cli.compat.crm_simulate.options import PROGRAM, BadOption, check, events_are_wanted, parser
 from ha.cli.compat.crm_simulate.report import Report, Shown, TextReport, XmlReport
 from ha.cli.compat.crm_simulate.scores import ScoreLines
 from ha.cli.compat.crm_simulate.source import read_input, store_in_place, validate
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import SourceError, read_file
+from ha.client.source.xml_input import read_file
 from ha.pe.core import reading
+from ha.pe.core.engine import decide_on, schedule
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError, Document
+from ha.pe.simulate.edited_cib import EditedCib
 from ha.pe.simulate.item import Item
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from typing import TextIO
-
-    from ha.pe.simulate.edited_cib import EditedCib
+from ha.pe.simulate.play import Player
+from ha.pe.simulate.summary import TransitionSummary
 
 MAX_MOMENT_S = 253_402_300_799
 """The end of the year 9999; what is later is no date."""
@@ -113,8 +120,6 @@ class Simulation:
     @cached_property
     def cib(self) -> EditedCib:
         """The copy that is changed, for those who change something."""
-        from ha.pe.simulate.edited_cib import EditedCib
-
         return EditedCib(self.text)
 
     def run(self) -> int:
@@ -140,8 +145,6 @@ class Simulation:
 
     def saved_form(self) -> bytes:
         """Return the changed CIB as it is written to a file."""
-        from lxml import etree
-
         return etree.tostring(self.cib.root.getroottree(), encoding="utf-8", pretty_print=True)
 
     def store(self) -> None:
@@ -160,8 +163,6 @@ class Simulation:
         """The moment to decide for: as asked, else when the input was made, else now."""
         wanted = self.options.set_datetime
         if wanted:
-            from ha.cib.language.dates import parse_moment
-
             moment = parse_moment(wanted, int(time.time()))
             if moment is None:
                 raise BadOption(f"invalid --set-datetime '{wanted}': expected an ISO 8601 date")
@@ -170,22 +171,15 @@ class Simulation:
         made = integer(self.document.root.get("execution-date"))
         if made is None or not 0 <= made <= MAX_MOMENT_S:
             return int(time.time())
-        from ha.cib.language.dates import moment_text
-
         self.report.notice(f"Using the original execution date of: {moment_text(made)}")
         return made
 
     def inject(self, cluster: Cluster) -> Cluster:
-        from ha.cli.compat.crm_simulate.injections import inject
-
         self.report.begin(sections.MODIFICATIONS)
         inject(self.cib, cluster, self.options, self.report.item, self.report.warn)
         return self.read(self.cib.text(), sanitized=bool(self.options.xml_file))
 
     def decide(self, cluster: Cluster) -> bytes:
-        from ha.pe.core.engine import decide_on
-        from ha.pe.simulate.summary import TransitionSummary
-
         options = self.options
         graph = decide_on(cluster).graph_xml
         # Made before the picture: it gives a node to actions that have none.
@@ -197,8 +191,6 @@ class Simulation:
         if options.save_graph:
             _save(options.save_graph, graph, Exit.IO_ERROR)
         if options.save_dotfile:
-            from ha.cli.compat.crm_simulate.dot import dot_text
-
             picture = dot_text(cluster, options.all_actions, options.verbose > 0)
             _save(options.save_dotfile, picture.encode(), Exit.IO_ERROR)
         self._tell(sections.ACTIONS, summary)
@@ -210,9 +202,6 @@ class Simulation:
             self.report.item(item)
 
     def play(self, cluster: Cluster, graph: bytes) -> int:
-        from ha.cli.compat.crm_simulate.injections import with_known_node
-        from ha.pe.simulate.play import Player
-
         def known(name: str) -> bool:
             return cluster.find(name) is not None
 
@@ -228,8 +217,6 @@ class Simulation:
 
 def _save(target: str, data: bytes, error_code: int = Exit.CANNOT_CREATE) -> None:
     """Write a file, compressed if its name ends in .bz2 or .gz. Raises SourceError."""
-    from ha.cib.language.saved_xml import compress
-
     compression = {".bz2": "bzip2", ".gz": "gzip"}.get(os.path.splitext(target)[1], "")
     try:
         with open(target, "wb") as file:
@@ -240,10 +227,6 @@ def _save(target: str, data: bytes, error_code: int = Exit.CANNOT_CREATE) -> Non
 
 def profile(options: argparse.Namespace, report: Report) -> int:
     """Times reading and deciding for every CIB of a folder."""
-    from pathlib import Path
-
-    from ha.pe.core.engine import schedule
-
     folder = Path(options.profile)
     if not folder.is_dir():
         raise SourceError(Exit.NO_INPUT, f"{folder}: no such directory")

@@ -8,31 +8,32 @@ import sys
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
+from typing import TextIO
 
+from lxml import etree
+from lxml.etree import _Element as Element
+from msgspec import Struct
+
+from ha.cli.compat.crm_simulate.status import Shown, append, lines
+from ha.cli.render.status_text import resource_counts
+from ha.cli.render.xml_result import XmlResult
 from ha.client.exit_codes import words
 from ha.escaping import printable
 from ha.pe.model.cluster import Cluster
 from ha.pe.simulate.item import Item
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from typing import TextIO
-
-    from lxml.etree import _Element as Element
-
 PROGRAM = "crm_simulate"
 _NOTHING: Mapping[str, str] = MappingProxyType({})
 
 
-class Section:
-    """`tag` is its element. An `essential` one is told to those as well who want it quiet."""
+class Section(Struct, frozen=True):
+    """One section of the report."""
 
-    __slots__ = ("essential", "tag", "title")
-
-    def __init__(self, title: str, tag: str, essential: bool = False) -> None:
-        self.title = title
-        self.tag = tag
-        self.essential = essential
+    title: str
+    tag: str
+    """The name of its XML element."""
+    essential: bool = False
+    """The section is printed with --quiet too."""
 
 
 BEFORE = Section("Current cluster status", "cluster_status")
@@ -46,16 +47,6 @@ ACTIONS = Section("Transition Summary", "actions")
 TRANSITION = Section("Executing Cluster Transition", "transition")
 AFTER = Section("Revised Cluster Status", "revised_cluster_status")
 TIMINGS = Section("Timings", "timings", essential=True)
-
-
-class Shown:
-    """What a cluster's status has beside nodes and resources."""
-
-    __slots__ = ("attributes", "failcounts")
-
-    def __init__(self, *, attributes: bool, failcounts: bool) -> None:
-        self.attributes = attributes
-        self.failcounts = failcounts
 
 
 class Report(ABC):
@@ -113,8 +104,6 @@ class TextReport(Report):
     def status(self, section: Section, cluster: Cluster) -> None:
         if self.quiet:
             return
-        from ha.cli.compat.crm_simulate.status import lines
-
         if section is BEFORE:
             self._remarks(cluster)
         self.begin(section)
@@ -126,8 +115,6 @@ class TextReport(Report):
             self.warn(text)
 
     def _remarks(self, cluster: Cluster) -> None:
-        from ha.cli.render.status_text import resource_counts
-
         if cluster.in_maintenance:
             self._line("")
             self._line("              *** Resource management is DISABLED ***")
@@ -155,8 +142,6 @@ class XmlReport(Report):
     who want it quiet."""
 
     def __init__(self, out: TextIO, shown: Shown, request: Sequence[str]) -> None:
-        from ha.cli.render.xml_result import XmlResult
-
         self.out = out
         self.shown = shown
         self.result = XmlResult(request)
@@ -183,8 +168,6 @@ class XmlReport(Report):
             _append(element, _tag_for(name), _NOTHING).text = str(amount)
 
     def status(self, section: Section, cluster: Cluster) -> None:
-        from ha.cli.compat.crm_simulate.status import append
-
         self.begin(section)
         assert self._section is not None
         append(self._section, cluster, self.shown)
@@ -194,8 +177,6 @@ class XmlReport(Report):
 
 
 def _append(parent: Element, tag: str, attributes: Mapping[str, str]) -> Element:
-    from lxml import etree
-
     return etree.SubElement(parent, tag, dict(attributes))
 
 

@@ -6,14 +6,22 @@ from __future__ import annotations
 import argparse
 import re
 from collections.abc import Callable
+from pathlib import Path
 
+from lxml import etree
+
+from ha.cib.language.refusal import Refusal
+from ha.cib.model.document import Document
+from ha.cib.model.version import COUNTERS
+from ha.cib.schema import load_lenient
 from ha.cli.compat.crm_simulate.options import PROGRAM
+from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import SourceError, chosen_file, open_cib, read_cib, read_file
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.root import Root
+from ha.client.source.cib import chosen_file, open_cib, read_cib
+from ha.client.source.file import overwrite
+from ha.client.source.xml_input import read_file
+from ha.pe.model.document import lxml_tree
+from ha.root import Root, RootError
 
 _UNCHECKED_SCHEMAS = r"none|pacemaker-(next|3\.\d\d+|4\.\d+)"
 """Schemas newer than that of Pacemaker 2.1.5 may allow more than our grammar does."""
@@ -32,14 +40,6 @@ def validate(text: bytes, schema_name: str | None) -> None:
     """
     if schema_name is None or re.fullmatch(_UNCHECKED_SCHEMAS, schema_name):
         return
-    from lxml import etree
-
-    from ha.cib.language.refusal import Refusal
-    from ha.cib.model.document import Document
-    from ha.cib.model.version import COUNTERS
-    from ha.cib.schema import load_lenient
-    from ha.pe.model.document import lxml_tree
-
     root = lxml_tree(text)
     etree.strip_elements(root, "status")
     etree.SubElement(root, "status")
@@ -55,10 +55,6 @@ def validate(text: bytes, schema_name: str | None) -> None:
 
 def store_in_place(options: argparse.Namespace, xml: bytes, warn: Callable[[str], None]) -> None:
     """Store the outcome in --xml-file, the shadow copy or CIB_file; never in the cluster. Raises SourceError."""
-    from pathlib import Path
-
-    from ha.client.source.file import overwrite
-
     if options.xml_file:
         overwrite(Path(options.xml_file), xml)
     elif chosen_file() is None:
@@ -70,8 +66,6 @@ def store_in_place(options: argparse.Namespace, xml: bytes, warn: Callable[[str]
 
 
 def _root(options: argparse.Namespace) -> Root:
-    from ha.root import Root, RootError
-
     try:
         return Root.choose(options.root)
     except RootError as error:

@@ -5,13 +5,21 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.cli.compat.crm_simulate.report import Shown
+from lxml.etree import _Element as Element
+from msgspec import Struct
+
+from ha.cli.render.monitor import text_report, xml_report
+from ha.cli.render.monitor.history import shown_failures
 from ha.cli.render.status_text import status_lines
+from ha.client.source.operation_history import states_online
 from ha.pe.model.cluster import Cluster
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from lxml.etree import _Element as Element
+
+class Shown(Struct, frozen=True, kw_only=True):
+    """The optional sections of a status, besides nodes and resources."""
+
+    attributes: bool
+    failcounts: bool
 
 
 def lines(cluster: Cluster, shown: Shown, *, pending: bool) -> Iterator[str]:
@@ -22,9 +30,6 @@ def lines(cluster: Cluster, shown: Shown, *, pending: bool) -> Iterator[str]:
 
 
 def _more_lines(cluster: Cluster, shown: Shown) -> Iterator[str]:
-    from ha.cli.render.monitor import text_report
-    from ha.cli.render.monitor.history import shown_failures
-
     if shown.attributes and (attributes := list(text_report.attribute_lines(cluster))):
         yield ""
         yield from _as_list(iter(attributes))
@@ -39,8 +44,6 @@ def _more_lines(cluster: Cluster, shown: Shown) -> Iterator[str]:
 
 def append(parent: Element, cluster: Cluster, shown: Shown) -> None:
     """As `lines`, as children of `parent`."""
-    from ha.cli.render.monitor import xml_report
-
     xml_report.append_nodes(parent, cluster)
     xml_report.append_resources(parent, cluster)
     if shown.attributes:
@@ -52,8 +55,6 @@ def append(parent: Element, cluster: Cluster, shown: Shown) -> None:
 
 
 def _has_history(cluster: Cluster) -> bool:
-    from ha.client.source.operation_history import states_online
-
     return any(True for _ in states_online(cluster))
 
 

@@ -5,21 +5,21 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from msgspec import Struct
+
 from ha.cli.render.monitor.sections import Sections
+from ha.pe.core.constraints.section import read_constraints
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import Node
 from ha.pe.model.roles import Role
 
 
-class Ban:
-    __slots__ = ("id", "node", "promoted_only", "resource", "weight")
-
-    def __init__(self, id: str, resource: str, node: Node, weight: int, promoted_only: bool) -> None:
-        self.id = id
-        self.resource = resource
-        self.node = node
-        self.weight = weight
-        self.promoted_only = promoted_only
+class Ban(Struct, frozen=True):
+    id: str
+    resource: str
+    node: Node
+    weight: int
+    promoted_only: bool
 
 
 def bans_of(cluster: Cluster, sections: Sections) -> Iterator[Ban]:
@@ -29,8 +29,6 @@ def bans_of(cluster: Cluster, sections: Sections) -> Iterator[Ban]:
     if section is None or section.find(".//rsc_location") is None:
         return
     if not cluster.locations:
-        from ha.pe.core.constraints.section import read_constraints
-
         read_constraints(cluster)
     for location in reversed(cluster.locations):
         if not location.id.startswith(sections.bans) or not sections.style.is_named(location.resource):

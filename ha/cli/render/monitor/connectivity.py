@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from ha.cib.language.values import integer
+from ha.pe.core.configuration.operations import parameters
 from ha.pe.model.node import Candidate, Node
 
 PING_AGENTS = ("ping", "pingd")
@@ -14,8 +15,6 @@ def expected_values(node: Node) -> dict[str, int]:
     expected: dict[str, int] = {}
     for resource in node.running:
         if (resource.xml.get("type") or "").lower() in PING_AGENTS:
-            from ha.pe.core.configuration.operations import parameters
-
             given = parameters(resource, Candidate(node, 0))
             multiplier = integer(given.get("multiplier"))
             value = len(given.get("host_list", "").split()) * (1 if multiplier is None else multiplier)

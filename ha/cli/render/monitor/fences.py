@@ -5,27 +5,23 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from lxml import etree
+from lxml.etree import _Element as Element
+from msgspec import Struct
+
 from ha.client.exit_codes import Exit
 from ha.client.fencing import history
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from lxml.etree import _Element as Element
-
-    from ha.root import Root
-    from ha.stonith.msg import FenceEvent
+from ha.root import Root
+from ha.stonith.msg import FenceEvent
 
 SECTION_OF_STATE = {"failed": "fencing-failed", "pending": "fencing-pending", "success": "fencing-succeeded"}
 
 
-class Fences:
+class Fences(Struct):
     """Fencing events, newest first. They are None for a CIB file, and if stonithd did not answer: `error` says why."""
 
-    __slots__ = ("error", "events")
-
-    def __init__(self, events: Sequence[FenceEvent] | None = None, error: str = "") -> None:
-        self.events = events
-        self.error = error
+    events: Sequence[FenceEvent] | None = None
+    error: str = ""
 
     @classmethod
     def ask(cls, root: Root) -> Fences:
@@ -46,8 +42,6 @@ class Fences:
 
     def append_to(self, parent: Element, parts: frozenset[str]) -> None:
         """Append <fence_history>, with a `status` if stonithd did not answer."""
-        from lxml import etree
-
         if (self.error or self.events is not None) and not parts.isdisjoint(SECTION_OF_STATE.values()):
             given = {"status": str(Exit.NOT_CONNECTED)} if self.error else {}
             history.append_events(etree.SubElement(parent, "fence_history", given), self._within(parts))

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.cib.language.element import Element
-from ha.cli.render.status_text import EVERYTHING, Style
+from ha.cli.render.status_style import EVERYTHING, Style
 from ha.client.source.operation_history import ResourceHistory, histories_of, is_probe, resource_entries, states_online
 from ha.pe.core.status.history_facts import masks_probe_failure
 from ha.pe.model.cluster import Cluster, FailedOperation

@@ -5,7 +5,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ha.cli.render.status_text import Style
+from msgspec import Struct, field
+
+from ha.cli.render.status_style import Style
 
 SUMMARY = frozenset({"stack", "dc", "times", "counts", "maint-mode"})
 FENCING = frozenset({"fencing-failed", "fencing-pending", "fencing-succeeded"})
@@ -19,21 +21,15 @@ class SectionError(ValueError):
     """There is no such section; the text names those that there are."""
 
 
-class Sections:
+class Sections(Struct):
     """`parts` are names of ALL; `bans` begins the ids of those that are shown."""
 
-    __slots__ = ("bans", "brief", "group_by_node", "parts", "style", "timing")
-
-    def __init__(
-        self, parts: frozenset[str] = DEFAULT, style: Style | None = None, *, group_by_node: bool = False,
-        brief: bool = False, timing: bool = False, bans: str = "",
-    ) -> None:  # fmt: skip
-        self.parts = parts
-        self.style = style or Style(inactive=False)
-        self.group_by_node = group_by_node
-        self.brief = brief
-        self.timing = timing
-        self.bans = bans
+    parts: frozenset[str] = DEFAULT
+    style: Style = field(default_factory=lambda: Style(inactive=False))
+    group_by_node: bool = False
+    brief: bool = False
+    timing: bool = False
+    bans: str = ""
 
 
 def chosen(default: frozenset[str], changes: Iterable[tuple[bool, str]]) -> tuple[frozenset[str], str]:

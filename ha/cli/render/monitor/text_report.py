@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
+from copy import copy
 
 from ha.cib.language.element import Element
 from ha.cib.language.history import split_key
@@ -18,19 +19,10 @@ from ha.cli.render.monitor.history import (
     task_of,
 )
 from ha.cli.render.monitor.sections import Sections
-from ha.cli.render.status_text import (
-    agent_of,
-    feature_set,
-    group_title,
-    is_internal,
-    is_listed,
-    node_label,
-    node_lines,
-    node_text,
-    primitive_text,
-    resource_counts,
-    resource_lines,
-)
+from ha.cli.render.primitive_text import agent_of, is_internal, primitive_text
+from ha.cli.render.resource_text import group_title, resource_lines
+from ha.cli.render.status_style import is_listed
+from ha.cli.render.status_text import feature_set, node_label, node_lines, node_text, resource_counts
 from ha.client.source.operation_history import ResourceHistory, states_online
 from ha.escaping import printable, printable_columns
 from ha.pe.model.cluster import Cluster, FailedOperation
@@ -142,8 +134,6 @@ def _nodes(cluster: Cluster, sections: Sections) -> Iterator[str]:
         for line in node_lines(cluster, sections.style):
             yield f"  {line}"
         return
-    from copy import copy
-
     style = copy(sections.style)
     style.places = False
     for node in nodes:

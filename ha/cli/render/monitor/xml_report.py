@@ -12,21 +12,16 @@ from ha import __version__
 from ha.cib.language.element import Element as CibElement
 from ha.cib.language.values import integer, interval_ms
 from ha.cib.language.xml_text import yes_no
-from ha.cli.render.instances_text import shown_replicas
 from ha.cli.render.monitor.bans import bans_of
 from ha.cli.render.monitor.connectivity import expected_values
 from ha.cli.render.monitor.fences import Fences
 from ha.cli.render.monitor.history import failed_histories, histories, shown_failures, task_of
 from ha.cli.render.monitor.sections import SUMMARY, Sections
 from ha.cli.render.monitor.text_report import STATUS_WORDS, has_mixed_versions
-from ha.cli.render.status_text import (
-    EVERYTHING,
-    Style,
-    feature_set,
-    is_listed,
-    is_pending_recovery,
-    resource_counts,
-)
+from ha.cli.render.primitive_text import is_pending_recovery
+from ha.cli.render.resource_text import shown_replicas
+from ha.cli.render.status_style import EVERYTHING, Style, is_listed
+from ha.cli.render.status_text import feature_set, resource_counts
 from ha.client.source.operation_history import ResourceHistory
 from ha.pe.core.kinds.bundle import Bundle
 from ha.pe.core.placement.health import health_grade

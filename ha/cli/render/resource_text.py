@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Clones and bundles as text: the part of `status_text` that a cluster without them does not need."""
+"""The status lines of a resource tree: groups, clones and bundles, with their primitives."""
 
 from __future__ import annotations
 
@@ -7,16 +7,8 @@ from collections.abc import Iterator
 from functools import cmp_to_key
 
 from ha.cib.language.values import compare_names
-from ha.cli.render.status_text import (
-    Style,
-    code_words,
-    failed_probe,
-    is_listed,
-    management,
-    primitive_text,
-    resource_lines,
-    titled,
-)
+from ha.cli.render.primitive_text import code_words, failed_probe, is_internal, primitive_text
+from ha.cli.render.status_style import EVERYTHING, Style, is_listed, replica_parts
 from ha.escaping import printable
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.kinds.bundle import Bundle, Replica
@@ -26,7 +18,24 @@ from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role, parse_role
 
 
-def lines_of_instances(resource: Resource, style: Style) -> Iterator[str]:
+def resource_lines(resource: Resource, style: Style = EVERYTHING) -> Iterator[str]:
+    """A resource and what is in it."""
+    if resource.is_clone or resource.is_bundle:
+        yield from _instance_lines(resource, style)
+    elif resource.is_group:
+        # Of a removed group all members are shown, also those that are stopped.
+        members = [c for c in resource.children if style.shows(c) and (style.inactive or c.is_active(False))]
+        if members:
+            yield f"* {group_title(resource, style.inactive)}:"
+        for child in members:
+            for line in resource_lines(child, style):
+                yield f"  {line}"
+    elif style.detail or not is_internal(resource):
+        node = resource.current_node or resource.pending_node
+        yield f"* {primitive_text(resource, resource.printable_id, node, style)}"
+
+
+def _instance_lines(resource: Resource, style: Style) -> Iterator[str]:
     """A clone or a bundle and what is in it."""
     if isinstance(resource, Clone):
         yield from _clone_lines(resource, style)
@@ -47,21 +56,11 @@ def lines_of_instances(resource: Resource, style: Style) -> Iterator[str]:
 # Bundles -------------------------------------------------------------------------------------------------------------
 
 
-def parts_of_replicas(bundle: Resource) -> Iterator[Resource]:
-    assert isinstance(bundle, Bundle)
-    for replica in bundle.replicas:
-        yield from _parts(replica)
-
-
-def _parts(replica: Replica) -> list[Resource]:
-    return [part for part in (replica.ip, replica.child, replica.container, replica.connection) if part is not None]
-
-
 def shown_replicas(bundle: Bundle, style: Style) -> Iterator[tuple[Replica, list[Resource]]]:
     """Yield the replicas that pass the style's filters, each with those of its parts that pass."""
     for replica in bundle.replicas:
         assert replica.container is not None
-        parts = [part for part in _parts(replica) if style.is_named(part)]
+        parts = [part for part in replica_parts(replica) if style.is_named(part)]
         if parts and style.is_placed(replica.container):
             yield replica, parts
 
@@ -85,12 +84,6 @@ def _replica(replica: Replica, style: Style) -> str:
 
 
 # Clones --------------------------------------------------------------------------------------------------------------
-
-
-def cloned_id(clone: Resource) -> str:
-    """The id of what is cloned."""
-    assert isinstance(clone, Clone)
-    return clone.child_id
 
 
 def _clone_title(clone: Clone) -> str:
@@ -182,3 +175,26 @@ def _where_stopped(clone: Clone, style: Style) -> dict[str, str]:
             code = failed_probe(clone, node.name)
             found[node.name] = state if code is None else f"Stopped ({code_words(code)})"
     return found
+
+
+# Groups, and what other collections share ----------------------------------------------------------------------------
+
+
+def titled(title: str, remarks: list[str]) -> str:
+    return printable(f"{title} ({', '.join(remarks)})" if remarks else title)
+
+
+def management(resource: Resource) -> list[str]:
+    return ["maintenance"] if resource.maintenance else [] if resource.managed else ["unmanaged"]
+
+
+def group_title(group: Resource, inactive: bool) -> str:
+    remarks: list[str] = []
+    if not inactive and group.is_active(False):
+        idle = sum(not child.is_active(True) for child in group.children)
+        if idle:
+            remarks.append(f"{idle} member{'' if idle == 1 else 's'} inactive")
+    if is_disabled(group):
+        remarks.append("disabled")
+    kind = str(group.xml.tag).capitalize()
+    return titled(f"Resource {kind}: {group.id}", remarks + management(group))
