@@ -26,7 +26,6 @@ from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.pe.model.document import CibError
 from ha.pe.view import view_of
 from ha.rmd.io.mode import haresources_mode
-from ha.rmd.io.trial import problems
 from ha.root import Root, RootError
 
 if TYPE_CHECKING:
@@ -111,6 +110,9 @@ def _node_findings(root: Root, ha_cf: HaCf | None, data: bytes | None) -> Iterat
 
 
 def _slow_findings(root: Root, ha_cf: HaCf | None, known_errors: list[str]) -> Iterator[Finding]:
+    # Imported here to keep supervisor out of mgmtd and of the tools that only read a status.
+    from ha.rmd.io.trial import problems
+
     if ha_cf is not None and ha_cf.tie_breaker is not None:
         for what, remedy in tie_breaker_errors(root, ha_cf.tie_breaker):
             yield Finding("error", what, remedy, "tie-breaker")

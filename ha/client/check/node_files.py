@@ -6,8 +6,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.client.check.finding import Finding
-from ha.haresources.io.config import load_haresources, settings_of
-from ha.haresources.model.haresources import HaresourcesError
 from ha.heartbeat.io.config import check_membership, load_key_file
 from ha.heartbeat.model import hostcache
 from ha.heartbeat.model.authkeys import LEGACY, AuthKeys, AuthKeysError
@@ -51,6 +49,10 @@ def _unreadable_for_workers(root: Root) -> Iterator[Finding]:
 
 
 def _haresources(root: Root, ha_cf: HaCf | None) -> Iterator[Finding]:
+    # Imported here to keep haresources mode out of rmd's image on a node with a CRM.
+    from ha.haresources.io.config import load_haresources, settings_of
+    from ha.haresources.model.haresources import HaresourcesError
+
     try:
         haresources = load_haresources(root, ha_cf.nodes if ha_cf is not None else ())
         settings = settings_of(root, ha_cf, haresources) if ha_cf is not None else None

@@ -43,7 +43,7 @@ LATE = (
     "crm_failcount -G -r web-page", "crm_standby -G", "crm_rule --help", "iso8601 -n", "crm_error 1", "crm_ticket -L",
     "crm_diff -o {cib} -n {cib}", "crmadmin -N", "cibadmin -Q -A //primitive", "cibadmin --no-such-option",
 )  # fmt: skip
-"""Calls that take other ways through the tools than those of test_starts."""
+"""Calls that take other ways through the tools than CALLS."""
 RUN_ALL = """
 import contextlib, importlib, io, re, sys
 from ha.cli import entry

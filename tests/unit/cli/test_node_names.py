@@ -22,7 +22,7 @@ def test_attrd_gets_the_node_in_lower_case(monkeypatch: pytest.MonkeyPatch) -> N
         nodes.append(request.node)
         return transient.Updated(rc=0)
 
-    monkeypatch.setattr(transient, "connect", lambda *arguments: contextlib.nullcontext(attrd))
+    monkeypatch.setattr(transient.Connection, "open", lambda *arguments, **options: contextlib.nullcontext(attrd))
     monkeypatch.setattr(transient, "change", change)
     assert crm_attribute.main(["-N", "Alpha", "-l", "reboot", "-n", "x", "-v", "1"]) == 0
     assert nodes == ["alpha"]

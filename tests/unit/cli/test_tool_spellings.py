@@ -228,6 +228,6 @@ def test_fence_metadata_needs_no_cluster(
     agent = tmp_path / "fence_echo"
     agent.write_text("#!/bin/sh\nread line; echo \"<resource-agent name='$line'/>\"\n")
     agent.chmod(0o755)
-    monkeypatch.setattr("ha.runner.places.find", lambda folders, name: agent)
+    monkeypatch.setattr("ha.cli.compat.stonith_admin.find", lambda folders, name: agent)
     assert run("stonith_admin -M -a fence_echo --tolerance 2min -y -1") == 0
     assert capsys.readouterr().out == "<resource-agent name='action=metadata'/>\n"

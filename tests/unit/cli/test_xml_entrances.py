@@ -17,7 +17,8 @@ from ha.cib.io.files import CibFiles
 from ha.cli.arguments import first_invalid
 from ha.cli.compat import cibadmin, crm_diff, crm_shadow, crm_simulate
 from ha.cli.compat.crm_report import main as crm_report
-from ha.client.source import cib as source
+from ha.client.errors import SourceError
+from ha.client.source.xml_input import read_file
 from ha.root import Root
 from ha.toolsd.calls import is_served
 
@@ -70,8 +71,8 @@ def test_a_cib_on_standard_input_can_be_read_twice_and_not_changed(cib, monkeypa
 
 
 def test_an_endless_file_is_refused_at_the_limit():
-    with pytest.raises(source.SourceError, match="larger than a CIB can be"):
-        source.read_file("/dev/zero")
+    with pytest.raises(SourceError, match="larger than a CIB can be"):
+        read_file("/dev/zero")
 
 
 def test_a_node_starts_with_a_cib_file_in_a_declared_encoding(tmp_path):
