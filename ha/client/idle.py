@@ -49,9 +49,9 @@ def await_idle(
                     decided = _number(state.version)
                     if wanted <= decided <= _version_here(cib, timeout_ms):
                         return True
-                if not getattr(state, "is_backing_off", False):  # a crmd of release 0.1.0 does not send the field
+                if not isinstance(state, State) or not state.is_backing_off:
                     active_at = time.monotonic()
-                elif unless_stalled and isinstance(state, State) and time.monotonic() - active_at > STALLED_AFTER_S:
+                elif unless_stalled and time.monotonic() - active_at > STALLED_AFTER_S:
                     raise Stalled(Exit.ERROR, f"the cluster cannot finish: {'; '.join(state.waits)}. See ha status")
             if while_busy is not None:
                 while_busy()

@@ -22,7 +22,7 @@ def disk_findings(root: Root) -> Iterator[tuple[str, str]]:
             answer = cib.ask(GetStorage(request_id=cib.new_request_id()), ANSWER_TIMEOUT_MS)
     except NotConnected:
         return
-    for node, reason in sorted(vars(answer.failing).items()) if isinstance(answer, Storage) else ():
+    for node, reason in sorted(answer.failing.items()) if isinstance(answer, Storage) else ():
         yield (
             f"{node} cannot write the CIB to its disk: {reason}",
             f"free disk space on {node}, or mount the disk writable; until then only the other nodes store changes",

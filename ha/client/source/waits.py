@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.client.source.cib import chosen_file
-from ha.crm.msg import GetState
+from ha.crm.msg import GetState, State
 from ha.ipc.client import Connection, NotConnected
 from ha.root import Root
 
@@ -21,7 +21,7 @@ def dc_waits(root: Root) -> tuple[str, ...]:
             state = crmd.ask(GetState(request_id=crmd.new_request_id(), node="dc"), ANSWER_TIMEOUT_MS)
     except NotConnected:
         return ()
-    return tuple(getattr(state, "waits", ()))  # the DC may be of an older release
+    return tuple(state.waits) if isinstance(state, State) else ()
 
 
 def told_waits(root: Root) -> list[str]:

@@ -20,7 +20,7 @@ def test_attrd_gets_the_node_in_lower_case(monkeypatch: pytest.MonkeyPatch) -> N
 
     def change(link, request, timeout_ms):
         nodes.append(request.node)
-        return transient.Updated(rc=0)
+        return transient.Updated(request_id="1", rc=0)
 
     monkeypatch.setattr(transient.Connection, "open", lambda *arguments, **options: contextlib.nullcontext(attrd))
     monkeypatch.setattr(transient, "change", change)
