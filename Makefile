@@ -11,8 +11,7 @@ PARALLEL := $(BIN)/python -m pytest -n auto --dist worksteal
 SEEDS ?= 1000
 EXAMPLES ?= 100000
 PORT ?= 8377
-CASES ?= ../shared/conformance
-HA_LAB ?= ../shared/lab
+CASES ?= $(HA_CASES)
 MINUTES ?= 5
 PREFIX ?= /usr/local
 DEB_PYTHON ?= /usr/bin/python3
@@ -61,9 +60,8 @@ shells: setup ## crmsh and pcs, where they are installed, through the whole life
 bench: setup ## print the figures of tests/bench
 	$(BIN)/python -m tests.bench
 
-conformance: setup ## the scheduler against Pacemaker's cases: make conformance CASES=DIR
-	@if [ -d "$(CASES)" ]; then $(BIN)/python -m tests.conformance.run $(CASES); \
-	else echo "conformance: there are no cases at $(CASES): skipped"; fi
+conformance: setup ## the scheduler against Pacemaker's cases: make conformance CASES=PACEMAKER_CHECKOUT
+	@$(BIN)/python -m tests.conformance.run $(if $(CASES),"$(CASES)")
 
 compiled: setup ## the same cases against the scheduler as machine code, built in build/compiled (minutes)
 	rm -rf build
@@ -74,8 +72,8 @@ fuzz: setup ## spoilt input for every parser, senseless requests for every core:
 	$(BIN)/python -m tests.fuzz --examples $(EXAMPLES)
 	$(BIN)/python -m tests.fuzz.programs
 
-chaos: setup ## kill, freeze and cut for a while: lab hosts with fencing (root, HA_LAB), else a playground: make chaos MINUTES=30
-	@if [ "$$(id -u)" = 0 ] && [ -f "$(HA_LAB)/lab.py" ]; then HA_LAB='$(HA_LAB)' $(BIN)/python -m tests.real.programs.lab_chaos --minutes $(MINUTES); \
+chaos: setup ## kill, freeze and cut for a while: lab hosts with fencing (as root), else a playground: make chaos MINUTES=30
+	@if [ "$$(id -u)" = 0 ]; then $(BIN)/python -m tests.real.programs.lab_chaos --minutes $(MINUTES); \
 	else $(BIN)/python -m tests.real.programs.chaos --minutes $(MINUTES); fi
 
 deb: ## build a Debian package in dist/, with its Python dependencies inside

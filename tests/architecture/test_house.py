@@ -48,7 +48,8 @@ def test_a_source_file_keeps_the_rules(path: Path) -> None:
             complaints.append(f"line {handler.lineno}: a broad except that swallows")
     if path != Path(__file__):
         complaints += [f"line {n}: {line.strip()}" for n, line in enumerate(lines, 1) if UNFINISHED.search(line)]
-        if "tests" in path.relative_to(HOUSE).parts:
+        # The lab is exempt: it measures real time, and lets other cluster stacks settle for a fixed period.
+        if path.is_relative_to(HOUSE / "tests") and not path.is_relative_to(HOUSE / "tests" / "lab"):
             complaints += [
                 f"line {n}: a test that sleeps or mocks" for n, line in enumerate(lines, 1) if sleeps_or_mocks(line)
             ]

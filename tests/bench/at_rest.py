@@ -16,6 +16,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.bench.lab_stack import prepare
+from tests.lab import measure
 
 STACKS = ("ours", "pacemaker")
 SETTLE_S = 30
@@ -30,8 +31,6 @@ def main() -> int:
     options = parser.parse_args()
     if not prepare():
         return 0
-    import measure
-
     settle, watch = measure.footprint(argparse.Namespace(settle=SETTLE_S, watch=options.seconds))
     with contextlib.ExitStack() as labs, ThreadPoolExecutor(len(STACKS)) as pool:
         rigs = []

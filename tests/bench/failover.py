@@ -32,6 +32,8 @@ from typing import Any
 
 from tests.bench.lab_stack import Power, prepare
 from tests.bench.restart_latency import pause
+from tests.lab import measure
+from tests.lab.hosts import quiet
 
 WHO = {"other": "not the DC", "dc": "the DC", "any": ""}
 WITHOUT_AGENT, TO_ORDER = PARTS = "less the fence agent's time", "of that, loss known to start ordered"
@@ -90,9 +92,6 @@ class Cluster:
     """One lab with one contender in it, which is struck and mended again and again."""
 
     def __init__(self, contender: Contender) -> None:
-        import measure
-
-        self.bench = measure
         self.contender = contender
         self.rig: Any = None
         self.struck: Any = None
@@ -117,7 +116,7 @@ class Cluster:
 
     def _bring_hosts_back(self) -> None:
         if self.rig is None:
-            self.rig = self.bench.Rig(argparse.Namespace(**asdict(self.contender), daemon=None, resource=True), 0)
+            self.rig = measure.Rig(argparse.Namespace(**asdict(self.contender), daemon=None, resource=True), 0)
             self.power = Power(self.rig.lab)
         if self.struck is not None:
             self.struck.power_off()
@@ -134,7 +133,7 @@ class Cluster:
         else:
             dc = self._await(self._idle_dc, "an idle DC")
             if (self.rig.home().name == dc) != (victim == "dc"):
-                stack.place(self.bench.RESOURCE, victim)
+                stack.place(measure.RESOURCE, victim)
                 self._await(self._idle_dc, "an idle DC")
         self.struck = self.rig.home()
 
@@ -143,16 +142,16 @@ class Cluster:
         return dc if dc and "S_IDLE" in self.rig.lab[dc].run(["crmadmin", "-S", dc], check=False).stdout else ""
 
     def _await(self, condition: Callable[[], Any], what: str) -> Any:
-        return self.bench.wait_until(condition, TIMEOUT_S, every=self.contender.rest_s / 2, what=what)
+        return measure.wait_until(condition, TIMEOUT_S, every=self.contender.rest_s / 2, what=what)
 
     def strike(self, cell: Cell, after_s: float) -> Sample:
         blow = self._blow(cell.fault)
         self.rig.lab.events_file.write_text("")
         pause(after_s)
-        began = self.bench.now()
+        began = measure.now()
         blow()
         try:
-            start = self.bench.wait_until(lambda: self._start_elsewhere(began), TIMEOUT_S, every=0.05)
+            start = measure.wait_until(lambda: self._start_elsewhere(began), TIMEOUT_S, every=0.05)
         except TimeoutError:
             return Sample(cell, None)
         total_ms = (start.at - began) * 1000
@@ -212,8 +211,6 @@ class Samples:
 
 
 def measure_cells(contender: Contender, lacking: list[Cell], samples: Samples) -> None:
-    import lab
-
     clusters = [Cluster(contender) for _ in range(contender.labs)]
     began = time.monotonic()
     try:
@@ -222,7 +219,7 @@ def measure_cells(contender: Contender, lacking: list[Cell], samples: Samples) -
                 wave = lacking[done : done + contender.labs]
                 # By chance, or the blows would keep in step with the keepalives.
                 delays_s = [contender.rest_s + (number + random.random() / 2) * APART_S for number in range(len(wave))]
-                with lab.quiet():
+                with quiet():
                     list(pool.map(Cluster.mend, clusters, [cell.victim for cell in wave]))
                     for sample in pool.map(Cluster.strike, clusters, wave, delays_s):
                         samples.add(sample)

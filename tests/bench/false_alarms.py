@@ -31,8 +31,12 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import Any
 
-from tests.bench.lab_stack import load_lab, prepare
+from tests.bench import lab_stack
+from tests.bench.lab_stack import prepare
 from tests.bench.restart_latency import pause
+from tests.lab import measure
+from tests.lab.hosts import Lab
+from tests.lab.stacks import Pacemaker
 from tests.real.support.cpu_hogs import hogs
 
 HOSTS = 5
@@ -67,7 +71,7 @@ class Ours:
 
     def __init__(self, lab: Any, *directives: str) -> None:
         self.lab = lab
-        self.stack = load_lab().STACKS["ours"](lab, directives=directives)
+        self.stack = lab_stack.Ours(lab, directives=directives)
         self.start, self.log = self.stack.start, self.stack.log
 
     def view(self, line: str) -> View | None:
@@ -86,7 +90,7 @@ class Corosync:
 
     def __init__(self, lab: Any, token_ms: int) -> None:
         self.lab = lab
-        self.stack = load_lab().STACKS["pacemaker"](lab, {"token": token_ms, "token_coefficient": 0})
+        self.stack = Pacemaker(lab, {"token": token_ms, "token_coefficient": 0})
         self.start, self.log = self.stack.start_corosync, self.stack.corosync_log
 
     def view(self, line: str) -> View | None:
@@ -127,8 +131,6 @@ class Cluster:
         self.wait_whole()
 
     def wait_whole(self) -> None:
-        import measure
-
         for host in self.lab.on():
             measure.wait_until(lambda host=host: self.stack.is_whole(host), 120, every=0.2, what=f"{host} sees all")
 
@@ -243,10 +245,8 @@ def crash_some(cluster: Cluster, figures: Figures) -> None:
 
 
 def measure_all(stacks: list[str], trouble: str, minutes: float) -> list[Figures]:
-    import lab as lab_module
-
     with contextlib.ExitStack() as made, ThreadPoolExecutor(len(stacks)) as pool:
-        labs = [made.enter_context(lab_module.Lab(HOSTS)) for _ in stacks]
+        labs = [made.enter_context(Lab(HOSTS)) for _ in stacks]
         clusters = [Cluster(lab, STACKS[stack](lab)) for stack, lab in zip(stacks, labs, strict=True)]
         for cluster in clusters:
             cluster.begin()

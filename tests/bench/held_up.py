@@ -14,7 +14,8 @@ import statistics
 import sys
 from typing import Any
 
-from tests.bench.lab_stack import load_lab
+from tests.bench.lab_stack import Ours
+from tests.lab import measure
 
 SLOW = (
     '<resources><primitive id="slow" class="ocf" provider="heartbeat" type="Delay"><instance_attributes id="slow-i">'
@@ -26,7 +27,7 @@ SETTLED_S = 2
 """The slow start has begun for certain, and what came with it has ended."""
 
 
-def sample_s(rig: Any, measure: Any, start_s: int) -> float:
+def sample_s(rig: Any, start_s: int) -> float:
     rig.stack.wait_idle()
     home, operator = rig.home(), rig.lab.on()[0]
     text = SLOW.format(start_s=start_s)
@@ -46,14 +47,11 @@ def main() -> int:
     parser.add_argument("--reps", type=int, default=5)
     parser.add_argument("--start", type=int, default=20, help="seconds that the other service takes")
     options = parser.parse_args()
-    load_lab()
-    import measure
-
-    for stack in ("ours", "pacemaker"):
+    for stack in (Ours.name, "pacemaker"):
         order = argparse.Namespace(stack=stack, settings=[], hosts=3, daemon=None, resource=True)
         rig = measure.Rig(order, 0)
         try:
-            times = [sample_s(rig, measure, options.start) for _ in range(options.reps)]
+            times = [sample_s(rig, options.start) for _ in range(options.reps)]
         finally:
             rig.lab.destroy()
         print(f"{stack:10} {min(times):.2f} / {statistics.median(times):.2f} / {max(times):.2f} s", flush=True)

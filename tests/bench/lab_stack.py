@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Our cluster as a stack of the lab (hosts in network namespaces), so that it is measured exactly as its peers are.
 
-The lab is a library beside the project (HA_LAB, else ../shared/lab); it needs root. Our tools take the options of
+The lab (tests/lab) needs root. Our tools take the options of
 Pacemaker's and print what they print, so most of the lab's Pacemaker stack serves as it is.
 """
 
@@ -21,9 +21,9 @@ from ha.client.timeline.events import recognise
 from ha.client.timeline.log_lines import lines_of
 from ha.ipc.links import WORKERS
 from ha.runner.server import SPARE_TITLE
+from tests.lab import measure, stacks
 
 HOUSE = Path(__file__).resolve().parents[2]
-LAB = Path(os.environ.get("HA_LAB", HOUSE.parent / "shared" / "lab"))
 COMMANDS = HOUSE / ".venv" / "bin"
 TOOLS = (
     "rmd", "ha", "attrd_updater", "cibadmin", "cl_status", "crm_attribute", "crm_failcount", "crm_master", "crm_mon",
@@ -71,31 +71,18 @@ cat /proc/sys/kernel/random/uuid > /run/boot_id && mount --bind /run/boot_id /pr
 """Hosts share their kernel: by its word a host that was switched off and on would never have booted."""
 
 
-def load_lab() -> Any:
-    """The lab's module `stacks`, with our stack in it. Raises FileNotFoundError where there is no lab."""
-    if not (LAB / "lab.py").is_file():
-        raise FileNotFoundError(f"there is no lab at {LAB}: set HA_LAB to its directory")
-    sys.path.insert(0, str(LAB))
-    import stacks
-
-    if "ours" not in stacks.STACKS:
-        stacks.STACKS["ours"] = type("Ours", (Ours, stacks.Pacemaker), {})
-    return stacks
-
-
 def prepare() -> bool:
     """For a program that makes labs: whether it can here; says so if not. A SIGTERM then ends it in good order, so that
     its labs are removed."""
-    if os.geteuid() != 0 or not (LAB / "lab.py").is_file():
-        print(f"skipped: needs root and the lab at {LAB}")
+    if os.geteuid() != 0:
+        print("skipped: the lab needs root")
         return False
-    load_lab()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
     return True
 
 
-class Ours:
-    """What differs from the lab's Pacemaker stack, of which it is made a subclass (`load_lab`).
+class Ours(stacks.Pacemaker):
+    """Our cluster, driven with the same commands as the lab's Pacemaker stack.
 
     `profile` is default or fast; `fencing` yes (an agent that confirms) or no (takeover-grace 0); `directives` are
     further lines of ha.cf."""
@@ -106,7 +93,7 @@ class Ours:
     log = "/var/log/heartbeat/ha-log"
 
     def __init__(self, lab: Any, profile: str = "default", fencing: str = "no", directives: Sequence[str] = ()) -> None:
-        super().__init__(lab)  # type: ignore[call-arg]
+        super().__init__(lab)
         self.profile = profile
         self.directives = directives
         self.fencing = fencing == "yes"
@@ -146,7 +133,7 @@ class Ours:
         host.run([str(COMMANDS / "rmd"), "--stop"], timeout=120)
 
     def configure(self) -> None:
-        super().configure()  # type: ignore[misc]
+        super().configure()
         if self.fencing:
             hosts = " ".join(h.name for h in self.lab)
             device = (
@@ -185,6 +172,9 @@ class Ours:
                 continue
             found += [f"{host.name} {line}" for line in lines if " warning: " in line or " error: " in line]
         return found[-14:]
+
+
+stacks.STACKS[Ours.name] = Ours
 
 
 class FenceServer(threading.Thread):
@@ -257,9 +247,6 @@ class Power:
 
 def main() -> None:
     """As the lab's measure.py, with the stack "ours": python -m tests.bench.lab_stack failover --stack ours ..."""
-    load_lab()
-    import measure
-
     began = time.monotonic()
     measure.main()
     print(f"# {time.monotonic() - began:.0f} s", file=sys.stderr)

@@ -30,9 +30,9 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from ha.cib.language.limits import MAX_DOCUMENT_BYTES
+from tests.conformance import checker
+from tests.conformance.cases import CASES
 
-VISIBLE = Path(__file__).resolve().parents[3] / "shared" / "conformance"
-"""Where the generator and the cases are, if they are here at all."""
 OURS = (sys.executable, "-m", "ha.cli.compat.crm_simulate")
 SIZES = ("3x10", "8x100", "16x500", "32x1000", "64x5000")
 SCENARIOS = {"running": "all running", "node-down": "one node lost", "stopped": "all stopped"}
@@ -100,10 +100,10 @@ def from_file(program: Sequence[str], cib: Path, graph: Path) -> Run | None:
 # Large clusters ----------------------------------------------------------------------------------------------------
 
 
-def measure(size: str, scenario: str, kinds: Sequence[str], peer: str | None, source: Path, folder: Path) -> Row:
+def measure(size: str, scenario: str, kinds: Sequence[str], peer: str | None, folder: Path) -> Row:
     cib = folder / f"{size}-{scenario}.xml"
     arguments = ["scale", "--size", size, "--scenario", scenario, "-o", str(cib)]
-    subprocess.run([sys.executable, str(source / "generate_cibs.py"), *arguments], check=True)
+    subprocess.run([sys.executable, "-m", "tests.conformance.generator", *arguments], check=True)
     theirs = from_file((peer,), cib, folder / "theirs.xml") if peer else None
     # What no cluster of ours would take, crm_simulate refuses: the process that times its own decisions stands for it.
     refused = cib.stat().st_size > MAX_DOCUMENT_BYTES
@@ -122,7 +122,6 @@ def large(
     wanted: Sequence[tuple[str, str]],
     kinds: Sequence[str],
     peer: str | None,
-    source: Path,
     folder: Path,
 ) -> None:
     print("From a file to the graph, a process each; CPU seconds (wall in brackets), memory at its most")
@@ -132,7 +131,7 @@ def large(
     for size, scenario in wanted:
         # Each kind takes two whole decisions more: the first one, and the one that the last is compared with.
         few = kinds if scenario == "running" and size != SIZES[-1] else ()
-        row = measure(size, scenario, few, peer, source, folder)
+        row = measure(size, scenario, few, peer, folder)
         rows[:] = [other for other in rows if (other.size, other.scenario) != (size, scenario)]
         rows.append(row)
         ratio = f"{row.theirs.cpu_s / row.ours.cpu_s:.2f}" if row.theirs and row.ours else "-"
@@ -198,9 +197,7 @@ def kept_rows(path: Path | None) -> list[Row]:
 
 def case_files(source: Path, folder: Path) -> list[Path]:
     """The visible cases, unpacked into a folder of their own."""
-    from tests.conformance.cases import load_judge
-
-    listed = load_judge(source).CaseSet(source / "scheduler")
+    listed = checker.CaseSet(source / "scheduler")
     try:
         return [Path(shutil.copy(listed.path(case, "xml"), folder)) for case in listed.cases]
     finally:
@@ -247,7 +244,7 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument(
         "--results", type=Path, metavar="FILE", help="what was measured of the sizes, kept for the next piece"
     )
-    p.add_argument("--cases", type=Path, default=VISIBLE, metavar="DIR", help="generator and cases (%(default)s)")
+    p.add_argument("--cases", type=Path, default=CASES, metavar="DIR", help="recorded cases (%(default)s)")
     p.add_argument("--every", type=int, default=1, metavar="N", help="a process for each Nth case only")
     p.add_argument("--also", action="append", default=[], metavar="COMMAND", help="another crm_simulate for the cases")
     p.add_argument("--no-peer", action="store_true", help="without crm_simulate of Pacemaker")
@@ -256,10 +253,10 @@ def parser() -> argparse.ArgumentParser:
 
 def main() -> int:
     options = parser().parse_args()
-    if not options.cases.is_dir():
-        print(f"skipped: neither generator nor cases are here ({options.cases})")
-        return 0
     parts = options.part or PARTS
+    if not options.cases.is_dir():
+        print(f"skipping the recorded cases: {options.cases} does not exist")
+        parts = [part for part in parts if part == "sizes"]
     peer = None if options.no_peer else shutil.which("crm_simulate", path="/usr/sbin:/usr/bin")
     programs = {"crm_simulate 2.1": (peer,)} if peer else {}
     programs |= {"ours": OURS, **{command: tuple(shlex.split(command)) for command in options.also}}
@@ -268,7 +265,7 @@ def main() -> int:
         if "sizes" in parts:
             rows = kept_rows(options.results)
             wanted = list(itertools.product(options.size or SIZES, options.scenario or SCENARIOS))
-            large(rows, wanted, options.diff or DIFFS, peer, options.cases, folder)
+            large(rows, wanted, options.diff or DIFFS, peer, folder)
             rows.sort(key=lambda row: (row.n, list(SCENARIOS).index(row.scenario)))
             if options.results:
                 options.results.write_text(json.dumps([asdict(row) for row in rows], indent=1) + "\n")

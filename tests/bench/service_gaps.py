@@ -18,7 +18,9 @@ import time
 from collections import defaultdict
 from typing import Any
 
-from tests.bench.lab_stack import load_lab, prepare
+from tests.bench.lab_stack import prepare
+from tests.lab import stacks
+from tests.lab.hosts import Lab, wait_until
 
 RESOURCE = "r1"
 PEER = "pacemaker"
@@ -30,9 +32,7 @@ ORDERS = ("restart", "move", "cleanup", "refresh")
 class Cluster:
     """One stack with one probe that runs."""
 
-    def __init__(self, stacks: Any, name: str, settings: list[str]) -> None:
-        from lab import Lab
-
+    def __init__(self, name: str, settings: list[str]) -> None:
         self.name = name
         self.lab = Lab(3)
         try:
@@ -50,8 +50,6 @@ class Cluster:
         self.lab.destroy()
 
     def home(self) -> Any:
-        from lab import wait_until
-
         def one() -> Any:
             found = self.stack.where_is(RESOURCE)
             return len(found) == 1 and self.lab[found[0]]
@@ -94,13 +92,11 @@ def main() -> int:
     options = parser.parse_args()
     if not prepare():
         return 0
-    stacks = load_lab()
     wanted = {"ours": [f"profile={options.profile}"]} | ({} if options.no_pacemaker else {PEER: []})
     samples: dict[tuple[str, str], list[tuple[float, float]]] = defaultdict(list)
     with contextlib.ExitStack() as stack:
         clusters = [
-            stack.enter_context(contextlib.closing(Cluster(stacks, name, settings)))
-            for name, settings in wanted.items()
+            stack.enter_context(contextlib.closing(Cluster(name, settings))) for name, settings in wanted.items()
         ]
         for _ in range(options.reps):
             for order in ORDERS:

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The policy engine and crm_simulate against Pacemaker's cases, which lie outside this repository.
 
-cases          finds the cases and what judges them, and runs our crm_simulate on them in this process
+cases          finds the cases and runs our crm_simulate on them in this process
+checker/       compares the output of a crm_simulate with the recorded output
+generator/     random CIBs, and large regular CIBs for benchmarks
 run            prints how many cases reach each level; rewrites the ratchet
 altered        the cases with one to three things changed (alterations), decided by a given crm_simulate and by ours
 reference      another crm_simulate beside ours, on one CIB

@@ -19,8 +19,9 @@ from pathlib import Path
 
 from lxml import etree
 
+from tests.conformance import checker
 from tests.conformance.alterations import altered
-from tests.conformance.cases import VISIBLE, load_judge
+from tests.conformance.cases import CASES
 from tests.conformance.oracle import seed_range
 from tests.conformance.reference import compare, without_validation
 
@@ -32,7 +33,7 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("--simulate", type=Path, required=True, metavar="PROGRAM", help="the reference")
     p.add_argument("--seeds", type=seed_range, default=range(0), metavar="A..B")
     p.add_argument("--cib", type=Path, nargs="+", default=[], metavar="FILE", help="compare these")
-    p.add_argument("--cases", type=Path, default=VISIBLE / "scheduler", metavar="DIR")
+    p.add_argument("--cases", type=Path, default=CASES / "scheduler", metavar="DIR")
     p.add_argument("--save", type=Path, metavar="DIR", help="keep what differs there")
     p.add_argument("--notes", type=int, default=12, metavar="LINES", help="of each difference, at most")
     return p
@@ -40,12 +41,11 @@ def parser() -> argparse.ArgumentParser:
 
 def main(argv: Sequence[str] | None = None) -> int:
     options = parser().parse_args(argv)
-    judge = load_judge(options.cases)
     counts: Counter[str] = Counter()
     different = 0
     with tempfile.TemporaryDirectory(prefix="altered-") as folder:
         for name, path, args in given(options.cib) or made(options, Path(folder)):
-            became, notes = compare(judge, options.simulate, path, args)
+            became, notes = compare(options.simulate, path, args)
             counts[became] += 1
             if notes:
                 different += 1
@@ -65,8 +65,7 @@ def given(files: list[Path]) -> list[tuple[str, Path, list[str]]]:
 
 def made(options: argparse.Namespace, folder: Path) -> Iterator[tuple[str, Path, list[str]]]:
     """(name, file, further options) of each seed's CIB; the file is gone when the next one is asked for."""
-    judge = load_judge(options.cases)
-    cases = judge.CaseSet(options.cases)
+    cases = checker.CaseSet(options.cases)
     try:
         for seed in options.seeds:
             chance = random.Random(seed)

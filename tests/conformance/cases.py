@@ -1,35 +1,31 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Folders of cases, and our crm_simulate run on one case.
-
-A folder of cases has `cases.json` and the data, packed or not; a folder of such folders will do as well. The judge is
-`check_scheduler.py`, which lies beside the cases or above them.
-"""
+"""Finds the scheduler cases, and runs our crm_simulate on them in this process."""
 
 from __future__ import annotations
 
 import contextlib
-import importlib.util
 import io
 import os
-import sys
 import tempfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from types import ModuleType
 from typing import Any, TypeVar
 
 from ha.cli.compat.crm_simulate import main as crm_simulate
+from tests.conformance import checker
+from tests.conformance.checker.case_set import checkout_cases
 
-VISIBLE = Path(os.environ.get("HA_CASES") or Path(__file__).resolve().parents[3] / "shared" / "conformance")
-"""Where the visible cases are, if they are here at all: beside this checkout, or where HA_CASES says."""
+CASES = Path(os.environ.get("HA_CASES") or Path(__file__).with_name("data"))
+"""The folder with the recorded sets `scheduler` and `random`. They are not in the repository."""
+NO_CASES = "the recorded scheduler cases are not here: set HA_CASES to their folder"
 RATCHET = Path(__file__).with_name("ratchet.json")
 LEVELS = ("L1", "L2", "L3", "L4")
 T = TypeVar("T")
 
 
 def case_folders(folder: Path) -> list[Path]:
-    """The folder itself if it holds cases, else its subfolders that do."""
-    if any((folder / name).exists() for name in ("cases.json", "cases.tar.xz", "xml")):
+    """Return `folder` if it holds cases or is a checkout of Pacemaker, or else its subfolders that hold cases."""
+    if checkout_cases(folder) or any((folder / name).exists() for name in ("cases.json", "cases.tar.xz", "xml")):
         return [folder]
     return [sub for sub in sorted(folder.iterdir()) if sub.is_dir() and (sub / "cases.json").exists()]
 
@@ -40,35 +36,20 @@ def part_of(items: Sequence[T], part: str) -> Sequence[T]:
     return items[int(number) - 1 :: int(parts or 1)]
 
 
-def load_judge(folder: Path) -> ModuleType:
-    """Raises FileNotFoundError if there is no judge."""
-    for place in (folder, *folder.resolve().parents, VISIBLE):
-        path = place / "check_scheduler.py"
-        if path.is_file():
-            spec = importlib.util.spec_from_file_location("check_scheduler", path)
-            assert spec is not None
-            assert spec.loader is not None
-            module = importlib.util.module_from_spec(spec)
-            sys.modules["check_scheduler"] = module
-            spec.loader.exec_module(module)
-            return module
-    raise FileNotFoundError(f"no check_scheduler.py beside {folder} or above")
-
-
-def verdicts(judge: ModuleType, folder: Path, names: frozenset[str] | None = None) -> Iterator[Any]:
+def verdicts(folder: Path, names: frozenset[str] | None = None) -> Iterator[Any]:
     """The judge's verdict on every case (of these names) of a folder, in the folder's order."""
-    cases = judge.CaseSet(folder)
+    cases = checker.CaseSet(folder)
     try:
         for case in cases.cases:
             if names is None or case.name in names:
-                yield judge.judge(case, cases, produce(judge, cases, case), set(judge.ASPECTS))
+                yield checker.judge(case, cases, produce(cases, case), set(checker.ASPECTS))
     finally:
         cases.close()
 
 
-def produce(judge: ModuleType, cases: Any, case: Any) -> Any:
+def produce(cases: Any, case: Any) -> Any:
     """What our crm_simulate gives for one case: the two runs that the judge would make."""
-    out = judge.Output()
+    out = checker.Output()
     xml = str(cases.path(case, "xml"))
     with tempfile.TemporaryDirectory(prefix="simulate-") as folder:
         dot, graph = Path(folder, "out.dot"), Path(folder, "out.exp")

@@ -20,7 +20,8 @@ from pathlib import Path
 
 from lxml import etree
 
-from tests.conformance.cases import VISIBLE, case_folders, load_judge, part_of, produce
+from tests.conformance import checker
+from tests.conformance.cases import CASES, case_folders, part_of, produce
 
 SEEDS = ("0", "4711")
 ANOTHER_SEED = "1"
@@ -44,15 +45,14 @@ def equal_text(text: bytes, chance: random.Random) -> bytes:
 def digests(otherwise: bool, part: str) -> dict[str, str]:
     """Of all that is printed and written for each case of that part, in this process."""
     found = {}
-    for folder in case_folders(VISIBLE):
-        judge = load_judge(folder)
-        cases = judge.CaseSet(folder)
+    for folder in case_folders(CASES):
+        cases = checker.CaseSet(folder)
         try:
             for case in part_of(cases.cases, part):
                 path = Path(cases.path(case, "xml"))
                 if otherwise:
                     path.write_bytes(equal_text(path.read_bytes(), random.Random(case.name)))
-                out = produce(judge, cases, case)
+                out = produce(cases, case)
                 whole = (out.summary, out.scores, out.graph, out.dot, out.stderr, out.trouble)
                 found[f"{folder.name}/{case.name}"] = hashlib.sha256(repr(whole).encode()).hexdigest()
         finally:
@@ -75,8 +75,8 @@ def main() -> int:
     parser.add_argument("--otherwise", action="store_true", help="with --write: from equal texts")
     parser.add_argument("--part", default="1/1", metavar="K/N", help="only the K-th of N parts of the cases")
     options = parser.parse_args()
-    if not VISIBLE.is_dir():
-        print(f"skipped: the cases are not here ({VISIBLE})")
+    if not CASES.is_dir():
+        print(f"skipped: the cases are not here ({CASES})")
         return 0
     if options.write is not None:
         options.write.write_text(json.dumps(digests(options.otherwise, options.part)))

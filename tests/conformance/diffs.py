@@ -21,8 +21,9 @@ from lxml import etree
 
 from ha.cib.language.refusal import Refusal
 from ha.cib.model.document import Document
-from tests.conformance.cases import VISIBLE, load_judge
-from tests.conformance.play import load_generator
+from tests.conformance import checker
+from tests.conformance.cases import CASES
+from tests.conformance.generator.random_cib import make_random
 from tests.unit.pe.following import (
     Follower,
     disturb,
@@ -98,7 +99,7 @@ def follow(text: bytes, chance: random.Random, change: Callable[[etree._Element,
 def starts(sequences: int, first: int) -> Iterator[tuple[str, bytes]]:
     """(name, text) of every case once, then generated and calm clusters in turn."""
     for folder in ("scheduler", "random"):
-        cases = load_judge(VISIBLE).CaseSet(VISIBLE / folder)
+        cases = checker.CaseSet(CASES / folder)
         try:
             for number, case in enumerate(cases.cases):
                 if first <= number < first + sequences:
@@ -108,12 +109,10 @@ def starts(sequences: int, first: int) -> Iterator[tuple[str, bytes]]:
 
 
 def made(sequences: int, first: int) -> Iterator[tuple[str, bytes]]:
-    """(name, text) of generated clusters (where the generator is here) and calm ones, in turn."""
-    generator = VISIBLE / "generate_cibs.py"
-    make = load_generator(generator).make_random if generator.exists() else None
+    """(name, text) of generated clusters and calm ones, in turn."""
     for number in range(first, first + sequences):
-        if make is not None and number % 3 == 0:
-            yield f"generated {number}", make(number, 2 + number % 4, 3 + number % 8, "mix", "2.1").encode()
+        if number % 3 == 0:
+            yield f"generated {number}", make_random(number, 2 + number % 4, 3 + number % 8, "mix", "2.1").encode()
         else:
             yield f"calm {number}", calm(random.Random(number))
 
@@ -141,8 +140,8 @@ def main() -> int:
     parser.add_argument("--first", type=int, default=0, metavar="N", help="number of the first sequence")
     parser.add_argument("--cases", action="store_true", help="begin with Pacemaker's and the recorded random cases")
     options = parser.parse_args()
-    if options.cases and not VISIBLE.is_dir():
-        print(f"skipped: the cases are not here ({VISIBLE})")
+    if options.cases and not CASES.is_dir():
+        print(f"skipped: the cases are not here ({CASES})")
         return 0
     count = Count()
     began = time.monotonic()

@@ -26,9 +26,8 @@ from lxml import etree
 from ha.cli.compat.crm_simulate import main as crm_simulate
 from ha.cli.compat.crm_verify import main as crm_verify
 from ha.client.exit_codes import Exit
-from tests.conformance.cases import VISIBLE
+from tests.conformance.generator.random_cib import make_random
 from tests.conformance.mutations import mutated
-from tests.conformance.play import load_generator
 from tests.unit.pe.small_cib import cib, primitive, running
 
 ALLOWED = frozenset((Exit.OK, Exit.ERROR, Exit.DATA_ERROR, Exit.CONFIGURATION, Exit.USAGE))
@@ -56,12 +55,11 @@ def parser() -> argparse.ArgumentParser:
 
 
 def bases() -> list[bytes]:
-    """What is spoiled: clusters of the generator where it is here, else our own small one."""
-    generator = VISIBLE / "generate_cibs.py"
-    if not generator.exists():
-        return [EXAMPLE]
-    make = load_generator(generator).make_random
-    return [EXAMPLE, *(make(seed, 2 + seed % 3, 2 + seed % 6, "mix", "2.1").encode() for seed in range(1, BASES))]
+    """Return the valid CIBs that are then corrupted: a small example and generated clusters."""
+    return [
+        EXAMPLE,
+        *(make_random(seed, 2 + seed % 3, 2 + seed % 6, "mix", "2.1").encode() for seed in range(1, BASES)),
+    ]
 
 
 def attempt(number: int, cib: bytes, path: Path) -> tuple[str, int]:

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`python -m tests.conformance.oracle --seeds A..B`: random clusters, decided by an installed crm_simulate and by ours.
 
-The clusters come from the generator beside Pacemaker's cases; the same seeds give the same clusters. Debian's
+The clusters come from the generator; the same seeds give the same clusters. Debian's
 crm_simulate (2.1.5) is years older than the cases. Where we decide otherwise than it does, the newest release is asked
 (`--newer PROGRAM`): if it decides as we do, at every level, the difference is due to the other one's age. A digest of
 that answer is kept in newer.json, so that a rerun needs no newest release, and a later change of ours is noticed.
-Where there is no crm_simulate, or no generator, it says so and does nothing.
+Where there is no crm_simulate, it says so and does nothing.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ import tempfile
 from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
-from types import ModuleType
 from typing import Any
 
 from lxml import etree
 
-from tests.conformance.cases import LEVELS, VISIBLE, load_judge, produce
+from tests.conformance import checker
+from tests.conformance.cases import LEVELS, produce
 from tests.conformance.reference import ASSERTION, EQUAL, UNFINISHED, compare
 
 REFERENCE = Path("/usr/sbin/crm_simulate")
@@ -59,27 +59,25 @@ def parser() -> argparse.ArgumentParser:
 
 def main(argv: Sequence[str] | None = None) -> int:
     options = parser().parse_args(argv)
-    for needed in (options.simulate, VISIBLE / "generate_cibs.py"):
-        if not needed.exists():
-            print(f"skipped: {needed} is not here")
-            return 0
-    judge = load_judge(VISIBLE)
+    if not options.simulate.exists():
+        print(f"skipped: {options.simulate} is not installed")
+        return 0
     if options.keep is not None:
-        return explain_all(judge, options.keep, options)
+        return explain_all(options.keep, options)
     with tempfile.TemporaryDirectory(prefix="oracle-") as folder:
-        return explain_all(judge, Path(folder), options)
+        return explain_all(Path(folder), options)
 
 
-def explain_all(judge: ModuleType, folder: Path, options: argparse.Namespace) -> int:
+def explain_all(folder: Path, options: argparse.Namespace) -> int:
     if not (folder / "cases.json").exists():
         record(folder, options)
-        speak_as_now(judge, folder)
+        speak_as_now(folder)
         name_nodes(folder)
-    cases = judge.CaseSet(folder)
+    cases = checker.CaseSet(folder)
     agreed: dict[str, str] = json.loads(RECORD.read_text())
     counts: Counter[str] = Counter()
     for case in cases.cases:
-        why, notes = explain(judge, cases, case, options.newer, agreed)
+        why, notes = explain(cases, case, options.newer, agreed)
         counts[why] += 1
         if why == UNEXPLAINED:
             print(case.name, *(notes if options.notes else ()), sep="\n    ", flush=True)
@@ -91,21 +89,19 @@ def explain_all(judge: ModuleType, folder: Path, options: argparse.Namespace) ->
     return 1 if counts[UNEXPLAINED] else 0
 
 
-def explain(
-    judge: ModuleType, cases: Any, case: Any, newer: Path | None, agreed: dict[str, str]
-) -> tuple[str, list[str]]:
+def explain(cases: Any, case: Any, newer: Path | None, agreed: dict[str, str]) -> tuple[str, list[str]]:
     """(why our answer differs from the old release's, if it does; what differs, if that is not known)."""
-    out = produce(judge, cases, case)
-    verdict = judge.judge(case, cases, out, set(judge.ASPECTS))
+    out = produce(cases, case)
+    verdict = checker.judge(case, cases, out, set(checker.ASPECTS))
     if all(verdict.passed(level) for level in LEVELS):
         return EQUAL, []
-    found = digest(judge, out)
+    found = digest(out)
     if newer is None and case.name not in agreed:
         return NOT_ASKED, []
     if newer is None:
         return (AGE, []) if agreed[case.name] == found else (UNEXPLAINED, verdict.notes)
     agreed.pop(case.name, None)
-    became, notes = compare(judge, newer, cases.path(case, "xml"), case.args)
+    became, notes = compare(newer, cases.path(case, "xml"), case.args)
     if became == ASSERTION:
         return FAILS, []
     if became not in (EQUAL, UNFINISHED):
@@ -121,13 +117,13 @@ def keep(agreed: dict[str, str], asked: set[str]) -> None:
     RECORD.write_text(json.dumps(others | found, indent=0, sort_keys=True) + "\n")
 
 
-def digest(judge: ModuleType, out: Any) -> str:
+def digest(out: Any) -> str:
     """Of all that is judged, without numbering."""
-    graph = judge.Graph(out.graph)
+    graph = checker.Graph(out.graph)
     synapses = sorted(repr((s.value, sorted(reference for _, reference in s.triggers))) for s in graph.synapses)
-    sections = judge.sections(out.summary)
-    shown = [judge.squeeze(sections.get(name, [])) for name in ("Transition Summary", "Revised Cluster Status")]
-    whole = (shown, graph.attrs, synapses, judge.norm_scores(out.scores), judge.norm_dot(out.dot))
+    sections = checker.sections(out.summary)
+    shown = [checker.squeeze(sections.get(name, [])) for name in ("Transition Summary", "Revised Cluster Status")]
+    whole = (shown, graph.attrs, synapses, checker.norm_scores(out.scores), checker.norm_dot(out.dot))
     return hashlib.sha256(repr(whole).encode()).hexdigest()[:16]
 
 
@@ -135,7 +131,7 @@ def record(folder: Path, options: argparse.Namespace) -> None:
     """Lets the old release decide. Clusters that it cannot finish, or fails on, are left out and counted."""
     seeds: range = options.seeds
     command = [
-        sys.executable, str(VISIBLE / "generate_cibs.py"), "record", "--simulate", str(options.simulate),
+        sys.executable, "-m", "tests.conformance.generator", "record", "--simulate", str(options.simulate),
         "--seed", str(seeds.start), "--count", str(len(seeds)), "--nodes", str(options.nodes),
         "--resources", str(options.resources), "--features", options.features, "--evolve", str(options.steps),
         "--out", str(folder),
@@ -144,9 +140,9 @@ def record(folder: Path, options: argparse.Namespace) -> None:
     print("\n".join(line for line in told.splitlines() if not line.startswith("cases with")))
 
 
-def speak_as_now(judge: ModuleType, folder: Path) -> None:
+def speak_as_now(folder: Path) -> None:
     """Gives what the old release calls otherwise its present name, in everything recorded."""
-    for where, pattern, replacement in judge.DIALECTS[DIALECT]:
+    for where, pattern, replacement in checker.DIALECTS[DIALECT]:
         for path in sorted((folder / where).iterdir()):
             path.write_text(re.sub(pattern, replacement, path.read_text(), flags=re.MULTILINE))
 

@@ -2,7 +2,7 @@
 """`python -m tests.conformance.play --seeds A..B`: random clusters, every transition played to its end.
 
 A transition must complete, and what the policy engine decides afterwards must come to rest: the second run finds
-nothing left to do. The clusters come from the generator beside Pacemaker's cases, and have failures in their status.
+nothing left to do. The clusters come from the generator, and have failures in their status.
 Where it is not here, it says so and does nothing. Of what never comes to rest it tells the kind (`restless`). With
 `--simulate PROGRAM` another crm_simulate decides in every state as well, and must agree at every level.
 """
@@ -10,7 +10,6 @@ Where it is not here, it says so and does nothing. Of what never comes to rest i
 from __future__ import annotations
 
 import argparse
-import importlib.util
 import sys
 import tempfile
 import traceback
@@ -19,7 +18,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 from pathlib import Path
-from types import ModuleType
 
 from ha.client.plan.cluster_player import ClusterPlayer
 from ha.pe.core.engine import decide_on
@@ -27,7 +25,7 @@ from ha.pe.core.reading import read
 from ha.pe.io.collector import paused_collector
 from ha.pe.model.cluster import Cluster
 from ha.pe.simulate.edited_cib import EditedCib
-from tests.conformance.cases import VISIBLE, load_judge
+from tests.conformance.generator.random_cib import make_random
 from tests.conformance.oracle import seed_range
 from tests.conformance.reference import DIFFERENT, compare, without_validation
 from tests.conformance.reference import UNFINISHED as UNFINISHED_THERE
@@ -65,7 +63,6 @@ class Beside:
 
     program: Path
     folder: Path
-    judge: ModuleType
     save: Path | None
     became: Counter[str] = field(default_factory=Counter)
 
@@ -73,23 +70,13 @@ class Beside:
         """What `compare` says."""
         path = self.folder / f"{name}.xml"
         path.write_bytes(without_validation(cib, NOW_S))
-        became, notes = compare(self.judge, self.program, path, [])
+        became, notes = compare(self.program, path, [])
         self.became[became] += 1
         if notes and self.save is not None:
             self.save.mkdir(parents=True, exist_ok=True)
             (self.save / path.name).write_bytes(path.read_bytes())
         path.unlink()
         return became, notes
-
-
-def load_generator(path: Path) -> ModuleType:
-    spec = importlib.util.spec_from_file_location("generate_cibs", path)
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    sys.modules["generate_cibs"] = module
-    spec.loader.exec_module(module)
-    return module
 
 
 def play(seed: int, cib: bytes, beside: Beside | None = None) -> Outcome:
@@ -145,19 +132,14 @@ def parser() -> argparse.ArgumentParser:
 
 def main(argv: Sequence[str] | None = None) -> int:
     options = parser().parse_args(argv)
-    generator = VISIBLE / "generate_cibs.py"
-    if not generator.exists():
-        print(f"skipped: {generator} is not here")
-        return 0
-    make = load_generator(generator).make_random
     counts: Counter[str] = Counter()
     kinds: dict[str, list[int]] = defaultdict(list)
     with tempfile.TemporaryDirectory(prefix="play-") as folder:
         beside = None
         if options.simulate is not None:
-            beside = Beside(options.simulate, Path(folder), load_judge(VISIBLE), options.save)
+            beside = Beside(options.simulate, Path(folder), options.save)
         for seed in chain(*options.seeds):
-            outcome = attempt(seed, make, options, beside)
+            outcome = attempt(seed, make_random, options, beside)
             counts[outcome.verdict] += 1
             if outcome.verdict == RESTLESS:
                 ends = UNENDING if UNFINISHED_THERE in outcome.beside[-2:] else ""

@@ -16,13 +16,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
-from types import ModuleType
 from typing import Any
 
 from lxml import etree
 
 from ha.pe.core.graph import writer as graph
 from ha.pe.core.graph.completion import Synapse
+from tests.conformance import checker
 from tests.conformance.cases import LEVELS, call
 
 TIMEOUT_S = 300
@@ -48,7 +48,7 @@ class Answer:
         return str(getattr(self, "graph" if part == "exp" else part))
 
 
-def compare(judge: ModuleType, program: Path, cib: Path, args: list[str]) -> tuple[str, list[str]]:
+def compare(program: Path, cib: Path, args: list[str]) -> tuple[str, list[str]]:
     """(what became of it, what is different or went wrong in ours)."""
     wanted = answer(program, cib, args)
     said = wanted.summary + wanted.stderr
@@ -63,7 +63,7 @@ def compare(judge: ModuleType, program: Path, cib: Path, args: list[str]) -> tup
     if unfinished:
         wanted.graph = without_loose_triggers(wanted.graph)
         wanted.summary, ours.summary = before_execution(wanted.summary), before_execution(ours.summary)
-    verdict = judge.judge(judge.Case(cib.stem), wanted, ours, set(judge.ASPECTS))
+    verdict = checker.judge(checker.Case(cib.stem), wanted, ours, set(checker.ASPECTS))
     missed = [level for level in LEVELS if not verdict.passed(level)]
     if not missed and not unfinished:
         return EQUAL, []

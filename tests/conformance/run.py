@@ -14,12 +14,21 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from tests.conformance.cases import LEVELS, RATCHET, case_folders, load_judge, verdicts
+from tests.conformance.cases import LEVELS, RATCHET, case_folders, verdicts
+
+HOW_TO_GET_CASES = """\
+no scheduler cases in {folder}. The cases are part of Pacemaker's source (2.1 or newer). Get them, and run again:
+
+    git clone --depth 1 https://github.com/ClusterLabs/pacemaker ../pacemaker
+    make conformance CASES=../pacemaker
+
+CASES may also be a folder with cases.json, as `python -m tests.conformance.generator record` writes it, or a folder of
+such folders."""
 
 
 def parser() -> argparse.ArgumentParser:
     p = argparse.ArgumentParser(prog="python -m tests.conformance.run", description=__doc__)
-    p.add_argument("cases", type=Path, metavar="CASES", help="a folder of cases, or a folder of such folders")
+    p.add_argument("cases", type=Path, nargs="?", metavar="CASES", help="a checkout of Pacemaker, or recorded cases")
     p.add_argument("--update", action="store_true", help="make what passes now the ratchet")
     p.add_argument("--failed", action="store_true", help="name the cases that miss a level")
     p.add_argument("--by-group", action="store_true", help="totals of every group of cases")
@@ -30,16 +39,18 @@ def parser() -> argparse.ArgumentParser:
 
 def main(argv: Sequence[str] | None = None) -> int:
     options = parser().parse_args(argv)
-    folders = case_folders(options.cases) if options.cases.is_dir() else []
+    folders = case_folders(options.cases) if options.cases and options.cases.is_dir() else []
     if not folders:
-        print(f"{options.cases}: neither a folder with cases.json nor a folder of such folders", file=sys.stderr)
+        print(HOW_TO_GET_CASES.format(folder=options.cases or "this repository"), file=sys.stderr)
         return 66
-    judge = load_judge(options.cases)
     names = frozenset(options.case) if options.case else None
     passing: dict[str, dict[str, list[str]]] = {}
     for folder in folders:
-        found = list(verdicts(judge, folder, names))
+        found = list(verdicts(folder, names))
         passing[folder.resolve().name] = passed_cases(found)
+        if not found:
+            print(f"{folder}: no case is listed there, or none has the given name", file=sys.stderr)
+            return 66
         show(folder.name, found, options)
     if options.update:
         write_ratchet(passing)

@@ -11,7 +11,6 @@ import pytest
 from lxml import etree
 
 from tests.conformance.alterations import ALTERATIONS, altered
-from tests.conformance.cases import VISIBLE, load_judge
 from tests.conformance.fuzz import EXAMPLE
 from tests.conformance.reference import DIFFERENT, EQUAL, compare
 
@@ -41,7 +40,6 @@ def test_each_alteration_says_what_it_did_and_the_seed_decides() -> None:
     assert len(told) > len(set(ALTERATIONS)) * 5
 
 
-@pytest.mark.skipif(not VISIBLE.is_dir(), reason=f"the judge is not here: {VISIBLE}")
 @pytest.mark.parametrize(
     ("change", "became", "missed"),
     [
@@ -53,6 +51,6 @@ def test_each_alteration_says_what_it_did_and_the_seed_decides() -> None:
 def test_two_programs_are_held_against_each_other(change: str, became: str, missed: str, tmp_path: Path) -> None:
     cib = tmp_path / "cib.xml"
     cib.write_bytes(EXAMPLE.replace(b"<cib ", b'<cib execution-date="1700000000" ', 1))
-    found, notes = compare(load_judge(VISIBLE), program(tmp_path, change), cib, [])
+    found, notes = compare(program(tmp_path, change), cib, [])
     assert found == became
     assert [note for note in notes if note.startswith("misses")] == ([missed] if missed else [])

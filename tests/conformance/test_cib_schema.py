@@ -10,7 +10,7 @@ import pytest
 
 from ha.cib.model.document import Document
 from ha.cib.schema import load
-from tests.conformance.cases import VISIBLE
+from tests.conformance.cases import CASES, NO_CASES
 
 EXCEPTIONS = {
     "colocation-influence.xml": "influence='invalid' is not allowed",  # tests how the scheduler takes a bad value
@@ -22,9 +22,9 @@ EXCEPTIONS = {
 
 @pytest.mark.parametrize("folder", ["scheduler", "random"])
 def test_real_cibs_are_valid(folder: str) -> None:
-    archive = VISIBLE / folder / "cases.tar.xz"
+    archive = CASES / folder / "cases.tar.xz"
     if not archive.exists():
-        pytest.skip("the conformance cases are not beside this checkout (../shared/conformance)")
+        pytest.skip(NO_CASES)
     count = 0
     with tarfile.open(archive) as cases:
         for member in cases:

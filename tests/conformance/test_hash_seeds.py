@@ -14,10 +14,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.conformance.cases import VISIBLE, load_judge
+from tests.conformance import checker
+from tests.conformance.cases import CASES, NO_CASES
 from tests.conformance.determinism import equal_text
 
-CASES = ("random-000001", "random-000285", "random-000410")
+NAMES = ("random-000001", "random-000285", "random-000410")
 SEEDS = ("0", "1", "4711")
 
 
@@ -33,10 +34,10 @@ def outputs(xml: Path, seed: str, folder: Path) -> tuple[bytes, bytes, bytes, by
     return played.stdout, shown.stdout, graph.read_bytes(), dot.read_bytes()
 
 
-@pytest.mark.skipif(not VISIBLE.is_dir(), reason=f"Pacemaker's cases are not here: {VISIBLE}")
-@pytest.mark.parametrize("name", CASES)
+@pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
+@pytest.mark.parametrize("name", NAMES)
 def test_the_hash_seed_does_not_matter(name: str, tmp_path: Path) -> None:
-    cases = load_judge(VISIBLE).CaseSet(VISIBLE / "random")
+    cases = checker.CaseSet(CASES / "random")
     try:
         case = next(case for case in cases.cases if case.name == name)
         xml = Path(cases.path(case, "xml"))

@@ -8,16 +8,16 @@ import json
 
 import pytest
 
-from tests.conformance.cases import RATCHET, VISIBLE, load_judge, verdicts
+from tests.conformance.cases import CASES, NO_CASES, RATCHET, verdicts
 from tests.conformance.run import passed_cases
 
 RECORDED: dict[str, dict[str, list[str]]] = json.loads(RATCHET.read_text())
 
 
-@pytest.mark.skipif(not VISIBLE.is_dir(), reason=f"Pacemaker's cases are not here: {VISIBLE}")
+@pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
 @pytest.mark.parametrize("name", sorted(RECORDED))
 def test_no_case_is_lost(name: str) -> None:
-    folder = VISIBLE / name
-    passed = passed_cases(list(verdicts(load_judge(folder), folder)))
+    folder = CASES / name
+    passed = passed_cases(list(verdicts(folder)))
     lost = {level: sorted(set(cases) - set(passed[level])) for level, cases in RECORDED[name].items()}
     assert not any(lost.values()), f"no longer pass: { ({level: cases for level, cases in lost.items() if cases}) }"

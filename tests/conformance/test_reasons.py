@@ -24,9 +24,10 @@ from ha.pe.model.action import ADDED_TO_GRAPH, Action
 from ha.pe.model.node import Node
 from ha.pe.model.reasons import Reasons, fold
 from ha.pe.model.resource import Resource
-from tests.conformance.cases import VISIBLE, case_folders, load_judge, part_of
+from tests.conformance import checker
+from tests.conformance.cases import CASES, NO_CASES, case_folders, part_of
 
-pytestmark = pytest.mark.skipif(not VISIBLE.is_dir(), reason=f"Pacemaker's cases are not here: {VISIBLE}")
+pytestmark = pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
 NOW = 1_700_000_000
 PART = os.environ.get("HA_REASONS_ALL")
 STRIDE = 16
@@ -76,9 +77,9 @@ def by_group(cases: Any) -> list[Any]:
     return sorted(cases.cases, key=lambda case: (case.group, case.name))
 
 
-@pytest.mark.parametrize("folder", case_folders(VISIBLE) if VISIBLE.is_dir() else [], ids=lambda folder: folder.name)
+@pytest.mark.parametrize("folder", case_folders(CASES) if CASES.is_dir() else [], ids=lambda folder: folder.name)
 def test_terms_add_up_and_every_action_has_a_cause(folder: Path) -> None:
-    cases = load_judge(folder).CaseSet(folder)
+    cases = checker.CaseSet(folder)
     compared = 0
     try:
         for case in part_of(by_group(cases), PART or f"1/{STRIDE}"):
@@ -96,9 +97,9 @@ def test_terms_add_up_and_every_action_has_a_cause(folder: Path) -> None:
     assert compared > 1000
 
 
-@pytest.mark.parametrize("folder", case_folders(VISIBLE) if VISIBLE.is_dir() else [], ids=lambda folder: folder.name)
+@pytest.mark.parametrize("folder", case_folders(CASES) if CASES.is_dir() else [], ids=lambda folder: folder.name)
 def test_what_is_suggested_has_the_effect(folder: Path) -> None:
-    cases = load_judge(folder).CaseSet(folder)
+    cases = checker.CaseSet(folder)
     tried = 0
     try:
         for number, case in enumerate(part_of(by_group(cases), PART or f"1/{4 * STRIDE}")):

@@ -3,19 +3,19 @@
 
 import pytest
 
-from tests.conformance.cases import VISIBLE
+from tests.conformance.cases import CASES, NO_CASES
 from tests.conformance.yaml_round_trip import results
 
 
-@pytest.mark.skipif(not VISIBLE.is_dir(), reason=f"Pacemaker's cases are not here: {VISIBLE}")
+@pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
 @pytest.mark.parametrize("name", ["scheduler", "random"])
 def test_export_and_apply_keep_the_decision(name: str) -> None:
-    found = dict(results(VISIBLE / name, "1/40"))
+    found = dict(results(CASES / name, "1/40"))
     assert found
     assert {case: faults for case, faults in found.items() if faults} == {}
 
 
-@pytest.mark.skipif(not VISIBLE.is_dir(), reason=f"Pacemaker's cases are not here: {VISIBLE}")
+@pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
 def test_doubtful_values_that_pacemaker_accepts_are_applied() -> None:
     names = ["bug-cl-5219", "rule-dbl-as-integer-match", "rule-int-parse-fail-default-str-match", "intervals"]
-    assert dict(results(VISIBLE / "scheduler", names=names)) == {name: [] for name in names}
+    assert dict(results(CASES / "scheduler", names=names)) == {name: [] for name in names}

@@ -19,7 +19,8 @@ from lxml import etree
 
 from ha.cib.language.parse import parse
 from ha.cli.ha.root_group import main as ha
-from tests.conformance.cases import call, case_folders, load_judge, part_of
+from tests.conformance import checker
+from tests.conformance.cases import call, case_folders, part_of
 
 INVALID = {
     "colocation-influence": "influence: invalid value 'invalid'",
@@ -34,13 +35,13 @@ def run(cib: Path, *words: str) -> Result:
     return CliRunner(env=environment).invoke(ha, words, catch_exceptions=False)
 
 
-def decision(judge: Any, cib: Path, options: list[str]) -> dict[str, object]:
-    out, graph = judge.Output(), cib.with_name("graph")
+def decision(cib: Path, options: list[str]) -> dict[str, object]:
+    out, graph = checker.Output(), cib.with_name("graph")
     text, _ = call(["-x", str(cib), "-S", "-s", "-G", str(graph), *options], out)
     return {"summary and scores": text, "graph": graph.read_text() if text else "", "trouble": out.trouble}
 
 
-def faults(judge: Any, cases: Any, case: Any, folder: Path) -> Iterator[str]:
+def faults(cases: Any, case: Any, folder: Path) -> Iterator[str]:
     original, emptied, form = folder / "original.xml", folder / "emptied.xml", folder / "cluster.yaml"
     root = parse(cases.path(case, "xml").read_bytes())
     original.write_bytes(etree.tostring(root))
@@ -60,19 +61,18 @@ def faults(judge: Any, cases: Any, case: Any, folder: Path) -> Iterator[str]:
     if first.exit_code == 0:
         if run(emptied, "config", "export").stdout != exported.stdout:
             yield "the second export differs"
-        wanted, found = decision(judge, original, case.args), decision(judge, emptied, case.args)
+        wanted, found = decision(original, case.args), decision(emptied, case.args)
         yield from (f"the decision differs in its {key}" for key in wanted if wanted[key] != found[key])
 
 
 def results(folder: Path, part: str = "1", names: list[str] | None = None) -> Iterator[tuple[str, list[str]]]:
     """Yield the name and the faults of each case in `part` of a folder."""
-    judge = load_judge(folder)
-    cases = judge.CaseSet(folder)
+    cases = checker.CaseSet(folder)
     try:
         for case in part_of(cases.cases, part):
             if names is None or case.name in names:
                 with tempfile.TemporaryDirectory(prefix="ha-", dir="/tmp") as scratch:
-                    yield case.name, list(faults(judge, cases, case, Path(scratch)))
+                    yield case.name, list(faults(cases, case, Path(scratch)))
     finally:
         cases.close()
 

@@ -10,7 +10,8 @@ from typing import Any
 
 import pytest
 
-from tests.bench import lab_stack
+from tests.lab.hosts import Lab
+from tests.lab.stacks import Pacemaker
 from tests.real.support import package
 from tests.real.support.waiting import wait_for
 
@@ -47,7 +48,7 @@ Description: a later release
 
 @pytest.fixture
 def host() -> Iterator[Any]:
-    with lab_stack.load_lab().Lab(1) as lab:
+    with Lab(1) as lab:
         package.deliver(lab[1])
         yield lab[1]
 
@@ -71,7 +72,7 @@ def start_with_resources(host: Any) -> None:
 
 
 def test_beside_pacemaker_switched_upgraded_and_removed(host: Any) -> None:
-    pacemaker = lab_stack.load_lab().Pacemaker(host.lab)
+    pacemaker = Pacemaker(host.lab)
     pacemaker.start_all()
     wait_for(lambda: host.processes("pacemaker-controld"), "Pacemaker runs", TIMEOUT_S)
     before = run(host, SYSTEM_FILES).splitlines()

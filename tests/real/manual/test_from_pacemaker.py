@@ -16,7 +16,9 @@ import pytest
 
 from tests.bench import lab_stack
 from tests.documents import REPOSITORY, steps
-from tests.real.support.legacy_lab import load_lab, why_no_lab
+from tests.lab.hosts import Lab
+from tests.lab.stacks import Pacemaker
+from tests.real.support.legacy_lab import why_no_lab
 from tests.real.support.waiting import wait_for
 
 PAGE = REPOSITORY / "docs" / "howto" / "from-pacemaker.md"
@@ -74,10 +76,10 @@ CONFIGURATION = """<configuration>
 class Move:
     """Three hosts, and who manages them."""
 
-    def __init__(self, lab: Any, stacks: Any) -> None:
+    def __init__(self, lab: Any) -> None:
         self.lab = lab
-        self.pacemaker = stacks.STACKS["pacemaker"](lab, {"token": "1000"})
-        self.ours = stacks.STACKS["ours"](lab, fencing="yes")
+        self.pacemaker = Pacemaker(lab, {"token": "1000"})
+        self.ours = lab_stack.Ours(lab, fencing="yes")
         self.pacemaker.start_all()
         for host in lab:
             host.write("/usr/sbin/fence_lab", lab_stack.FENCE_AGENT, 0o755)
@@ -140,10 +142,8 @@ class Move:
 
 
 def test_a_running_cluster_is_moved_and_back_and_nothing_stops() -> None:
-    load_lab()  # makes this tree visible on the hosts
-    stacks = lab_stack.load_lab()
-    with stacks.Lab(3) as lab:
-        move = Move(lab, stacks)
+    with Lab(3) as lab:
+        move = Move(lab)
         before, happened = move.state(), len(lab.events())
         assert before["address"] == before["page"] == before["promoted"] != []
         said = move.follow("The steps")

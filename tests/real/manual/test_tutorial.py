@@ -17,6 +17,7 @@ import pytest
 
 from tests.bench import lab_stack
 from tests.documents import REPOSITORY, Block, blocks, is_shown_by, rewrite
+from tests.lab.hosts import Lab
 from tests.real.support import package
 from tests.real.support.waiting import wait_for
 
@@ -96,7 +97,7 @@ def follow(lab: Any, block: Block) -> list[tuple[str, str]]:
 @needs_lab
 def test_from_the_package_to_a_failover() -> None:
     outdated, served = [], []
-    with lab_stack.load_lab().Lab(4, net="192.0.2") as lab:
+    with Lab(4, net="192.0.2") as lab:
         prepare(lab)
         for block in blocks(PAGE):
             if block.file:

@@ -16,6 +16,7 @@ from typing import Any
 
 import pytest
 
+from tests.lab.hosts import Lab
 from tests.real.support import legacy_lab
 from tests.real.support.legacy_lab import OLD, OURS, MixedPair
 from tests.real.support.waiting import wait_for
@@ -42,7 +43,7 @@ HB_API = "from __future__ import print_function; exec(open('/usr/share/heartbeat
 
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Any]:
-    with legacy_lab.load_lab().Lab(2, no_ipv6=False) as hosts:
+    with Lab(2, no_ipv6=False) as hosts:
         yield hosts
 
 

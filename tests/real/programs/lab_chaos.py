@@ -30,7 +30,7 @@ from typing import Any
 
 from ha.ipc.links import WORKERS
 from tests.bench import lab_stack
-from tests.real.support import legacy_lab
+from tests.lab.hosts import Lab
 from tests.real.support.waiting import wait_for
 
 CONVERGE_TIMEOUT_S = 120
@@ -300,10 +300,8 @@ class Chaos:
 
 @contextlib.contextmanager
 def rack(hosts: int, resources: list[str], profile: str) -> Iterator[Rack]:
-    legacy_lab.load_lab()
-    stacks = lab_stack.load_lab()
-    with stacks.Lab(hosts) as lab:
-        found = Rack(lab, stacks.STACKS["ours"].from_settings(lab, {"profile": profile, "fencing": "yes"}))
+    with Lab(hosts) as lab:
+        found = Rack(lab, lab_stack.Ours.from_settings(lab, {"profile": profile, "fencing": "yes"}))
         found.stack.start_all()
         found.stack.wait_ready()
         found.stack.configure()

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Three lab hosts with our cluster on them, to be used as a TestCluster, and their first one as its operator has it.
 
-Needs root and the lab of network namespaces (HA_LAB, else beside the project). A host's disk is its own: there our
+Needs root and the lab of network namespaces. A host's disk is its own: there our
 tools take the places of Pacemaker's, and nothing has to be mounted over them.
 """
 
@@ -18,6 +18,7 @@ from typing import Any
 import pytest
 
 from tests.bench import lab_stack
+from tests.lab.hosts import Lab
 from tests.real.support.client_host import COMMAND_TIMEOUT_S, DAEMONS, EMPTIED, SYSTEM, TOOLS, ClientHost
 from tests.real.support.cluster import AGENT, TestCluster, running
 from tests.real.support.legacy_lab import why_no_lab
@@ -119,9 +120,8 @@ class LabHost(ClientHost):
 @contextlib.contextmanager
 def lab_running(hosts: int = 3) -> Iterator[LabCluster]:
     """A cluster that has formed, with fencing."""
-    stacks = lab_stack.load_lab()
-    with stacks.Lab(hosts) as lab:
-        stack = stacks.STACKS["ours"](lab, fencing="yes")
+    with Lab(hosts) as lab:
+        stack = lab_stack.Ours(lab, fencing="yes")
         yield LabCluster(lab, stack)
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A real Heartbeat 3.0.6 on one host of the lab and our heartbeat on the other, with the same ha.cf and authkeys.
 
-Needs root, Debian's package heartbeat, and the lab of network namespaces (HA_LAB, else beside the project).
+Needs root, Debian's package heartbeat, and the lab of network namespaces.
 """
 
 from __future__ import annotations
@@ -17,7 +17,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from tests.bench.lab_stack import HOUSE, LAB
+from tests.bench.lab_stack import HOUSE
+from tests.lab.hosts import Lab
 from tests.real.support.waiting import wait_for
 
 OLD_DAEMON = "/usr/libexec/heartbeat/heartbeat"
@@ -38,22 +39,8 @@ def why_no_lab() -> str:
     """Why there can be no hosts here; "" when there can."""
     if os.geteuid() != 0:
         return "needs root for hosts in network namespaces"
-    if not (LAB / "lab.py").is_file():
-        return f"there is no lab at {LAB} (HA_LAB)"
     missing = [tool for tool in TOOLS if shutil.which(tool) is None]
     return f"needs {', '.join(missing)}" if missing else ""
-
-
-def load_lab() -> Any:
-    """The lab's module, with this source tree and its Python visible on hosts, where /tmp is a fresh one."""
-    sys.path.insert(0, str(LAB))
-    import lab
-
-    for path in {HOUSE, Path(sys.base_prefix)}:
-        mount = f'mkdir -p "$root{path}"; mount --bind "{path}" "$root{path}"\n'
-        if str(path).startswith("/tmp/") and mount not in lab.INIT:
-            lab.INIT = lab.INIT.replace('mkdir -p "$root/run/lock"', mount + 'mkdir -p "$root/run/lock"', 1)
-    return lab
 
 
 def media_lines(medium: str) -> str:
@@ -205,5 +192,5 @@ class MixedPair:
 
 @contextmanager
 def mixed_pair(**settings: Any) -> Iterator[MixedPair]:
-    with load_lab().Lab(2, no_ipv6=False) as lab:
+    with Lab(2, no_ipv6=False) as lab:
         yield MixedPair(lab, **settings)

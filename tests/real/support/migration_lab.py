@@ -14,7 +14,7 @@ from itertools import pairwise
 from typing import Any
 
 from tests.bench.lab_stack import COMMANDS, HOUSE
-from tests.real.support.legacy_lab import load_lab
+from tests.lab.hosts import Lab
 from tests.real.support.waiting import wait_for
 
 ALPHA, BETA = NODES = ("n1", "n2")
@@ -174,7 +174,7 @@ class Move:
 @contextmanager
 def started_pair(auto_failback: str, ours: tuple[str, ...] = (), extra: str = "") -> Iterator[Move]:
     """Nodes of `ours` run this program, the others Heartbeat 3.0.6, and each holds its own."""
-    with load_lab().Lab(3) as lab:
+    with Lab(3) as lab:
         move = Move(lab, auto_failback, extra)
         try:
             for host in move.nodes:

@@ -15,7 +15,8 @@ from ha.pe.core.engine import schedule
 from ha.pe.incremental.components import Families, find_components
 from ha.pe.model.heeded import attributes_named, is_heeded
 from ha.pe.model.node import Node
-from tests.conformance.cases import VISIBLE, load_judge
+from tests.conformance import checker
+from tests.conformance.cases import CASES, NO_CASES
 from tests.unit.pe.following import Follower
 from tests.unit.pe.small_cib import DUMMY, NOW, absent, cib, operation, primitive, running
 
@@ -403,7 +404,7 @@ class Asked(dict[str, str]):
         return super().__getitem__(name)
 
 
-@pytest.mark.skipif(not VISIBLE.is_dir(), reason=f"Pacemaker's cases are not here: {VISIBLE}")
+@pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
 def test_every_node_attribute_that_is_asked_for_is_known(monkeypatch: pytest.MonkeyPatch) -> None:
     """Else its change would be taken for one that nothing depends on."""
     original = Node.__init__
@@ -413,7 +414,7 @@ def test_every_node_attribute_that_is_asked_for_is_known(monkeypatch: pytest.Mon
         self.attributes = Asked()
 
     monkeypatch.setattr(Node, "__init__", init)
-    cases = load_judge(VISIBLE).CaseSet(VISIBLE / "random")
+    cases = checker.CaseSet(CASES / "random")
     seen = set()
     try:
         for case in cases.cases[::20]:

@@ -26,26 +26,27 @@ from ha.pe.io.kept_cib import KeptCib
 from ha.pe.model.document import CibError
 from ha.pe.model.requests import Decide
 from ha.root import Root
-from tests.conformance.cases import VISIBLE, load_judge
+from tests.conformance import checker
+from tests.conformance.cases import CASES, NO_CASES
 from tests.unit.pe.following import Follower, disturb
 from tests.unit.pe.small_cib import NOW, absent, cib, primitive, running
 
-CASES = os.environ.get("HA_DIFF_CASES", "12")
+CASE_COUNT = os.environ.get("HA_DIFF_CASES", "12")
 DISTURBANCES = 5
 
 
-@pytest.mark.skipif(not VISIBLE.is_dir(), reason=f"Pacemaker's cases are not here: {VISIBLE}")
+@pytest.mark.skipif(not CASES.is_dir(), reason=NO_CASES)
 @pytest.mark.parametrize("folder", ("scheduler", "random"))
 def test_cases_by_diff_are_cases_from_scratch(folder: str) -> None:
-    cases = load_judge(VISIBLE).CaseSet(VISIBLE / folder)
+    cases = checker.CaseSet(CASES / folder)
     compared = 0
     try:
-        every = max(1, len(cases.cases) // int(CASES)) if CASES != "all" else 1
+        every = max(1, len(cases.cases) // int(CASE_COUNT)) if CASE_COUNT != "all" else 1
         for number, case in enumerate(cases.cases[::every]):
             compared += _compare(Path(cases.path(case, "xml")).read_bytes(), random.Random(number))
     finally:
         cases.close()
-    assert compared >= (len(cases.cases) if CASES == "all" else int(CASES)) // 2
+    assert compared >= (len(cases.cases) if CASE_COUNT == "all" else int(CASE_COUNT)) // 2
 
 
 def _compare(text: bytes, chance: random.Random) -> bool:

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Runs whole clusters on one Linux machine, with each host in its own namespaces.
+
+The lab needs root, iproute2, nftables, util-linux and overlayfs. Its hosts exit with the process that created them.
+
+hosts         hosts, power, network faults, processes, memory and traffic
+stacks        Pacemaker, Heartbeat 3, keepalived and serf behind one interface (tests.bench.lab_stack adds ours)
+measure       one experiment per call, one JSON line per sample
+shell         an interactive lab
+cibbench      CIB reads and writes per second, run on a host of a Pacemaker cluster
+agents/probe  a resource that records the time of each start and stop
+"""
