@@ -1,14 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A whole cluster on this machine, without privileges: for trying things out, for the demo, for tests.
+"""A playground: a whole cluster on this machine, without privileges, for experiments, the demo and tests.
 
-layout    which nodes, where their files and ports are; writes ha.cf, authkeys, nodeinfo
-switch    the network between the nodes: forwards their packets, and cuts
-power     the nodes' power supply: on, off (SIGKILL to everything), freeze, thaw
-hub       the process that holds switch and power, and takes orders on a socket
-control   gives the hub orders
-faults    which nodes are off, frozen or partitioned
-web       the mgmtd that serves its console
-node      the first process of a node: every process of the node descends from it
-commands  `ha playground ...`
-demo      `ha playground demo`
+layout the nodes, their directories and ports; writes ha.cf, authkeys and nodeinfo switch the network between the nodes:
+forwards or drops their packets power powers nodes on and off (SIGKILL to every process), freezes and thaws them hub the
+process that owns the switch and the power supply, and accepts commands on a socket control starts the hub and sends it
+commands cluster starts the cluster, loads configurations and queries its state faults reports which nodes are off,
+frozen or partitioned web runs the mgmtd that serves the playground's console node the init process of a node
 """

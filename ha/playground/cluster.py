@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The cluster in a playground: bring it up, load a configuration, ask how it stands."""
+"""Starts the cluster in a playground, loads configurations into it and queries its state."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from ha.playground import control, layout
 from ha.playground.layout import Layout, PlaygroundError
 
 FORM_TIMEOUT_S = 60
-ASK_TIMEOUT_MS = 5_000
+CRMD_TIMEOUT_MS = 5_000
 WRITE_TIMEOUT_MS = 30_000
 
 BASE_CONFIGURATION = """\
@@ -48,8 +48,10 @@ BASE_CONFIGURATION = """\
 """
 
 
-def up(folder: Path, count: int, profile: Profile, tell: Callable[[str], None]) -> Layout:
-    """Make and start a new playground with fencing configured. Raises PlaygroundError."""
+def up(folder: Path, count: int, profile: Profile, report: Callable[[str], None]) -> Layout:
+    """Create and start a playground with fencing configured, and pass progress lines to `report`. Raises
+    PlaygroundError.
+    """
     try:
         running = control.is_up(layout.load(folder))
     except PlaygroundError:
@@ -61,16 +63,16 @@ def up(folder: Path, count: int, profile: Profile, tell: Callable[[str], None]) 
     began = time.monotonic()
     for node in place.nodes:
         control.order(place, f"on {node}")
-    tell(f"{count} nodes have power (profile {profile})")
+    report(f"{count} nodes have power (profile {profile})")
     await_cluster(place, place.nodes)
-    tell(f"they form a cluster after {time.monotonic() - began:.1f} s; the DC is {dc(place)}")
+    report(f"they form a cluster after {time.monotonic() - began:.1f} s; the DC is {dc(place)}")
     base = BASE_CONFIGURATION.format(socket=quoteattr(str(place.hub_socket)), hosts=" ".join(place.nodes))
     load_configuration(place, base.encode(), "the playground's own configuration")
     return place
 
 
 def await_cluster(place: Layout, nodes: tuple[str, ...], timeout_s: float = FORM_TIMEOUT_S) -> None:
-    """Until these nodes are in one cluster, and its DC has nothing left to do with the CIB as it is now."""
+    """Wait until these nodes form one cluster and its DC is idle. Raises PlaygroundError on timeout."""
     deadline = time.monotonic() + timeout_s
     what = f"{' '.join(nodes)} form a cluster and settle; see {place.folder}"
     control.await_condition(lambda: are_in_one_cluster(place, nodes), timeout_s, what)
@@ -83,9 +85,9 @@ def await_cluster(place: Layout, nodes: tuple[str, ...], timeout_s: float = FORM
 
 
 def are_in_one_cluster(place: Layout, nodes: tuple[str, ...]) -> bool:
-    """Whether all follow one DC, and all are online in the status that the DC keeps."""
-    leaders = {known.dc if known else "" for known in (state(place, node) for node in nodes)}
-    if len(leaders) != 1 or "" in leaders:
+    """Return True if all these nodes report the same DC and are online in the CIB status."""
+    dcs = {known.dc if known else "" for known in (state(place, node) for node in nodes)}
+    if len(dcs) != 1 or "" in dcs:
         return False
     try:
         status = connect(place.root(nodes[0]), "playground").query(xpath="/cib/status/node_state", no_children=True)
@@ -100,17 +102,17 @@ def are_in_one_cluster(place: Layout, nodes: tuple[str, ...]) -> bool:
 
 
 def state(place: Layout, node: str) -> State | None:
-    """What the node's crmd says of itself; None when it does not answer."""
+    """Return the state of the node's crmd, or None if it does not answer."""
     try:
-        with Connection.open(place.root(node), "crmd", program="playground", timeout_ms=ASK_TIMEOUT_MS) as crmd:
-            answer = crmd.ask(GetState(request_id=crmd.new_request_id()), ASK_TIMEOUT_MS)
+        with Connection.open(place.root(node), "crmd", program="playground", timeout_ms=CRMD_TIMEOUT_MS) as crmd:
+            answer = crmd.ask(GetState(request_id=crmd.new_request_id()), CRMD_TIMEOUT_MS)
     except NotConnected:
         return None
     return answer if isinstance(answer, State) else None
 
 
 def dc(place: Layout) -> str:
-    """The DC by the word of the first node that knows one, "" when none does."""
+    """Return the DC as reported by the first node that knows one, or "" if no node does."""
     for node in place.nodes:
         known = state(place, node)
         if known and known.dc:
@@ -126,9 +128,9 @@ def describe(place: Layout, node: str) -> str:
 
 
 def timeline(place: Layout, node: str) -> list[Phase]:
-    """The phases of recent recoveries, as the node's crmd knows them."""
+    """Return the phases of recent recoveries, as recorded by the node's crmd."""
     with Connection.open(place.root(node), "crmd", program="playground") as crmd:
-        answer = crmd.ask(WatchTimeline(request_id=crmd.new_request_id()), ASK_TIMEOUT_MS)
+        answer = crmd.ask(WatchTimeline(request_id=crmd.new_request_id()), CRMD_TIMEOUT_MS)
     assert isinstance(answer, Timeline), type(answer)
     return answer.phases
 
@@ -151,7 +153,7 @@ def with_own_node_ids(place: Layout, xml: bytes) -> bytes:
 
 
 def load_configuration(place: Layout, xml: bytes, name: str) -> None:
-    """Merge a <cib> or <configuration> into the cluster's. Raises PlaygroundError with the cib's own reason."""
+    """Merge a <cib> or <configuration> into the cluster's CIB. Raises PlaygroundError if the write is refused."""
     for node in place.nodes:
         try:
             with Connection.open(place.root(node), "cib", program="playground") as cib:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Orders to a playground's hub."""
+"""Starts a playground's hub and sends it commands."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from collections.abc import Callable
 
 from ha.playground.layout import Layout, PlaygroundError
 
-ORDER_TIMEOUT_S = 30
+COMMAND_TIMEOUT_S = 30
 HUB_START_TIMEOUT_S = 10
 
 
 def order(layout: Layout, line: str) -> str:
-    """Give one order; returns the words after "ok". Raises PlaygroundError with the hub's own words otherwise."""
+    """Send one command to the hub and return the text after "ok". Raises PlaygroundError with the hub's message."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as link:
-        link.settimeout(ORDER_TIMEOUT_S)
+        link.settimeout(COMMAND_TIMEOUT_S)
         try:
             link.connect(str(layout.hub_socket))
             link.sendall(line.encode(errors="replace") + b"\n")
@@ -43,7 +43,7 @@ def is_up(layout: Layout) -> bool:
 
 
 def start_hub(layout: Layout) -> None:
-    """Start the hub's process, detached, and wait until it takes orders."""
+    """Start the hub as a detached process, and wait until it accepts commands."""
     layout.hub_socket.unlink(missing_ok=True)
     with layout.hub_log.open("ab") as log:
         hub = subprocess.Popen(
@@ -60,7 +60,7 @@ def start_hub(layout: Layout) -> None:
 
 
 def await_condition(condition: Callable[[], object], timeout_s: float, what: str, every_s: float = 0.02) -> None:
-    """Poll until true. Raises PlaygroundError naming `what` after `timeout_s`."""
+    """Poll `condition` until it is true. Raises PlaygroundError, which names `what`, after `timeout_s`."""
     deadline = time.monotonic() + timeout_s
     while not condition():
         if time.monotonic() > deadline:
@@ -69,7 +69,7 @@ def await_condition(condition: Callable[[], object], timeout_s: float, what: str
 
 
 def environment(layout: Layout, node: str) -> dict[str, str]:
-    """For a command that is to believe it runs on `node`."""
+    """Return the environment variables that make a command act as if it ran on `node`."""
     commands = os.path.dirname(sys.executable)
     path = os.environ.get("PATH", "/usr/bin:/bin")
     return {**os.environ, "HA_ROOT": layout.root(node).prefix, "PATH": f"{commands}{os.pathsep}{path}"}

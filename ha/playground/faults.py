@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The faults that are in effect in a playground, and network partitions as a whole."""
+"""Reports the faults that are in effect in a playground, and creates network partitions."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ Power = Literal["on", "off", "frozen"]
 
 
 class NodeFaults(msgspec.Struct, frozen=True):
-    """Power and network of one node."""
+    """The power and network state of one node."""
 
     name: str
     power: Power
     cut_from: tuple[str, ...]
     """Nodes to or from which its packets are dropped."""
     partitioned: bool
-    """The nodes from which it is not cut, itself included, are not a majority."""
+    """True if this node and the nodes that it can reach are not a majority."""
 
 
 def of_node(name: str, power: Power, nodes: Collection[str], cuts: Collection[tuple[str, str]]) -> NodeFaults:
@@ -38,7 +38,7 @@ def read(place: Layout) -> list[NodeFaults]:
 
 
 def partition(place: Layout, nodes: Collection[str]) -> None:
-    """Cut these nodes off from all others. Earlier cuts stay. Raises PlaygroundError."""
+    """Drop all traffic between these nodes and the others. Earlier cuts stay. Raises PlaygroundError."""
     for name in nodes:
         place.root(name)  # refuses an unknown node before anything is cut
     inside = set(map(node_key, nodes))

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The process that holds a playground together: network and power of its nodes, and a socket for orders.
+"""The hub: the process that owns a playground's network and power supply, and accepts commands on a socket.
 
-Orders are one line, as the playground's fence agent sends them: `off n1`, `on n1`, `reboot n1`, `status n1`, `list`,
-`freeze n1`, `thaw n1`, `cut n1 n2`, `cut-one-way n1 n2`, `heal`, `faults`, `web`, `web-status`, `quit`.
-Answers are one line: `ok ...` or `error ...`.
+A command is one line: `off n1`, `on n1`, `reboot n1`, `status n1`, `list`, `freeze n1`, `thaw n1`, `pids n1`, `cut n1
+n2`, `cut-one-way n1 n2`, `heal`, `faults`, `web`, `web-status` or `quit`. The answer is one line, `ok ...` or `error
+...`. The playground's fence agent uses the same protocol.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from ha.playground.power import PowerSupply
 from ha.playground.switch import Switch
 from ha.playground.web import WebServer
 
-MAX_ORDER_BYTES = 256
+MAX_COMMAND_BYTES = 256
 MAX_CONNECTIONS = 64
 
 
@@ -42,7 +42,7 @@ class Hub:
         self._web = WebServer(layout)
         self._connections: set[socket.socket] = set()
         self._quitting = False
-        self._orders: dict[str, tuple[int, Callable[..., str]]] = {
+        self._commands: dict[str, tuple[int, Callable[..., str]]] = {
             "on": (1, self._on),
             "off": (1, self._off),
             "reboot": (1, self._reboot),
@@ -61,7 +61,7 @@ class Hub:
         }
 
     def run(self) -> None:
-        # A network waits for no processor; heartbeat has real-time priority where it may, and would starve this one.
+        # heartbeat takes real-time priority where it is allowed to, and would otherwise starve the switch.
         with contextlib.suppress(PermissionError):
             most = os.sched_get_priority_max(os.SCHED_RR)
             os.sched_setscheduler(0, os.SCHED_RR | os.SCHED_RESET_ON_FORK, os.sched_param(most))
@@ -88,12 +88,12 @@ class Hub:
 
     def _read(self, connection: socket.socket, pending: bytearray) -> None:
         try:
-            data = connection.recv(MAX_ORDER_BYTES)
+            data = connection.recv(MAX_COMMAND_BYTES)
         except OSError:
             data = b""
         pending += data
-        if not data or len(pending) > MAX_ORDER_BYTES:
-            self._hang_up(connection)
+        if not data or len(pending) > MAX_COMMAND_BYTES:
+            self._close(connection)
             return
         while b"\n" in pending:
             line, _, rest = bytes(pending).partition(b"\n")
@@ -102,27 +102,28 @@ class Hub:
             with contextlib.suppress(OSError):
                 connection.sendall(answer.encode() + b"\n")
 
-    def _hang_up(self, connection: socket.socket) -> None:
+    def _close(self, connection: socket.socket) -> None:
         self._connections.discard(connection)
         self._selector.unregister(connection)
         connection.close()
 
-    # Orders ----------------------------------------------------------------------------------------------------------
+    # Commands --------------------------------------------------------------------------------------------------------
 
     def obey(self, line: str) -> str:
+        """Execute one command line and return the answer line."""
         verb, *names = line.split() or [""]
-        order = self._orders.get(verb)
+        order = self._commands.get(verb)
         if order is None:
-            return f"error unknown order {verb!r}: one of {' '.join(self._orders)}"
-        count, carry_out = order
+            return f"error unknown order {verb!r}: one of {' '.join(self._commands)}"
+        count, handler = order
         if len(names) != count:
             return f"error {verb} takes {count} node names"
         unknown = [name for name in names if node_key(name) not in self._layout.nodes]
         if unknown:
             return f"error there is no node {unknown[0]!r}"
         try:
-            answer = carry_out(*map(node_key, names))
-        except OSError as error:  # a full disk; without the hub nobody could end the nodes
+            answer = handler(*map(node_key, names))
+        except OSError as error:  # such as a full disk; the hub must survive to stop the nodes
             return f"error {verb}: {error}"
         if verb not in ("status", "list", "pids", "faults", "web-status"):
             print(f"{time.time():.3f} {line.strip()}: {answer}", flush=True)
@@ -185,7 +186,7 @@ class Hub:
 
 
 def main(folder: str) -> int:
-    """The hub's process; started by `ha playground up`."""
+    """Run the hub for the playground in `folder` until it receives `quit`. `ha playground up` starts this process."""
     signal.signal(signal.SIGHUP, signal.SIG_IGN)
     become_subreaper()
     try:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Where a playground's nodes live: one directory per node, each with the node's whole file system of ours below it."""
+"""The directories, ports and configuration files of a playground. Each node has its own root directory."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from ha.rmd.io.directories import DirectoryError, check_root_name
 from ha.root import MAX_ROOT_LENGTH, Root, RootError
 
 MAX_NODES = 16
-"""More would work; a laptop would not."""
+"""The limit keeps a playground small enough for a laptop. A real cluster can be larger."""
 
 DISCARD_PORT = 9
 
@@ -28,17 +28,19 @@ MAX_DESCRIPTION_BYTES = 64 * 1024
 
 
 class PlaygroundError(Exception):
-    """The order cannot be carried out; the text says why and what to do."""
+    """A playground operation failed. The message gives the cause and the remedy."""
 
 
 class Layout(msgspec.Struct, frozen=True):
-    """`ports` are the UDP ports on which the nodes listen; `uplinks[a][b]` is where a sends what is meant for b."""
+    """The description of a playground, stored in its playground.json."""
 
     folder: str
     nodes: tuple[str, ...]
     profile: Profile
     ports: dict[str, int]
+    """The UDP port on which each node listens."""
     uplinks: dict[str, dict[str, int]]
+    """`uplinks[a][b]` is the switch port to which node a sends its packets for node b."""
 
     @property
     def hub_socket(self) -> Path:
@@ -55,7 +57,7 @@ class Layout(msgspec.Struct, frozen=True):
 
 
 def default_folder() -> Path:
-    """HA_PLAYGROUND, else a directory of the user's own that is short enough for unix sockets."""
+    """Return HA_PLAYGROUND, or else a per-user directory whose path is short enough for unix sockets."""
     chosen = os.environ.get("HA_PLAYGROUND")
     return Path(chosen) if chosen else Path(f"/tmp/ha-playground-{os.getuid()}")
 
@@ -79,7 +81,7 @@ def create(folder: Path, count: int, profile: Profile) -> Layout:
         check_root_name(Root(str(folder)))
     except DirectoryError as error:
         raise PlaygroundError(f"{error}: choose another --dir") from error
-    _claim(folder)
+    _prepare_folder(folder)
     ports = free_udp_ports(count + count * (count - 1))
     uplinks: dict[str, dict[str, int]] = {}
     taken = iter(ports[count:])
@@ -94,7 +96,7 @@ def create(folder: Path, count: int, profile: Profile) -> Layout:
 
 
 def load(folder: Path) -> Layout:
-    """The playground in `folder`. Raises PlaygroundError when there is none, or its description is damaged."""
+    """Read the layout of the playground in `folder`. Raises PlaygroundError if it is missing or damaged."""
     path = folder.absolute() / "playground.json"
     try:
         if path.stat().st_size > MAX_DESCRIPTION_BYTES:
@@ -109,7 +111,7 @@ def load(folder: Path) -> Layout:
 
 
 def free_udp_ports(count: int) -> list[int]:
-    """Ports that nobody uses at this moment."""
+    """Return `count` loopback UDP ports that are free at this moment."""
     sockets = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(count)]
     try:
         for s in sockets:
@@ -120,8 +122,8 @@ def free_udp_ports(count: int) -> list[int]:
             s.close()
 
 
-def _claim(folder: Path) -> None:
-    """An empty directory of ours at `folder`; a finished playground there is replaced, anything else left alone."""
+def _prepare_folder(folder: Path) -> None:
+    """Create `folder`, or empty it if it holds an old playground. Raises PlaygroundError if it holds anything else."""
     try:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         if folder.stat().st_uid != os.getuid():

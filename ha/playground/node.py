@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The first process of a playground's node, as init is of a machine: starts rmd, adopts orphans, reaps the dead.
+"""The init process of a playground's node: it starts rmd, adopts orphans and reaps them.
 
-Every process of the node descends from it, however it detached itself: it is a child subreaper (prctl(2),
-PR_SET_CHILD_SUBREAPER), so the power supply can find them all. It ends when the last of them has ended.
+It is a child subreaper (prctl(2), PR_SET_CHILD_SUBREAPER), so even daemons that detach remain its descendants, and the
+power supply can find them all. It exits after its last descendant.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ PR_SET_CHILD_SUBREAPER = 36
 
 
 def become_subreaper() -> None:
-    """Orphans below this process become its children."""
+    """Make this process the new parent of any descendant that is orphaned."""
     if ctypes.CDLL(None, use_errno=True).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
         raise OSError(ctypes.get_errno(), "prctl(PR_SET_CHILD_SUBREAPER)")
 

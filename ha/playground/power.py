@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The power supply of a playground's nodes. Off is what a pulled plug is: SIGKILL to every process, memory gone."""
+"""The power supply of a playground's nodes. Powering a node off kills its processes and clears its volatile state."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from ha.playground.layout import Layout
 from ha.root import Root
 
 MAX_SWEEPS = 100
-"""Rounds of stopping all processes until no new one appears; each round halves what can still fork."""
+"""The limit on rounds of SIGSTOP. Another round is needed whenever a process forked during the previous one."""
 
 
 def parents() -> dict[int, int]:
-    """pid -> parent of every living process on the machine (proc(5)); zombies are dead."""
+    """Return the parent pid of every process on the machine, by pid. Zombies are left out."""
     found: dict[int, int] = {}
     for entry in os.listdir("/proc"):
         if not entry.isdigit():
@@ -36,7 +36,7 @@ def parents() -> dict[int, int]:
 
 
 def family(ancestor: int) -> list[int]:
-    """The process and all its living descendants, parents before children."""
+    """Return the process and all its living descendants, parents before children."""
     parent_of = parents()
     if ancestor not in parent_of:
         return []
@@ -56,7 +56,7 @@ def signal_all(pids: list[int], number: int) -> None:
 
 
 def stop_family(ancestor: int) -> list[int]:
-    """SIGSTOP to the process and all its descendants, those that are forked meanwhile too. Returns them."""
+    """Send SIGSTOP to the process and all its descendants, including those forked meanwhile, and return their pids."""
     stopped: list[int] = []
     for _ in range(MAX_SWEEPS):
         new = [pid for pid in family(ancestor) if pid not in stopped]
@@ -68,7 +68,7 @@ def stop_family(ancestor: int) -> list[int]:
 
 
 class PowerSupply:
-    """Nodes are children of the process that holds this object (the hub), which must be a subreaper."""
+    """Starts, kills and freezes nodes. They are children of the hub, which must be a subreaper."""
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
@@ -76,10 +76,10 @@ class PowerSupply:
         self.frozen: set[str] = set()
 
     def is_on(self, node: str) -> bool:
-        return self._living(node) is not None
+        return self._running_init(node) is not None
 
-    def _living(self, node: str) -> subprocess.Popen[bytes] | None:
-        """None also after an orderly stop: the number of a process that has ended may be another one's by now."""
+    def _running_init(self, node: str) -> subprocess.Popen[bytes] | None:
+        """Return the node's init process, or None if it has exited: its pid may have been reused since."""
         init = self._inits.get(node)
         return init if init is not None and init.poll() is None else None
 
@@ -88,7 +88,7 @@ class PowerSupply:
             return
         root = self._layout.root(node)
         root.log_dir.mkdir(parents=True, exist_ok=True)
-        # Each power-on is a boot of its own, though the machine's kernel stays the same.
+        # Each power-on must look like a new boot, although the kernel keeps running.
         (root.run_dir / "boot_id").write_text(f"{uuid.uuid4()}\n")
         with (root.log_dir / "console.log").open("ab") as console:
             self._inits[node] = subprocess.Popen(
@@ -100,35 +100,35 @@ class PowerSupply:
             )
 
     def off(self, node: str) -> None:
-        """Returns when every process of the node is dead."""
+        """Kill every process of the node, wait until all have exited, and clear the node's volatile state."""
         if node not in self._inits:
             return
-        if init := self._living(node):
+        if init := self._running_init(node):
             members = stop_family(init.pid)
             signal_all(members, signal.SIGKILL)
             init.wait()
-            self._await_death(members)
+            self._await_exit(members)
         del self._inits[node]
         self.frozen.discard(node)
         forget_memory(self._layout.root(node))
 
     def freeze(self, node: str) -> None:
-        if init := self._living(node):
+        if init := self._running_init(node):
             stop_family(init.pid)
             self.frozen.add(node)
 
     def thaw(self, node: str) -> None:
-        if init := self._living(node):
+        if init := self._running_init(node):
             signal_all(family(init.pid), signal.SIGCONT)
             self.frozen.discard(node)
 
     def pids(self, node: str) -> list[int]:
-        init = self._living(node)
+        init = self._running_init(node)
         return family(init.pid) if init else []
 
     @staticmethod
-    def _await_death(pids: list[int]) -> None:
-        """Wait until each is dead, then reap those that came to the hub as orphans."""
+    def _await_exit(pids: list[int]) -> None:
+        """Wait until each process has exited, then reap those that the hub adopted as orphans."""
         for pid in pids:
             with (
                 contextlib.suppress(ProcessLookupError),
@@ -141,14 +141,14 @@ class PowerSupply:
 
 
 def segments(root: Root) -> Iterator[Path]:
-    """What the node has in the machine's shared memory."""
+    """Yield the files of the node's shared memory segments and semaphores."""
     prefix = root.shared_memory("").lstrip("/")
     yield from sorted(Path("/dev/shm").glob(f"{prefix}*"))
     yield from sorted(Path("/dev/shm").glob(f"sem.{prefix}*"))
 
 
 def forget_memory(root: Root) -> None:
-    """What a machine without power forgets: shared memory and everything below /run."""
+    """Delete what a machine loses with its power: shared memory and everything below /run."""
     for path in segments(root):
         path.unlink(missing_ok=True)
     shutil.rmtree(root.path("/run"), ignore_errors=True)

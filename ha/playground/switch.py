@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The network between the nodes of a playground: a packet switch on loopback that can cut any direction.
+"""The network between the nodes of a playground: a packet switch on loopback that can drop traffic in any direction.
 
-Each node sends what is meant for another to a port of the switch that stands for this pair; the switch forwards it to
-the other's own port. A cut is what a firewall would do: packets of that direction vanish.
+The switch has one UDP port, an uplink, for each ordered pair of nodes. It forwards what arrives there to the receiving
+node's port, unless that direction is cut.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from ha.playground.layout import Layout
 
 MAX_PACKET_BYTES = 65_535
 PACKETS_PER_TURN = 200
-"""Forwarded from one port before others get their turn."""
+"""The number of packets forwarded from one port before the other ports are served."""
 
 
 class Switch:
@@ -24,9 +24,9 @@ class Switch:
         self._sockets: list[socket.socket] = []
         for a, uplinks in layout.uplinks.items():
             for b, port in uplinks.items():
-                self._plug(a, b, port, selector)
+                self._open_uplink(a, b, port, selector)
 
-    def _plug(self, a: str, b: str, port: int, selector: selectors.BaseSelector) -> None:
+    def _open_uplink(self, a: str, b: str, port: int, selector: selectors.BaseSelector) -> None:
         uplink = socket.socket(socket.AF_INET, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC)
         uplink.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 * 1024 * 1024)
         uplink.bind(("127.0.0.1", port))
@@ -42,9 +42,10 @@ class Switch:
             except BlockingIOError:
                 return
             except ConnectionRefusedError:
-                continue  # an earlier packet found nobody listening: the node is off
+                continue  # an earlier packet went to a closed port: the node is off
 
     def cut(self, a: str, b: str, *, one_way: bool) -> None:
+        """Drop all packets from `a` to `b`, and also those from `b` to `a` unless `one_way` is set."""
         self.cuts.add((a, b))
         if not one_way:
             self.cuts.add((b, a))

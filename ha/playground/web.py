@@ -31,7 +31,7 @@ def _log(place: Layout) -> Path:
 
 
 class WebServer:
-    """The hub's side."""
+    """Starts and stops the playground's mgmtd. The hub owns this object."""
 
     def __init__(self, place: Layout) -> None:
         self._place = place
