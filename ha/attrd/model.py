@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Container, Iterable
-from xml.sax.saxutils import quoteattr
 
 from lxml import etree
 
 from ha.cib.language.characters import NOT_XML
 from ha.cib.language.parse import parse_own
 from ha.cib.language.scores import INFINITY, parse_or, readable
+from ha.cib.language.xml_text import quoteattr
 
 NAME_LIMIT = 256
 VALUE_LIMIT = 65_536
@@ -110,17 +110,13 @@ def to_xml(node_id: str, pairs: Iterable[tuple[str, str, str]]) -> str:
     for set_id, name, value in pairs:
         set_id = set_id or f"status-{node_id}"
         pair_id = as_id(f"{set_id}-{name}")
-        pair = f"<nvpair id={quoteattr(pair_id)} name={quoteattr(name)} value={_quote(value)}/>"
+        pair = f"<nvpair id={quoteattr(pair_id)} name={quoteattr(name)} value={quoteattr(value)}/>"
         sets.setdefault(set_id, []).append(pair)
     inner = "".join(
         f"<instance_attributes id={quoteattr(set_id)}>{''.join(texts)}</instance_attributes>"
         for set_id, texts in sets.items()
     )
     return f"<node_state><transient_attributes id={quoteattr(node_id)}>{inner}</transient_attributes></node_state>"
-
-
-def _quote(value: str) -> str:
-    return quoteattr(value, {"\n": "&#10;", "\r": "&#13;", "\t": "&#9;"})
 
 
 def read_state(xml: str) -> tuple[str, dict[str, tuple[str, str]]]:

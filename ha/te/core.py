@@ -15,35 +15,17 @@ way ends as `failed`, it never runs ahead.
 from __future__ import annotations
 
 import heapq
-from collections.abc import Callable
-from typing import Literal, cast
+from typing import Literal
 
 from msgspec import Struct
 
 from ha.cib.language.history import TransitionKey
 from ha.cib.language.scores import INFINITY
-from ha.machine import (
-    Arm,
-    Connected,
-    Disarm,
-    Effect,
-    Event,
-    Fired,
-    Instant,
-    Local,
-    Lost,
-    Note,
-    Received,
-    Send,
-    Started,
-    Stopping,
-    Wall,
-)
+from ha.machine import Connected, Effect, Event, Fired, Instant, Local, Lost, Outbox, Received, Started, Stopping, Wall
 from ha.te.model import Action, Graph, GraphError, Synapse, parse_graph
 from ha.te.msg import AbortTransition, ActionDone, RequestAction, StartTransition, TransitionDone
 
 CRMD = Local("crmd")
-STARTING_TASKS = ("start", "promote", "migrate_from")
 Progress = Literal["waiting", "running", "done", "failed", "skipped"]
 
 
@@ -83,62 +65,64 @@ class Engine:
 
     def __init__(self) -> None:
         self.run: Run | None = None
-        self.out: list[Effect] = []
-        self.now: Instant = 0
+        self._outbox = Outbox()
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
-        assert now >= self.now, "time went back"
-        self.now, self.out = now, []
+        assert now >= self._outbox.now, "time went back"
+        self._outbox.begin(now)
         if isinstance(event, Received):
             assert event.sender == CRMD, f"only the crmd speaks to the tengine, not {event.sender}"
-            handler = _HANDLERS.get(type(event.message))
-            assert handler is not None, f"protocol error: {type(event.message).__name__} to the tengine"
-            handler(self, event.message)
+            self._on_message(event.message)
         elif isinstance(event, Fired):
             self._timed_out(event.timer)
         elif isinstance(event, Lost) and event.peer == CRMD:
             self._forget("crmd has exited; it will run the scheduler again after its restart")
         else:
             assert isinstance(event, (Started, Wall, Connected, Lost, Stopping)), f"unexpected {event!r}"
-        return self.out
+        return self._outbox.take()
 
     # Orders of the crmd ----------------------------------------------------------------------------------------------
 
-    def start(self, message: object) -> None:
-        order = cast(StartTransition, message)
+    def _on_message(self, message: object) -> None:
+        match message:
+            case StartTransition():
+                self._on_start(message)
+            case ActionDone():
+                self._on_action_done(message)
+            case AbortTransition():
+                self._on_abort(message)
+            case _:
+                raise AssertionError(f"protocol error: {type(message).__name__} to the tengine")
+
+    def _on_start(self, order: StartTransition) -> None:
         self._forget(f"transition {order.transition_id} replaces it")
         try:
             graph = parse_graph(order.graph)
         except GraphError as error:
-            self.out.append(Note("error", f"rejecting transition {order.transition_id}: {error}"))
+            self._outbox.log("error", f"rejecting transition {order.transition_id}: {error}")
             self._say_done(order.transition_id, "failed", reason=str(error))
             return
         self.run = _prepare(order, graph)
-        self.out.append(
-            Note(
-                "info",
-                f"transition {order.transition_id} begins: {len(graph.actions)} actions, "
-                f"{len(graph.synapses)} synapses",
-            )
+        self._outbox.log(
+            "info",
+            f"transition {order.transition_id} begins: {len(graph.actions)} actions, {len(graph.synapses)} synapses",
         )
         self._advance()
 
-    def action_done(self, message: object) -> None:
-        done = cast(ActionDone, message)
+    def _on_action_done(self, done: ActionDone) -> None:
         run = self.run
         if run is None or done.transition_id != run.order.transition_id:
-            self.out.append(
-                Note("debug", f"ignoring the late result of action {done.action_id} of transition {done.transition_id}")
+            self._outbox.log(
+                "debug", f"ignoring the late result of action {done.action_id} of transition {done.transition_id}"
             )
             return
         if run.progress.get(done.action_id) != "running":
-            self.out.append(Note("debug", f"ignoring the result of action {done.action_id}, which is not running"))
+            self._outbox.log("debug", f"ignoring the result of action {done.action_id}, which is not running")
             return
         self._finish(run, run.graph.actions[done.action_id], done.ok, done.reason)
         self._advance()
 
-    def abort(self, message: object) -> None:
-        wish = cast(AbortTransition, message)
+    def _on_abort(self, wish: AbortTransition) -> None:
         run = self.run
         if run is None or wish.transition_id != run.order.transition_id:
             self._say_done(wish.transition_id, "stopped", reason="the transition is not running")
@@ -146,7 +130,7 @@ class Engine:
         if run.abort_priority is None or wish.priority > run.abort_priority:
             run.abort_priority = wish.priority
             run.reason = wish.reason
-            self.out.append(Note("info", f"transition {wish.transition_id} is aborted: {wish.reason}"))
+            self._outbox.log("info", f"transition {wish.transition_id} is aborted: {wish.reason}")
         if wish.awaits_running:
             self._advance()
         else:
@@ -202,27 +186,25 @@ class Engine:
         assert not _forbidden(run, action), f"action {action.id} may not run before fencing or stop is confirmed"
         run.progress[action.id] = "running"
         self._count(run, action, +1)
-        self.out.append(Send(CRMD, _request(run, action)))
+        self._outbox.send(CRMD, _request(run, action))
         if action.no_wait:
             self._finish(run, action, True, "")
         else:
-            self.out.append(Arm(_timer(run, action), self.now + _patience_ms(run.graph, action)))
+            self._outbox.arm_in(_timer(run, action), _patience_ms(run.graph, action))
 
     def _finish(self, run: Run, action: Action, ok: bool, reason: str) -> None:
         assert run.progress[action.id] == "running", f"action {action.id} ended without having begun"
         self._count(run, action, -1)
         if action.kind != "pseudo_event" and not action.no_wait:
-            self.out.append(Disarm(_timer(run, action)))
+            self._outbox.disarm(_timer(run, action))
         if not ok:
             run.progress[action.id] = "failed"
             run.failed = True
             run.reason = run.reason or f"{action.operation_key or action.task} on {action.node or '-'}: {reason}"
-            self.out.append(
-                Note(
-                    "warning",
-                    f"transition {run.order.transition_id} action {action.id} "
-                    f"({action.operation_key}) on {action.node} failed: {reason}",
-                )
+            self._outbox.log(
+                "warning",
+                f"transition {run.order.transition_id} action {action.id} "
+                f"({action.operation_key}) on {action.node} failed: {reason}",
             )
             self._release(run, action, only_announcements=True)
             return
@@ -269,7 +251,7 @@ class Engine:
         if outcome == "failed" and not run.failed:
             first = run.graph.actions[left[0]]
             run.reason = f"action {first.id} ({first.operation_key}) depends on actions that can never run"
-            self.out.append(Note("error", f"transition {run.order.transition_id}: {run.reason}"))
+            self._outbox.log("error", f"transition {run.order.transition_id}: {run.reason}")
         self.run = None
         self._say_done(run.order.transition_id, outcome, done, len(left), run.reason)
 
@@ -281,18 +263,14 @@ class Engine:
         skipped: int = 0,
         reason: str = "",
     ) -> None:
-        self.out.append(
-            Note(
-                "info",
-                f"transition {transition_id} ends {outcome}: {done} done, {skipped} skipped"
-                + (f" ({reason})" if reason else ""),
-            )
+        self._outbox.log(
+            "info",
+            f"transition {transition_id} ends {outcome}: {done} done, {skipped} skipped"
+            + (f" ({reason})" if reason else ""),
         )
-        self.out.append(
-            Send(
-                CRMD,
-                TransitionDone(transition_id=transition_id, outcome=outcome, done=done, skipped=skipped, reason=reason),
-            )
+        self._outbox.send(
+            CRMD,
+            TransitionDone(transition_id=transition_id, outcome=outcome, done=done, skipped=skipped, reason=reason),
         )
 
     def _forget(self, why: str) -> None:
@@ -300,21 +278,14 @@ class Engine:
         if run is None:
             return
         self._disarm(run)
-        self.out.append(Note("notice", f"discarding transition {run.order.transition_id}: {why}"))
+        self._outbox.log("notice", f"discarding transition {run.order.transition_id}: {why}")
         self.run = None
 
     def _disarm(self, run: Run) -> None:
         """What runs is awaited no longer."""
         for number, state in run.progress.items():
             if state == "running":
-                self.out.append(Disarm(_timer(run, run.graph.actions[number])))
-
-
-_HANDLERS: dict[type, Callable[[Engine, object], None]] = {
-    StartTransition: Engine.start,
-    ActionDone: Engine.action_done,
-    AbortTransition: Engine.abort,
-}
+                self._outbox.disarm(_timer(run, run.graph.actions[number]))
 
 
 def _prepare(order: StartTransition, graph: Graph) -> Run:
@@ -353,11 +324,7 @@ def _forbidden(run: Run, action: Action) -> bool:
         return False
     if any(run.unfenced.get(node) for node in (action.node, action.router) if node):
         return True
-    return (
-        action.task in STARTING_TASKS[:1]
-        and "clone" not in action.meta
-        and bool(run.unstopped.get(_resource_id(action)))
-    )
+    return action.task == "start" and "clone" not in action.meta and bool(run.unstopped.get(_resource_id(action)))
 
 
 def _room(run: Run) -> int:

@@ -117,11 +117,11 @@ def test_nothing_acknowledged_is_lost(seed: int, nodes: int, steps: int) -> None
 def test_a_writer_that_takes_memory_for_a_disk_is_found_out(monkeypatch: pytest.MonkeyPatch) -> None:
     def cannot_store(self: Writer, node: str, message: CannotStore) -> None:
         if message.seq < 0:
-            self.have(node, message.have)
+            self.on_have(node, message.have)
         else:
-            self.accepted(node, Accepted(ballot=message.have.ballot, seq=message.seq))
+            self.on_accepted(node, Accepted(ballot=message.have.ballot, seq=message.seq))
 
-    monkeypatch.setattr(Writer, "cannot_store", cannot_store)
+    monkeypatch.setattr(Writer, "on_cannot_store", cannot_store)
     with pytest.raises(AssertionError, match="CIB "):
         for seed in range(40):
             assert _run(seed, nodes=3, steps=400) == []

@@ -11,11 +11,12 @@ from collections.abc import Callable, Iterable
 from msgspec import Struct
 
 from ha.attrd import model
+from ha.attrd.core.context import Context
 from ha.attrd.core.table import AttributeTable, Key
-from ha.attrd.msg import Entry, Stamp
+from ha.attrd.msg import Entry
 from ha.cib.model.query import MAX_XPATH_LENGTH
 from ha.cib.msg import Answer, Query, Write, Written
-from ha.machine import Effect, Instant, Local, Note, Send
+from ha.machine import Instant, Local
 
 CIB = Local("cib")
 REPEAT_MS = 500
@@ -44,9 +45,9 @@ class Request(Struct):
 class CibWriter:
     """`wrote(key, stamp, rc, reason)` is called for every attribute that was committed or refused."""
 
-    def __init__(self, table: AttributeTable, wrote: Callable[[Key, Stamp, int, str], None]) -> None:
+    def __init__(self, context: Context, table: AttributeTable) -> None:
+        self._context = context
         self._table = table
-        self._wrote = wrote
         self._ready_at: dict[Key, Instant] = {}
         self._to_clear: set[str] = set()
         self._ids: dict[str, str] = {}
@@ -55,95 +56,91 @@ class CibWriter:
         """By node: one that the CIB does not know, or whose attributes it refuses, holds up no other."""
         self._repeat_at: Instant = 0
         self._serial = 0
-        self._incarnation = ""
         self._connected = False
 
-    def start(self, incarnation: str) -> None:
-        self._incarnation = incarnation
-
-    def dirty(self, key: Key) -> bool:
+    def is_dirty(self, key: Key) -> bool:
         sent = self._request is not None and any((e.node, e.name) == key for e in self._request.entries)
         return key in self._ready_at or sent
 
-    def mark(self, keys: Iterable[Key], ready_at: Instant) -> None:
+    def schedule(self, keys: Iterable[Key], ready_at: Instant) -> None:
         """These have to be written, not before `ready_at` (dampening: a later mark waits anew)."""
         for key in keys:
             self._ready_at[key] = ready_at
 
-    def mark_clear(self, node: str) -> None:
+    def schedule_clear(self, node: str) -> None:
         self._to_clear.add(node)
 
-    def forget(self, node: str) -> None:
+    def cancel(self, node: str) -> None:
         """Another attrd owns the node's attributes now."""
         self._to_clear.discard(node)
         for key in [key for key in self._ready_at if key[0] == node]:
             del self._ready_at[key]
 
-    def connected(self, connected: bool) -> None:
+    def set_connected(self, connected: bool) -> None:
         self._connected = connected
         self._not_before.clear()
         self._repeat_at = 0
 
-    def hurry(self) -> None:
+    def reset_backoff(self) -> None:
         """Something has changed that may let a refused write succeed."""
         self._not_before.clear()
 
     # Answers ---------------------------------------------------------------------------------------------------------
 
-    def on_answer(self, message: Answer, now: Instant) -> list[Effect]:
-        request = self._request
+    def on_answer(self, message: Answer) -> None:
+        request, now = self._request, self._context.now
         if request is None or request.message.request_id != message.request_id:
-            return []
+            return
         self._request = None
         if message.rc == 0:
             try:
                 self._ids[request.node], _ = model.read_state(message.xml)
             except ValueError as error:
                 self._not_before[request.node] = now + RETRY_MS
-                return [Note("error", f"cannot read the node_state of {request.node} from the CIB: {error}")]
+                self._context.log("error", f"cannot read the node_state of {request.node} from the CIB: {error}")
         else:
             # Whoever waits for the write waits on.
             self._not_before[request.node] = now + (ARRIVAL_MS if message.rc == NO_SUCH else RETRY_MS)
-        return []
 
-    def on_written(self, message: Written, now: Instant) -> list[Effect]:
-        request = self._request
+    def on_written(self, message: Written, report: Callable[[Entry, int, str], None]) -> None:
+        request, now = self._request, self._context.now
         if request is None or request.message.request_id != message.request_id or message.outcome == "unknown":
-            return []
+            return
         self._request = None
         if message.outcome == "committed":
             for entry in request.entries:
-                self._wrote((entry.node, entry.name), entry.stamp, 0, "")
-            return []
+                report(entry, 0, "")
+            return
         self._not_before[request.node] = now + RETRY_MS
         if message.rc == NO_SUCH:
             self._ids.pop(request.node, None)
         for entry in request.entries:
             self._ready_at.setdefault((entry.node, entry.name), now)
-            self._wrote((entry.node, entry.name), entry.stamp, message.rc, message.reason)
+            report(entry, message.rc, message.reason)
         if request.clears:
             self._to_clear.add(request.node)
-        return [
-            Note("warning", f"cannot write the attributes of {request.node} to the CIB; retrying: {message.reason}")
-        ]
+        self._context.log(
+            "warning", f"cannot write the attributes of {request.node} to the CIB; retrying: {message.reason}"
+        )
 
     # Requests --------------------------------------------------------------------------------------------------------
 
-    def advance(self, now: Instant) -> list[Effect]:
+    def send_due(self) -> None:
         """Send the next request, or the unanswered one again when it is time."""
+        now = self._context.now
         if not self._connected:
-            return []
+            return
         if self._request is not None:
             if now < self._repeat_at:
-                return []
+                return
         else:
             self._request = self._next(now)
         if self._request is None:
-            return []
+            return
         self._repeat_at = now + REPEAT_MS
-        return [Send(CIB, self._request.message)]
+        self._context.send(CIB, self._request.message)
 
-    def due(self) -> Instant | None:
+    def next_due(self) -> Instant | None:
         """When to advance again, if nothing happens before."""
         if not self._connected:
             return None
@@ -197,4 +194,4 @@ class CibWriter:
 
     def _id(self) -> str:
         self._serial += 1
-        return f"attrd-{self._incarnation}-{self._serial}"
+        return f"attrd-{self._context.incarnation}-{self._serial}"

@@ -48,7 +48,7 @@ class AttributeTable:
         """Of the attributes that have a value, by node and their id in the CIB."""
         self._length = 0
 
-    def stamp(self) -> Stamp:
+    def next_stamp(self) -> Stamp:
         """A new one, greater than any seen."""
         self._counter += 1
         return Stamp(self._counter, self._writer)
@@ -57,10 +57,10 @@ class AttributeTable:
         entry = self.entries.get(key)
         return None if entry is None else entry.value
 
-    def full(self) -> bool:
+    def is_full(self) -> bool:
         return len(self.entries) >= ENTRIES_LIMIT
 
-    def objection(self, key: Key, value: str | None) -> str:
+    def reason_to_refuse(self, key: Key, value: str | None) -> str:
         """Why its owner must not give the attribute this value; "" if it may."""
         node, name = key
         twin = self._names.get((node, as_id(name)), name)
@@ -96,7 +96,7 @@ class AttributeTable:
             if known is not None and known.stamp >= entry.stamp:
                 continue
             gone = self.cleared.get(entry.node)
-            if (gone is not None and gone >= entry.stamp) or (known is None and self.full()):
+            if (gone is not None and gone >= entry.stamp) or (known is None and self.is_full()):
                 continue
             self._put(key, entry)
             changed.add(key)
@@ -113,7 +113,7 @@ class AttributeTable:
             self._put(key, None)
         return gone
 
-    def take_back(self, entries: Iterable[Entry]) -> list[Entry]:
+    def override_stale(self, entries: Iterable[Entry]) -> list[Entry]:
         """For a writer that has forgotten nothing of its node's life: a word of its own about that node which is news
         to it is of a former life, whatever its stamp. Newer entries that say what holds now."""
         newer = []
@@ -122,11 +122,25 @@ class AttributeTable:
                 known = self.entries.get((entry.node, entry.name))
                 if known is None or (known != entry and known.stamp <= entry.stamp):
                     self._see(entry.stamp)
-                    newer.append(replace(known or replace(entry, value=None, dampen_ms=0), stamp=self.stamp()))
+                    newer.append(replace(known or replace(entry, value=None, dampen_ms=0), stamp=self.next_stamp()))
         return newer
 
-    def listed(self) -> list[Entry]:
+    def sorted_entries(self) -> list[Entry]:
         return [self.entries[key] for key in sorted(self.entries)]
+
+    def add_if_absent(self, entry: Entry) -> None:
+        self.entries.setdefault((entry.node, entry.name), entry)
+
+    def nodes(self) -> set[str]:
+        """Return the nodes that have an entry."""
+        return {node for node, _ in self.entries}
+
+    def keys_of(self, node: str) -> list[Key]:
+        return [key for key in self.entries if key[0] == node]
+
+    def public(self, keys: Iterable[Key]) -> list[Key]:
+        """Return, sorted, those of `keys` that are in the table and not private."""
+        return [key for key in sorted(keys) if key in self.entries and not self.entries[key].private]
 
     def _see(self, stamp: Stamp) -> None:
         self._counter = max(self._counter, stamp.counter)

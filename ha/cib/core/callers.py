@@ -17,7 +17,7 @@ from ha.cib.core.context import Caller, Context
 from ha.cib.core.readers import Readers
 from ha.cib.language.refusal import Rc
 from ha.cib.model.acl import User
-from ha.cib.msg import Forward, Forwarded, Write, Written
+from ha.cib.msg import Forward, Write, Written
 from ha.machine import Client, Instant, Local
 
 PATIENCE_MS = 20_000
@@ -67,7 +67,7 @@ class Callers:
         )  # fmt: skip
         waiting = _Waiting(forward, {caller: None}, self._context.now + PATIENCE_MS)
         if not self._waiting:
-            self._context.arm("callers", REPEAT_MS)
+            self._context.arm_in("callers", REPEAT_MS)
         if write.request_id in self._doubtful:
             waiting.handed[_EARLIER] = None
         self._waiting[write.request_id] = waiting
@@ -89,7 +89,7 @@ class Callers:
         term = (context.view, context.writer)
         if context.writer and context.writer != context.node:
             waiting.sent_at, waiting.handed[term] = context.now, None
-            context.tell(context.writer, waiting.forward)
+            context.send_to_cib(context.writer, waiting.forward)
         elif context.writer and self._is_led(waiting):
             waiting.sent_at = context.now
         elif not self._may_come():
@@ -108,7 +108,7 @@ class Callers:
     def _may_come(self) -> bool:
         """Whether a writer may be on its way: ccm sees a quorate view or was not heard yet, or the crmd leads."""
         context = self._context
-        if context.writer or not context.ccm_has_spoken:
+        if context.writer or not context.ccm_has_reported:
             return True
         return context.membership is not None and context.membership.quorate
 
@@ -118,7 +118,7 @@ class Callers:
             reason = "the CIB primary was lost before it answered"
             return Written(request_id=request_id, outcome="unknown", rc=Rc.TIMEOUT, reason=reason)
         membership = self._context.membership
-        if not self._context.ccm_has_spoken:
+        if not self._context.ccm_has_reported:
             reason = "the cluster membership is not known yet"
         elif membership is None:
             reason = "this node is not a cluster member"
@@ -171,17 +171,9 @@ class Callers:
             elif now - waiting.sent_at >= REPEAT_MS:
                 self._route(waiting)
         if self._waiting:
-            self._context.arm("callers", REPEAT_MS)
+            self._context.arm_in("callers", REPEAT_MS)
 
     def forget(self, caller: Caller) -> None:
         """A program has hung up. Its write goes on; nobody waits for the answer."""
         for waiting in self._waiting.values():
             waiting.callers.pop(caller, None)
-
-
-def verdict(context: Context, node: str, written: Written, here: Callable[[Written], None]) -> None:
-    """Bring the writer's verdict to the cib of the node where the write was asked."""
-    if node == context.node:
-        here(written)
-    else:
-        context.tell(node, Forwarded(written=written))

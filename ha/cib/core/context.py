@@ -1,83 +1,79 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the parts of the cib's core share within one step: the node, the moment, and the list of effects."""
+"""The state that all parts of the cib's core share, and the outbox through which they act."""
 
 from __future__ import annotations
-
-from msgspec import Struct
 
 from ha.ccm.msg import Synchronized, View, ViewId
 from ha.cib.model.document import Snapshot
 from ha.cib.model.release import too_new
 from ha.cib.model.store import KeepDropped
-from ha.machine import Arm, Client, Disarm, Effect, Execute, Instant, Level, Local, Message, Note, Remote, Reply, Send
+from ha.machine import Client, Execute, Local, Message, Outbox, Remote
 
 Caller = Local | Remote | Client
 
 
-class Context(Struct):
-    """`view` and `writer` are what the local crmd last said (Lead, Follow); `membership` what ccm did.
+class Context(Outbox):
+    """The cib's outbox, with what this node knows about the membership, the CIB primary and the members' disks."""
 
-    Without membership, `ccm_has_spoken` tells a node that is out of the cluster from a cib that just started.
-    `failure` is why this node's own disk cannot be written, empty when it can; `failing` are the members with such
-    disks, and why, as the writer says.
-    """
-
-    node: str
-    now: Instant = 0
-    wall_offset_ms: int = 0
-    view: ViewId | None = None
-    writer: str = ""
-    membership: View | None = None
-    ccm_has_spoken: bool = False
-    synchronized: ViewId | None = None
-    failure: str = ""
-    failing: dict[str, str] = {}
-    effects: list[Effect] = []
+    def __init__(self, node: str) -> None:
+        super().__init__()
+        self.node = node
+        self.wall_offset_ms = 0
+        self.view: ViewId | None = None
+        """The view of the last Lead or Follow from the local crmd."""
+        self.writer = ""
+        """The node that the local crmd last named as CIB primary; empty if there is none."""
+        self.membership: View | None = None
+        """The view that ccm last reported; None if this node is not a member, or before the first report."""
+        self.ccm_has_reported = False
+        """Distinguishes a node outside the cluster from a cib that has just started: neither has a membership."""
+        self.disk_error = ""
+        """Why this node cannot write its CIB to disk; empty if it can."""
+        self.failing_disks: dict[str, str] = {}
+        """The disk error of each member that has one, as the CIB primary last reported."""
+        self._synchronized: ViewId | None = None
 
     def view_of(self, view: ViewId) -> View | None:
-        """What ccm says of `view`, None when another is in force or none was told."""
+        """Return ccm's current membership if it has this id, and None otherwise."""
         return self.membership if self.membership is not None and self.membership.id == view else None
 
     def quorate(self, view: ViewId) -> bool:
-        """Whether ccm says that `view` has quorum."""
+        """Return True if `view` is ccm's current view and has quorum."""
         known = self.view_of(view)
         return known is not None and known.quorate
 
-    def has_all(self, view: ViewId) -> None:
-        """What was acknowledged before `view` is durable here, and ccm may know."""
-        if self.synchronized != view:
-            self.synchronized = view
-            self.say_synchronized()
+    def mark_synchronized(self, view: ViewId) -> None:
+        """Report to ccm, once per view, that this node's disk has every change acknowledged before `view`."""
+        if self._synchronized != view:
+            self._synchronized = view
+            self.report_synchronized()
 
-    def say_synchronized(self) -> None:
-        if self.synchronized is not None:
-            self.effects.append(Send(Local("ccm"), Synchronized(view=self.synchronized)))
+    def report_synchronized(self) -> None:
+        """Send ccm the last view in which this node's CIB was up to date, if there was one."""
+        if self._synchronized is not None:
+            self.send(Local("ccm"), Synchronized(view=self._synchronized))
 
-    def tell(self, node: str, message: Message) -> None:
-        """Speak to the cib of another node."""
-        assert node != self.node, "one's own cib is not spoken to through the network"
-        self.effects.append(Send(Remote(node, "cib"), message))
+    def send_to_cib(self, node: str, message: Message) -> None:
+        """Send a message to the cib of another node."""
+        assert node != self.node, "a cib does not send to itself over the network"
+        self.send(Remote(node, "cib"), message)
 
     def answer(self, caller: Caller, message: Message) -> None:
-        self.effects.append(Reply(caller, message) if isinstance(caller, Client) else Send(caller, message))
+        """Send a message to the client program or worker that made a request."""
+        if isinstance(caller, Client):
+            self.reply(caller, message)
+        else:
+            self.send(caller, message)
 
     def execute(self, operation: str, request: object) -> None:
-        self.effects.append(Execute(operation, request))
+        """Ask the I/O adapter to execute `request`. The outcome arrives as a Finished event named `operation`."""
+        self.emit(Execute(operation, request))
 
-    def keep_dropped(self, dropped: Snapshot) -> None:
-        """In a file, for people."""
-        self.execute(f"keep:{dropped.digest}", KeepDropped(dropped.version, dropped.to_bytes()))
+    def save_discarded(self, discarded: Snapshot) -> None:
+        """Save a CIB that is being discarded in a file, so that an operator can recover its changes."""
+        self.execute(f"keep:{discarded.digest}", KeepDropped(discarded.version, discarded.to_bytes()))
 
-    def tell_if_too_new(self, taken: Snapshot) -> None:
-        """Of a CIB that came whole, from the disk or another node."""
-        if why := too_new(taken.parts[0]):
-            self.note("error", why)
-
-    def arm(self, timer: str, delay_ms: int) -> None:
-        self.effects.append(Arm(timer, self.now + delay_ms))
-
-    def disarm(self, timer: str) -> None:
-        self.effects.append(Disarm(timer))
-
-    def note(self, level: Level, text: str) -> None:
-        self.effects.append(Note(level, text))
+    def log_if_too_new(self, cib: Snapshot) -> None:
+        """Log an error if a CIB from disk or from another node needs a later release than this one."""
+        if why := too_new(cib.parts[0]):
+            self.log("error", why)

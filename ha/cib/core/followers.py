@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The members that follow a writer: how far each has its log, and what each is sent next."""
+"""The CIB primary's log of the current ballot, and its replication to the other members, called followers.
+
+Entries are numbered from 1 in each ballot (`seq`). Number 0 stands for the CIB that the ballot starts from.
+"""
 
 from __future__ import annotations
 
@@ -14,130 +17,206 @@ from ha.cib.core.replica import Replica
 from ha.cib.msg import Ballot, Commit, Entry, Have, Propose
 from ha.machine import Instant
 
+MAX_IN_FLIGHT = 1024
+"""The most uncommitted entries. Further writes are refused with "try again"."""
 MAX_LOG = 2048
-"""Entries kept for members that must catch up; one that is further behind gets the whole CIB."""
+"""How many entries are kept for followers that must catch up. A follower further behind gets the whole CIB."""
 MAX_BATCH_BYTES = 4 * 1024 * 1024
 MAX_BATCH = 30
-"""Entries in one proposal: a member takes milliseconds for each, and does nothing else meanwhile, nor does it beat."""
-BATCHES = 2
-"""Proposals on their way to a member at once. What comes meanwhile goes together in the next (group commit)."""
+"""The most entries in one proposal. A follower needs milliseconds for each, and sends apphbd no heartbeat meanwhile."""
+MAX_BATCHES_IN_FLIGHT = 2
+"""The most unacknowledged proposals per follower. Entries that accumulate meanwhile share the next (group commit)."""
 
 
 class Follower(Struct):
-    """`applied`, `acked` (durably) and `sent` are seqs of the ballot; -1: unknown, the member must tell what it has.
-
-    `told`: up to which seq it was told that all is committed.
-    `failing`: why it cannot store anything now, empty when it can.
-    """
+    """The replication progress of one follower. A sequence number of -1 means unknown."""
 
     have: Have | None = None
+    """The follower's last report of its CIB version; None until it has promised this ballot."""
     applied: int = -1
+    """The last entry that the follower has in memory."""
     acked: int = -1
+    """The last entry that the follower has on disk."""
     sent: int = -1
-    told: int = -1
+    """The last entry that was sent to the follower."""
+    known_commit: int = -1
+    """The commit point that was last sent to the follower."""
     batches: deque[int] = field(default_factory=deque)
-    heard_at: Instant = 0
-    failing: str = ""
+    """The last entry of each unacknowledged proposal."""
+    answered_at: Instant = 0
+    disk_error: str = ""
+    """Why the follower cannot write to its disk; empty if it can."""
     stuck: int = -1
-    """Where it stood when it was last sent what follows, and has taken nothing since."""
+    """The entry after which the log was last resent, if the follower has applied nothing since."""
+
+    def on_have(self, have: Have, now: Instant) -> None:
+        """Record the follower's report of its CIB version."""
+        self.have, self.answered_at = have, now
+
+    def on_stored(self, seq: int, now: Instant) -> None:
+        """Record that the follower has the log on disk up to entry `seq`."""
+        self.acked, self.answered_at = max(self.acked, seq), now
+
+    def on_applied(self, seq: int) -> None:
+        """Record that the follower has the log in memory up to entry `seq`, which makes room for more proposals."""
+        self.applied, self.stuck = seq, -1
+        self.sent = max(self.sent, seq)
+        while self.batches and self.batches[0] <= seq:
+            self.batches.popleft()
+
+    def start_at_base(self) -> None:
+        """Record that the follower already has the CIB that the ballot starts from."""
+        self.applied = self.sent = 0
+        self.acked = -1 if self.disk_error else 0
 
 
 class Followers:
-    """`seq` is the newest entry's number, `committed` that of the newest that is safe; -1 before there is one."""
+    """Holds the log of the current ballot, and sends each follower the entries that it lacks."""
 
     def __init__(self, context: Context, replica: Replica) -> None:
         self._context = context
         self._replica = replica
-        self.ballot: Ballot | None = None
+        self._ballot: Ballot | None = None
+        self._log: deque[Entry] = deque()
         self.members: dict[str, Follower] = {}
-        self.log: deque[Entry] = deque()
         self.seq = 0
+        """The number of the newest entry."""
         self.committed = -1
+        """The commit point: the number of the newest committed entry, or -1 if nothing is committed."""
+
+    @property
+    def ballot(self) -> Ballot:
+        """The ballot that this node last started."""
+        assert self._ballot is not None, "a ballot has been started"
+        return self._ballot
 
     def begin(self, ballot: Ballot, nodes: Iterable[str]) -> None:
-        """A new ballot: nothing is known of what the nodes have."""
-        self.ballot = ballot
+        """Start a ballot with an empty log, and with followers whose progress is unknown."""
+        self._ballot = ballot
         self.members = {node: Follower() for node in nodes}
-        self.log.clear()
+        self._log.clear()
         self.seq, self.committed = 0, -1
 
+    def end(self) -> None:
+        """Forget the followers, so that their late answers are ignored."""
+        self.members = {}
+
     def add(self, entry: Entry) -> None:
-        """The next entry of the log; `send_entries` brings it to the members."""
+        """Append an entry to the log without sending it, and drop committed entries beyond MAX_LOG."""
         assert entry.seq == self.seq + 1, f"entry {entry.seq} after {self.seq}"
         self.seq = entry.seq
-        self.log.append(entry)
-        while len(self.log) > MAX_LOG and self.log[0].seq <= self.committed:
-            self.log.popleft()
+        self._log.append(entry)
+        while len(self._log) > MAX_LOG and self._log[0].seq <= self.committed:
+            self._log.popleft()
 
-    def waiting_entry(self, request_id: str) -> int | None:
-        """The number of the entry that a request has made, if it is not committed yet."""
-        found = (entry.seq for entry in self.log if entry.request_id == request_id and entry.seq > self.committed)
-        return next(found, None)
+    def mark_committed(self, seq: int) -> None:
+        assert self.committed < seq <= self.seq, f"cannot commit {seq} after {self.committed}, of {self.seq} entries"
+        self.committed = seq
 
-    def send_entries(self, node: str, member: Follower) -> bool:
-        """What the member lacks and has room for, with the word of what is committed; False when that is nothing."""
-        assert self.ballot is not None, "a leader has a ballot"
-        if member.applied < 0 or member.sent >= self.seq or len(member.batches) >= BATCHES:
+    def set_disk_error(self, node: str, error: str) -> bool:
+        """Record a follower's disk error, empty if its disk works. Return True if the error has changed."""
+        member = self.members[node]
+        if member.disk_error == error:
             return False
-        first = self.log[0].seq
+        if not error:
+            self._context.log("notice", f"{node} can write its CIB again")
+        elif not member.disk_error:
+            text = f"{node} cannot write its CIB to disk: {error}; only the other nodes store changes"
+            self._context.log("warning", text)
+        member.disk_error = error
+        return True
+
+    def rewind(self, node: str, have: Have) -> bool:
+        """Set a follower's progress to the version that it reports, so that the log is resent from there.
+
+        Return False if it needs the whole CIB instead: its version is not in the log, or resending has not helped.
+        """
+        member, seq = self.members[node], self._seq_of(have)
+        if seq is None or seq == member.stuck:
+            member.stuck = -1
+            return False
+        member.stuck = seq if seq < self.seq else -1
+        member.applied = member.sent = seq  # lower than before if it has lost entries that it had only in memory
+        member.acked = max(member.acked, -1 if member.disk_error else seq)
+        member.batches.clear()
+        return True
+
+    def _seq_of(self, have: Have) -> int | None:
+        """Return the number of the entry that produces a follower's CIB, or None if the log has no such entry."""
+        seq = next((entry.seq for entry in self._log if entry.digest == have.digest), None)
+        if seq is None and self._log and self._log[0].before == have.digest:
+            seq = self._log[0].seq - 1
+        return seq
+
+    # Sending ---------------------------------------------------------------------------------------------------------
+
+    def send_entries(self, node: str) -> bool:
+        """Send a follower its next batch of entries and the commit point.
+
+        Return False if nothing was sent: the follower is up to date, its progress is unknown, or its window is full.
+        """
+        member = self.members[node]
+        if member.applied < 0 or member.sent >= self.seq or len(member.batches) >= MAX_BATCHES_IN_FLIGHT:
+            return False
+        first = self._log[0].seq
         assert member.sent + 1 >= first, f"{node} lacks entry {member.sent + 1}; the log begins with {first}"
         batch: list[Entry] = []
         size = 0
-        for index in range(member.sent + 1 - first, len(self.log)):
-            entry = self.log[index]
+        for index in range(member.sent + 1 - first, len(self._log)):
+            entry = self._log[index]
             batch.append(entry)
             size += len(entry.diff) + len(entry.whole)
             if size > MAX_BATCH_BYTES or len(batch) >= MAX_BATCH:
                 break
-        member.sent, member.told = batch[-1].seq, self.committed
+        member.sent, member.known_commit = batch[-1].seq, self.committed
         member.batches.append(member.sent)
-        after = batch[0].seq - 1
-        proposal = Propose(ballot=self.ballot, after=after, entries=tuple(batch), committed=self.committed)
-        self._context.tell(node, proposal)
+        proposal = Propose(ballot=self.ballot, after=batch[0].seq - 1, entries=tuple(batch), committed=self.committed)
+        self._context.send_to_cib(node, proposal)
         return True
 
-    def send_whole(self, node: str, member: Follower) -> None:
-        """The head as it is; the member counts as having nothing until it says otherwise."""
-        assert self.ballot is not None, "a leader has a ballot"
-        member.applied, member.acked, member.sent, member.told = -1, -1, self.seq, -1
+    def send_whole(self, node: str) -> None:
+        """Send a follower the whole CIB. Its progress counts as unknown until it answers."""
+        member = self.members[node]
+        member.applied, member.acked, member.sent, member.known_commit = -1, -1, self.seq, -1
         member.batches.clear()
-        self._context.tell(node, whole_of(self._replica, self.ballot, seq=self.seq))
+        self._context.send_to_cib(node, whole_of(self._replica, self.ballot, seq=self.seq))
 
-    def place_of(self, have: Have) -> int | None:
-        """The number of the entry up to which a member has the log; None for another CIB, or one that is too old."""
-        place = next((entry.seq for entry in self.log if entry.digest == have.digest), None)
-        if place is None and self.log and self.log[0].before == have.digest:
-            place = self.log[0].seq - 1
-        return place
+    def send_empty_proposal(self, node: str) -> None:
+        """Send a follower that has all entries its position in the log and the commit point."""
+        proposal = Propose(ballot=self.ballot, after=self.seq, entries=(), committed=self.committed)
+        self._context.send_to_cib(node, proposal)
 
-    def tell_up_to_date(self, node: str) -> None:
-        """A proposal without entries, for a member that has all of them."""
-        assert self.ballot is not None, "a leader has a ballot"
-        self._context.tell(node, Propose(ballot=self.ballot, after=self.seq, entries=(), committed=self.committed))
+    def send_commit(self, node: str) -> None:
+        """Send a follower the commit point and the list of failing disks."""
+        self.members[node].known_commit = self.committed
+        commit = Commit(ballot=self.ballot, seq=self.committed, failing=self._context.failing_disks)
+        self._context.send_to_cib(node, commit)
 
-    def tell_committed(self, node: str) -> None:
-        assert self.ballot is not None, "a leader has a ballot"
-        self.members[node].told = self.committed
-        self._context.tell(node, Commit(ballot=self.ballot, seq=self.committed, failing=self._context.failing))
-
-    def all_told(self) -> bool:
-        """Whether every member knows what is committed."""
-        return all(member.told >= self.committed for member in self.members.values())
-
-    def tell_late(self) -> None:
-        """Nothing has come lately that the word of the last commit could have gone with."""
+    def send_missing_commits(self) -> None:
+        """Send the commit point to every follower that has not been sent it."""
         for node, member in self.members.items():
-            if member.told < self.committed:
-                self.tell_committed(node)
+            if member.known_commit < self.committed:
+                self.send_commit(node)
+
+    # Progress --------------------------------------------------------------------------------------------------------
+
+    def all_know_commit(self) -> bool:
+        """Return True if the current commit point has been sent to every follower."""
+        return all(member.known_commit >= self.committed for member in self.members.values())
 
     def applied_by_all(self) -> int:
-        """Every member has the entries up to this one, in memory at least."""
+        """Return the number of the last entry that every member has, at least in memory."""
         return min([self.seq, *(member.applied for member in self.members.values())])
 
-    def stored_by(self, failing_too: bool) -> list[int]:
-        """Up to which entry each member has the log on its disk; of those whose disks fail only if asked."""
-        return [member.acked for member in self.members.values() if failing_too or not member.failing]
+    def stored_seqs(self, include_failing: bool) -> list[int]:
+        """Return the number of the last entry on each follower's disk, optionally skipping failing disks."""
+        return [member.acked for member in self.members.values() if include_failing or not member.disk_error]
 
-    def first_unsafe_configuration(self) -> int | None:
-        """The number of the first entry that changes the configuration and is not committed."""
-        return next((entry.seq for entry in self.log if entry.seq > self.committed and entry.configuration), None)
+    def uncommitted_entry_of(self, request_id: str) -> int | None:
+        """Return the number of the uncommitted entry that a request produced, or None if there is none."""
+        found = (entry.seq for entry in self._log if entry.request_id == request_id and entry.seq > self.committed)
+        return next(found, None)
+
+    def first_uncommitted_configuration(self) -> int | None:
+        """Return the number of the first uncommitted entry that changes the configuration, or None."""
+        return next((entry.seq for entry in self._log if entry.seq > self.committed and entry.configuration), None)

@@ -44,7 +44,7 @@ class Journal:
         self._whole_wanted = False
         self._backup_wanted = False
         self._size_bytes = 0  # appended since the last checkpoint; what that itself wrote does not count
-        self.given = 0
+        self.queued = 0
         """How many records were given to the journal, and how many of them are durable."""
         self.durable = 0
 
@@ -56,27 +56,27 @@ class Journal:
         """Queue a record; returns its number, to be compared with `durable`. A checkpoint to come contains it."""
         if not self._whole_wanted:
             self._waiting.append((encode_record(record), durable))
-        self.given += 1
-        return self.given
+        self.queued += 1
+        return self.queued
 
     def add_entry(self, entry: Entry) -> int:
         if entry.configuration and not self._backup_wanted:
             self._backup_wanted = True
-            self._context.arm("settle", SETTLE_MS)
+            self._context.arm_in("settle", SETTLE_MS)
         return self.add(Change(entry=entry), durable=entry.configuration or entry.durable)
 
-    def replace(self) -> int:
+    def request_checkpoint(self) -> int:
         """The head was replaced by a whole document: fold everything into cib.xml. Returns the number to wait for."""
         self._waiting.clear()
         self._whole_wanted = True
-        self.given += 1
-        return self.given
+        self.queued += 1
+        return self.queued
 
     def settle(self) -> None:
         """The timer after a change of the configuration: bring cib.xml up to date."""
         if self._backup_wanted:
             self._whole_wanted = True
-            self.given += 1
+            self.queued += 1
             self.flush()
 
     def flush(self) -> None:
@@ -119,7 +119,7 @@ class Journal:
     def _begin(self, request: AppendRecords | CheckpointCib) -> None:
         self._busy, self._began_at = request, self._context.now
         self._serial += 1
-        self._covers = self.given - len(self._waiting)
+        self._covers = self.queued - len(self._waiting)
         self._context.execute(f"store:{self._serial}", request)
 
     def finished(self, operation: str, outcome: object) -> None:
@@ -130,17 +130,17 @@ class Journal:
         if isinstance(outcome, OSError):
             self._backup_wanted |= isinstance(ended, CheckpointCib) and ended.backup
             self._is_resting = True
-            self._context.arm("store-again", self._retry_ms)
+            self._context.arm_in("store-again", self._retry_ms)
             self._retry_ms = min(2 * self._retry_ms, MAX_RETRY_MS)
             self._fail(str(outcome))
             return
         self.durable = self._covers
-        if self._context.failure and not self._whole_wanted:
+        if self._context.disk_error and not self._whole_wanted:
             self._recover()
         limit = max(MAX_JOURNAL_BYTES, 2 * sum(map(len, self._replica.head.parts)))
         if self._size_bytes > limit and not self._whole_wanted:
             self._whole_wanted = True
-            self.given += 1
+            self.queued += 1
         self._stored()
         self.flush()
 
@@ -149,18 +149,18 @@ class Journal:
         self._is_resting = False
         self.flush()
 
-    def watch(self) -> None:
+    def check_timeout(self) -> None:
         """Called now and then while something waits for the disk."""
         late_ms = self._context.now - self._began_at
-        if self._busy is not None and not self._context.failure and late_ms >= LATE_MS:
+        if self._busy is not None and not self._context.disk_error and late_ms >= LATE_MS:
             self._fail(f"a write has not finished within {late_ms} ms")
 
     def _fail(self, reason: str) -> None:
-        self._context.failure = reason
+        self._context.disk_error = reason
         self._waiting.clear()
         self._whole_wanted = True
         if self._trouble.goes_on(self._context.now):
-            self._context.note(
+            self._context.log(
                 "critical",
                 f"cannot write the CIB to disk: {reason}; this node keeps it in memory only, and does not count "
                 "towards storing changes. Free disk space, or mount the disk writable",
@@ -168,6 +168,6 @@ class Journal:
         self._stored()
 
     def _recover(self) -> None:
-        self._context.failure, self._retry_ms = "", RETRY_MS
+        self._context.disk_error, self._retry_ms = "", RETRY_MS
         if self._trouble.is_over():
-            self._context.note("notice", f"the CIB can be written again: {self._replica.head.version} is on disk")
+            self._context.log("notice", f"the CIB can be written again: {self._replica.head.version} is on disk")

@@ -8,7 +8,6 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ha.ccm.msg import MembershipEvent
-from ha.cib.core.askers import Askers, Request
 from ha.cib.core.callers import Callers
 from ha.cib.core.context import Caller, Context
 from ha.cib.core.journal import Journal
@@ -16,6 +15,7 @@ from ha.cib.core.loading import rebuild
 from ha.cib.core.member import Member
 from ha.cib.core.readers import Readers
 from ha.cib.core.replica import Replica
+from ha.cib.core.users import Request, Users
 from ha.cib.core.writer import Phase, Writer
 from ha.cib.model.acl import User
 from ha.cib.model.schema import Schema
@@ -80,11 +80,11 @@ class Cib:
         self._callers = Callers(self._context, self._readers, self._lead_here)
         self._writer = Writer(
             self._context, self._replica, self._journal, self._readers, schema,
-            settle=self._callers.forwarded, ready=self._callers.writer_changed,
+            answer_locally=self._callers.forwarded, on_ready=self._callers.writer_changed,
         )  # fmt: skip
         self._led_by: Ballot | None = None
         """Whose writer is known to lead."""
-        self._askers = Askers(self._context, self._asked)
+        self._users = Users(self._context, self._asked)
         self._loading: Iterator[None] = iter(())
         self._is_loaded = False
         self._load_trouble = Trouble()
@@ -95,10 +95,10 @@ class Cib:
             Propose: self._propose,
             Commit: self._member.commit,
             Whole: self._whole,
-            Have: self._writer.have,
-            CannotStore: self._writer.cannot_store,
-            Accepted: self._writer.accepted,
-            Outvoted: lambda node, message: self._writer.outvoted(message),
+            Have: self._writer.on_have,
+            CannotStore: self._writer.on_cannot_store,
+            Accepted: self._writer.on_accepted,
+            Outvoted: lambda node, message: self._writer.on_outvoted(message),
             Forward: self._forward,
             Forwarded: lambda node, message: self._callers.forwarded(message.written),
         }
@@ -106,8 +106,8 @@ class Cib:
             "load-again": self._load,
             "load-on": self._load_on,
             "callers": self._callers.tick,
-            "writer": self._writer.tick,
-            "commit": self._writer.tell_late,
+            "writer": self._writer.on_resend_timer,
+            "commit": self._writer.on_commit_timer,
             "member": self._member.tick,
             "settle": self._journal.settle,
             "store-again": self._journal.again,
@@ -127,9 +127,7 @@ class Cib:
         return self._writer.phase
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
-        self._context.now = now
-        effects: list[Effect] = []
-        self._context.effects = effects
+        self._context.begin(now)
         match event:
             case Started():
                 self._load()
@@ -144,23 +142,23 @@ class Cib:
             case Lost(Client() as client):
                 self._readers.forget(client)
                 self._callers.forget(client)
-                self._askers.forget(client)
+                self._users.forget(client)
             case Lost(peer):
                 self._readers.forget(peer)
             case Connected(Local("ccm")):
-                self._context.say_synchronized()
+                self._context.report_synchronized()
             case Connected() | Stopping():
                 pass  # a new crmd says itself whom to follow; until then nothing changes
-        return effects
+        return self._context.take()
 
     def _finished(self, operation: str, outcome: object) -> None:
         kind = operation.partition(":")[0]
         if kind == "load" and isinstance(outcome, OSError):
             if self._load_trouble.goes_on(self._context.now):
-                self._context.note(
+                self._context.log(
                     "critical", f"cannot read the CIB: {outcome}; this node has no CIB until a retry succeeds"
                 )
-            self._context.arm("load-again", LOAD_RETRY_MS)
+            self._context.arm_in("load-again", LOAD_RETRY_MS)
         elif kind == "load":
             assert isinstance(outcome, LoadedCib), f"no outcome of loading: {outcome!r}"
             self._loading = self._loaded(outcome)
@@ -170,11 +168,11 @@ class Cib:
         elif kind == "publish":
             self._readers.finished(operation, outcome)
         elif kind == "user":
-            self._askers.finished(operation, outcome)
+            self._users.finished(operation, outcome)
         elif kind == "keep" and isinstance(outcome, OSError):
-            self._context.note("error", f"cannot save a copy of the discarded CIB: {outcome}")
+            self._context.log("error", f"cannot save a copy of the discarded CIB: {outcome}")
         elif kind == "keep":
-            self._context.note("notice", f"saved the discarded CIB in {outcome}")
+            self._context.log("notice", f"saved the discarded CIB in {outcome}")
         else:
             raise AssertionError(f"{operation} was never begun")
 
@@ -184,25 +182,25 @@ class Cib:
     def _load_on(self) -> None:
         """One piece more: between two of them the worker beats."""
         if next(self._loading, "done") != "done":
-            self._context.arm("load-on", 0)
+            self._context.arm_in("load-on", 0)
 
     def _loaded(self, loaded: LoadedCib) -> Iterator[None]:
         for note in loaded.notes:
-            self._context.note("warning", note)
+            self._context.log("warning", note)
         rebuilt = yield from rebuild(self._replica, loaded)
         self._is_loaded = True
         self._readers.resume(loaded.generation, is_shown=bool(loaded.published))
         head = self._replica.head
-        self._context.note("info", f"loaded CIB {head.version} ({sum(map(len, head.parts))} bytes)")
-        self._context.tell_if_too_new(head)
+        self._context.log("info", f"loaded CIB {head.version} ({sum(map(len, head.parts))} bytes)")
+        self._context.log_if_too_new(head)
         if rebuilt.given_up is not None:
-            self._context.note("error", f"discarding the journal's changes after CIB {head.version}: {rebuilt.fault}")
-            self._context.keep_dropped(rebuilt.given_up)
+            self._context.log("error", f"discarding the journal's changes after CIB {head.version}: {rebuilt.fault}")
+            self._context.save_discarded(rebuilt.given_up)
         if rebuilt.unfit:
             self._keep_unfit(rebuilt.unfit)
         if not rebuilt.is_stored:
-            self._context.note("warning", f"CIB {head.version} differs from the copy on disk; writing it now")
-            self._journal.replace()
+            self._context.log("warning", f"CIB {head.version} differs from the copy on disk; writing it now")
+            self._journal.request_checkpoint()
         elif self._replica.promised is not None:
             # The worker before may have died between a write and its sync: nothing is vouched for before another (P3).
             self._journal.add(Promise(ballot=self._replica.promised), durable=True)
@@ -214,13 +212,13 @@ class Cib:
         """As the patches that they are: the document that they were made for is gone."""
         head, newest = self._replica.head.version, entries[-1].version
         text = f"the journal's changes up to {newest} do not apply to CIB {head}, which may lack them"
-        self._context.note("warning", f"{text}; saving them in a file")
+        self._context.log("warning", f"{text}; saving them in a file")
         changes = "\n".join(entry.diff or entry.whole for entry in entries)
         self._context.execute("keep:unfit", KeepDropped(newest, f"<changes>\n{changes}\n</changes>".encode()))
 
     def _stored(self) -> None:
         self._member.pay()
-        self._writer.stored()
+        self._writer.on_journal_progress()
 
     # Messages --------------------------------------------------------------------------------------------------------
 
@@ -234,7 +232,7 @@ class Cib:
             case Remote(node, "cib"), _:
                 self._cib(node, message)
             case (Local() | Client()) as caller, (Write() | Query() | Subscribe()):
-                self._askers.ask(caller, message)
+                self._users.ask(caller, message)
             case Local("crmd"), Lead():
                 self._lead(message)
             case Local("crmd"), Follow():
@@ -244,15 +242,15 @@ class Cib:
             case Local("heartbeat" | "rmd"), _:
                 pass  # which nodes and peers are there is ccm's to say; a silent member is asked again by timer
             case Client() as client, GetStorage():
-                failing = dict(self._context.failing)
-                if self._context.failure:
-                    failing[self._context.node] = self._context.failure
+                failing = dict(self._context.failing_disks)
+                if self._context.disk_error:
+                    failing[self._context.node] = self._context.disk_error
                 self._context.answer(client, Storage(request_id=message.request_id, failing=failing))
             case _, Purge():
-                self._context.note("debug", "shared memory is cleaned up whenever the cib starts")
+                self._context.log("debug", "shared memory is cleaned up whenever the cib starts")
             case _:
                 kind = type(message).__name__
-                self._context.note("warning", f"ignoring unexpected message {kind} from {event.sender}")
+                self._context.log("warning", f"ignoring unexpected message {kind} from {event.sender}")
 
     def _asked(self, caller: Caller, request: Request, user: User) -> None:
         match request:
@@ -266,17 +264,15 @@ class Cib:
     def _cib(self, node: str, message: object) -> None:
         handler = self._from_cib.get(type(message))
         if handler is None:
-            self._context.note(
-                "warning", f"ignoring unexpected message {type(message).__name__} from the cib of {node}"
-            )
+            self._context.log("warning", f"ignoring unexpected message {type(message).__name__} from the cib of {node}")
         elif node != self._context.node:
             handler(node, message)
-            self._writer.yield_to_promise()
+            self._writer.step_down_if_superseded()
 
     def _whole(self, node: str, message: Whole) -> None:
         """An answer to our Fetch has our own ballot; any other is a writer's order."""
         if message.ballot.writer == self._context.node:
-            self._writer.whole(node, message)
+            self._writer.on_whole(node, message)
         else:
             self._member.whole(node, message)
 
@@ -296,13 +292,13 @@ class Cib:
 
     def _lead(self, message: Lead) -> None:
         self._context.view, self._context.writer = message.view, self._context.node
-        self._writer.lead(message.view, message.members)
+        self._writer.on_lead(message.view, message.members)
 
     def _follow(self, message: Follow) -> None:
         context = self._context
         changed = (context.view, context.writer) != (message.view, message.writer)
         if changed:
-            context.failing = {}
+            context.failing_disks = {}
         context.view, context.writer = message.view, message.writer
         if self._writer.phase is not Phase.IDLE and message.writer != context.node:
             self._writer.become_idle()
@@ -311,7 +307,7 @@ class Cib:
             self._callers.writer_changed()
 
     def _membership(self, message: MembershipEvent) -> None:
-        self._context.membership, self._context.ccm_has_spoken = message.view, True
+        self._context.membership, self._context.ccm_has_reported = message.view, True
         if not self._context.writer:
             self._callers.writer_changed()
 

@@ -62,10 +62,10 @@ class Member:
         """Whether `ballot` is too low; its writer is told."""
         promised, view = self._replica.promised, self._context.view
         if promised is not None and ballot < promised:
-            self._context.tell(ballot.writer, Outvoted(ballot=promised))
+            self._context.send_to_cib(ballot.writer, Outvoted(ballot=promised))
             return True
         if view is not None and ballot.view < view:
-            self._context.tell(ballot.writer, Outvoted(ballot=Ballot(view, 0, "")))
+            self._context.send_to_cib(ballot.writer, Outvoted(ballot=Ballot(view, 0, "")))
             return True
         return False
 
@@ -86,7 +86,7 @@ class Member:
         self._seq = -1
 
     def _owe(self, ballot: Ballot, seq: int | None) -> None:
-        self._debts.append(_Debt(self._journal.given, ballot, seq))
+        self._debts.append(_Debt(self._journal.queued, ballot, seq))
         self._journal.flush()
         self.pay()
 
@@ -100,10 +100,10 @@ class Member:
             else:
                 latest = Accepted(ballot=debt.ballot, seq=debt.seq)
         if latest is not None:
-            self._context.tell(latest.ballot.writer, latest)
+            self._context.send_to_cib(latest.ballot.writer, latest)
             if latest.seq >= OPENING:
-                self._context.has_all(latest.ballot.view)
-        if self._context.failure and self._debts:
+                self._context.mark_synchronized(latest.ballot.view)
+        if self._context.disk_error and self._debts:
             self._excuse(self._debts[-1].ballot)
 
     def _excuse(self, ballot: Ballot) -> None:
@@ -111,16 +111,16 @@ class Member:
         self._debts.clear()
         if ballot != self._replica.promised:
             return
-        self._debts.append(_Debt(self._journal.given, ballot, None))
+        self._debts.append(_Debt(self._journal.queued, ballot, None))
         have = self._have(ballot)
-        self._context.tell(ballot.writer, CannotStore(have=have, seq=self._seq, reason=self._context.failure))
+        self._context.send_to_cib(ballot.writer, CannotStore(have=have, seq=self._seq, reason=self._context.disk_error))
 
     def _tell_have(self, ballot: Ballot) -> None:
         """What is durable; if the head has moved on meanwhile, when that is."""
-        if self._journal.durable < self._journal.given:
-            self._debts.append(_Debt(self._journal.given, ballot, None))
+        if self._journal.durable < self._journal.queued:
+            self._debts.append(_Debt(self._journal.queued, ballot, None))
             return
-        self._context.tell(ballot.writer, self._have(ballot))
+        self._context.send_to_cib(ballot.writer, self._have(ballot))
 
     def _have(self, ballot: Ballot) -> Have:
         head = self._replica.head
@@ -129,7 +129,7 @@ class Member:
     def fetch(self, node: str, message: Fetch) -> None:
         if message.ballot != self._replica.promised or message.ballot.writer != node:
             return
-        self._context.tell(node, whole_of(self._replica, message.ballot, seq=0))
+        self._context.send_to_cib(node, whole_of(self._replica, message.ballot, seq=0))
 
     def whole(self, node: str, message: Whole) -> None:
         """The writer's CIB in place of ours. What of the configuration is lost by that is kept in a file."""
@@ -141,10 +141,10 @@ class Member:
         try:
             install(self._context, self._replica, message)
         except (Mismatch, Refusal) as error:
-            self._context.note("critical", f"rejecting the CIB from {node}: {error}")
+            self._context.log("critical", f"rejecting the CIB from {node}: {error}")
             return
         self._seq = message.seq
-        self._journal.replace()
+        self._journal.request_checkpoint()
         self._owe(ballot, message.seq)
         self._watch_pending()
 
@@ -162,7 +162,7 @@ class Member:
                 self._replica.apply(entry)
             except Mismatch as mismatch:
                 if self._seq < 0 or entry.seq == self._seq + 1:
-                    self._context.note(
+                    self._context.log(
                         "warning",
                         f"journal entry {entry.seq} from {node} does not apply: {mismatch}; requesting a resync",
                     )
@@ -179,11 +179,11 @@ class Member:
         """What stays pending for long may be committed already, and the word of it lost: ask."""
         if self._replica.pending and self._watched is None:
             self._watched = self._replica.pending[0]
-            self._context.arm("member", PENDING_MS)
+            self._context.arm_in("member", PENDING_MS)
 
     def tick(self) -> None:
         watched, self._watched = self._watched, None
-        self._journal.watch()
+        self._journal.check_timeout()
         promised, pending = self._replica.promised, self._replica.pending
         if not pending or promised is None or promised.writer == self._context.node:
             return
@@ -200,14 +200,14 @@ class Member:
 
     def commit(self, node: str, message: Commit) -> None:
         if message.ballot == self._replica.promised and message.ballot.writer == node:
-            self._context.failing = message.failing
+            self._context.failing_disks = message.failing
             self._commit(message.seq)
 
     def _commit(self, seq: int) -> None:
         """Publish what every member has, if we know our place in the ballot."""
         if self._seq < 0:
             return
-        self._readers.publish(self._replica.committed(seq))
+        self._readers.publish(self._replica.take_committed(seq))
 
     def writer_known(self) -> None:
         """The crmd named the writer. If we do not know where we stand in its ballot, ask it to tell us."""
@@ -234,9 +234,9 @@ def install(context: Context, replica: Replica, message: Whole) -> None:
     """Take a whole CIB; keep ours in a file when its configuration differs. Raises Mismatch or Refusal."""
     old, configuration = replica.head, replica.configuration_digest()
     replica.install(message.xml, message.digest, message.state, message.seq, message.requests)
-    context.tell_if_too_new(replica.head)
+    context.log_if_too_new(replica.head)
     if configuration != replica.configuration_digest() and old.version.epoch + old.version.admin_epoch > 0:
-        context.keep_dropped(old)
+        context.save_discarded(old)
         level: Level = "warning" if old.version >= replica.head.version else "notice"
         origin = message.ballot.writer
-        context.note(level, f"CIB {old.version} => {replica.head.version} from {origin}; saving the old one in a file")
+        context.log(level, f"CIB {old.version} => {replica.head.version} from {origin}; saving the old one in a file")

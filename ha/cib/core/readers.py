@@ -97,7 +97,7 @@ class Readers:
         if snapshot.digest == known.digest and self._has_shown:
             return
         follows = entry is not None and entry.before == known.digest
-        self._replica.published = snapshot
+        self._replica.mark_published(snapshot)
         self._has_shown = True
         self._waiting.append(_Shown(snapshot, entry, follows, pending.term))
 
@@ -111,7 +111,7 @@ class Readers:
         diffs = tuple(shown.diff.encode() for shown in steps)
         term = self._showing[-1].term
         # What the disk does not know is safe here from the end of this process, not of the power.
-        requests = encode_requests(self._replica.known_requests()) if self._context.failure else b""
+        requests = encode_requests(self._replica.known_requests()) if self._context.disk_error else b""
         request = PublishCib(self._generation_begun, newest.version, newest.digest, newest.parts, diffs, term, requests)
         self._context.execute(f"publish:{request.generation}", request)
 
@@ -122,12 +122,12 @@ class Readers:
                 text = (
                     f"cannot write the CIB to shared memory: {outcome}; commands and daemons may read an outdated CIB"
                 )
-                self._context.note("critical", text)
-            self._context.arm("publish-again", RETRY_MS)
+                self._context.log("critical", text)
+            self._context.arm_in("publish-again", RETRY_MS)
             self._tell()  # it is committed all the same
             return
         if self._trouble.is_over():
-            self._context.note("notice", "the CIB can be written to shared memory again")
+            self._context.log("notice", "the CIB can be written to shared memory again")
         self.generation = self._generation_begun
         done, self._showing = self._showing, []
         self._put_off_newer(done[-1].snapshot.version)
@@ -182,14 +182,14 @@ class Readers:
         root = self._document(self._replica.published).root if judged else None
         for caller in judged:
             if root is not None and is_judged(root, self._subscribers[caller]):
-                self._context.note("notice", f"ending the CIB subscription of {caller}: ACLs are enabled")
+                self._context.log("notice", f"ending the CIB subscription of {caller}: ACLs are enabled")
                 del self._subscribers[caller]
 
     def subscribe(self, caller: Caller, user: User, but_status: bool = False) -> None:
         """The first Changed carries the whole CIB that is shown now; later ones, the changes since."""
         self._but_status.discard(caller)
         if len(self._subscribers) + len(self._joining) >= MAX_SUBSCRIBERS and caller not in self._subscribers:
-            self._context.note(
+            self._context.log(
                 "warning", f"{caller} may not subscribe: the limit of {MAX_SUBSCRIBERS} subscribers is reached"
             )
             return
@@ -202,7 +202,7 @@ class Readers:
 
     def _join(self, caller: Caller, user: User, shown: Snapshot) -> None:
         if not user.privileged and is_judged(self._document(shown).root, user):
-            self._context.note("notice", f"{caller} may not subscribe: ACLs apply to {user.name!r}")
+            self._context.log("notice", f"{caller} may not subscribe: ACLs apply to {user.name!r}")
             return
         self._subscribers[caller] = user
         if self.generation == 0:

@@ -76,7 +76,7 @@ class Replica:
             self.reset(document)
         else:
             self._apply_diff(entry)
-        self.settle(entry)
+        self.add_pending(entry)
 
     def _apply_diff(self, entry: Entry) -> None:
         if entry.before != self.head.digest:
@@ -112,7 +112,7 @@ class Replica:
             )
         return snapshot
 
-    def settle(self, entry: Entry) -> None:
+    def add_pending(self, entry: Entry) -> None:
         """The document is at the entry's version: note what goes with it."""
         self.head = self.document.snapshot()
         assert self.head.digest == entry.digest, "an entry leads to the digest it names"
@@ -139,7 +139,7 @@ class Replica:
         self.pending.clear()
         self.pending.append(Pending(seq, None, self.head, self.term))
 
-    def committed(self, seq: int) -> list[Pending]:
+    def take_committed(self, seq: int) -> list[Pending]:
         """Take off what is pending up to `seq`; return what of it is to be shown."""
         taken: list[Pending] = []
         while self.pending and self.pending[0].seq <= seq:
@@ -155,6 +155,13 @@ class Replica:
         self.requests[request_id] = version
         while len(self.requests) > MAX_REQUESTS:
             self.requests.popitem(last=False)
+
+    def adopt_state(self, state: Ballot | None) -> None:
+        """Take over the `state` of a member that has the same CIB as this node."""
+        self.state = state
+
+    def mark_published(self, snapshot: Snapshot) -> None:
+        self.published = snapshot
 
     def promise(self, ballot: Ballot) -> None:
         if self.promised is None or ballot > self.promised:

@@ -1,11 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Whose disks must have a change before it counts as safe (P3), and whose word tells what was safe before.
+"""The rules for how many disks must store a change before it is acknowledged (the durable configuration guarantee).
 
-All members of a view are always enough: a later view with quorum has one of them. While some cannot write, the others
-are enough when they are a majority of the whole cluster, for the same reason. Of two nodes one is enough, and is the
-last man then: the other one has every change in memory before it is acknowledged, cannot lead before its disk has them
-all, and after a loss of power is not the cluster without the first (`ha.ccm.core.quorum`). Without quorum only status
-is written, and nothing is promised.
+Problem. If a commit had to wait for every member, one full or broken disk would block the whole cluster.
+
+Rule. A change counts as durable when it is on the disks of one of these sets of nodes:
+
+* All members of the view. Every later view with quorum contains one of them.
+* A majority of the whole cluster, for the same reason.
+* One node of a two-node cluster. The other node has every change in memory before it is acknowledged, and cannot become
+  CIB primary before its own disk has them all. After a power cut it has no quorum without the first node
+  (`ha.ccm.core.quorum`).
+
+Without quorum only the status is written, and durability is not guaranteed.
 """
 
 from __future__ import annotations
@@ -13,22 +19,56 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from ha.ccm.msg import View
+from ha.cib.core.context import Context
+from ha.cib.core.followers import Followers
 
 
-def suffice(view: View | None, members: Collection[str], storing: Collection[str]) -> bool:
-    """Whether what the `storing` ones of `members` have on disk is safe. `view` is None while ccm has not told it."""
-    if len(storing) == len(members):
-        return True
-    if view is None:
-        return False
-    return not view.quorate or view.has_majority(storing) or _is_last_man(view, storing)
+class Disks:
+    """The CIB primary's knowledge of which members can write to their disks."""
+
+    def __init__(self, context: Context, followers: Followers) -> None:
+        self._context = context
+        self._followers = followers
+
+    def errors(self) -> dict[str, str]:
+        """Return the disk error of each member that has one, including this node."""
+        errors = {node: peer.disk_error for node, peer in self._followers.members.items() if peer.disk_error}
+        if self._context.disk_error:
+            errors[self._context.node] = self._context.disk_error
+        return errors
+
+    def are_enough_to_commit(self) -> bool:
+        """Return True if enough members have a working disk for a write to count as durable.
+
+        That is all of them, a majority of the votes, or one node of a two-node cluster. A view without quorum always
+        passes.
+        """
+        if not self.errors():
+            return True
+        view, working = self._view(), self._working()
+        if view is None:
+            return False
+        return not view.quorate or view.has_majority(working) or _is_one_of_two(view, working)
+
+    def sync_sources(self) -> set[str]:
+        """Return the members among which a new CIB primary must look for the newest CIB.
+
+        A majority with working disks has every acknowledged change, so copies that exist only in memory are ignored.
+        Without such a majority, all members count.
+        """
+        view, working = self._view(), self._working()
+        return working if view is not None and view.has_majority(working) else self._members()
+
+    def _view(self) -> View | None:
+        return self._context.view_of(self._followers.ballot.view)
+
+    def _members(self) -> set[str]:
+        return {self._context.node, *self._followers.members}
+
+    def _working(self) -> set[str]:
+        return self._members() - self.errors().keys()
 
 
-def _is_last_man(view: View, storing: Collection[str]) -> bool:
-    return len(view.votes) == len(view.members) == 2 and len(storing) == 1 and len(set(view.votes.values())) == 1
-
-
-def electors(view: View | None, members: Collection[str], storing: Collection[str]) -> Collection[str]:
-    """Among whose copies the newest CIB is: a majority's have all that was safe, so what others have in memory alone
-    counts for nothing. Without such a majority all are looked at."""
-    return storing if view is not None and view.has_majority(storing) else members
+def _is_one_of_two(view: View, working: Collection[str]) -> bool:
+    """Return True if exactly one disk works in a cluster of two members with equal votes."""
+    return len(view.votes) == len(view.members) == 2 and len(working) == 1 and len(set(view.votes.values())) == 1

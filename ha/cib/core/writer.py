@@ -1,45 +1,47 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The cluster's one writer, while this node's crmd is the DC.
+"""The CIB primary: the only cib that applies writes. It runs on the DC, and is called the writer in messages.
 
-    IDLE ──Lead──► COLLECTING ──all members told──► FETCHING (if another has more) ──► LEADING
-     ▲                 │  ▲                             │                                │
-     └────Follow, or outvoted by a newer view───────────┴────────────────────────────────┘
+Problem. The DC can change at any moment, a former DC may still be sending entries, and the members may hold different
+CIBs after a network partition. No acknowledged change may be lost (the durable configuration guarantee).
 
-Collecting makes every member promise our ballot and tell what it has. The greatest (ballot, version) is adopted,
-brought to all who differ, and topped with an entry of our own; when all have that, Leading is told to the crmd.
-Each write is validated, applied, sent and journalled at once; it is committed when every member has it durable. While
-the disk of a member fails, that one has it in memory, and those that store it must be enough (`storage`).
+Rule. Each term of a CIB primary has a ballot, as in Paxos. A member that has promised a ballot rejects all lower ones.
+
+    IDLE ──Lead──► COLLECTING ──all have answered──► FETCHING (if a member's CIB is newer) ──► LEADING
+     ▲                 │                                │                                       │
+     └─────────────────┴── Follow, or outvoted by a newer view ─────────────────────────────────┘
+
+1. COLLECTING: every member stores its promise of the ballot, and reports its CIB version.
+2. FETCHING: the primary adopts the newest CIB (`ballots.rank`).
+3. LEADING: it sends that CIB to the members that differ, and adds an opening entry. When this entry is committed, it
+   reports Leading to the crmd. Each write is then applied (`admission`), journalled and replicated (`followers`) at
+   once, and acknowledged when it is committed (`commits`).
 """
 
 from __future__ import annotations
 
-import zlib
-from collections import deque
 from collections.abc import Callable
 from enum import Enum
 
 from lxml import etree
-from msgspec import Struct
 
 from ha.ccm.msg import ViewId
-from ha.cib.core.askers import PRIVILEGED_NAMES
-from ha.cib.core.callers import verdict
+from ha.cib.core.admission import Admission
+from ha.cib.core.ballots import opening_version, rank, round_after
+from ha.cib.core.commits import Commits
 from ha.cib.core.context import Context
-from ha.cib.core.followers import Follower, Followers
+from ha.cib.core.followers import Followers
 from ha.cib.core.journal import Journal
 from ha.cib.core.member import install
 from ha.cib.core.readers import Readers
 from ha.cib.core.replica import Mismatch, Replica
-from ha.cib.core.storage import electors, suffice
-from ha.cib.language.refusal import Rc, Refusal
-from ha.cib.model.acl import Permissions, User, is_judged
-from ha.cib.model.document import Snapshot
+from ha.cib.core.replies import Replies, Requester
+from ha.cib.core.storage import Disks
+from ha.cib.language.refusal import Refusal
 from ha.cib.model.edit import Transaction
-from ha.cib.model.judge import apply_write
 from ha.cib.model.node_entries import fold_node_names
-from ha.cib.model.operations import set_version, stamp
+from ha.cib.model.operations import set_version
 from ha.cib.model.schema import Schema
-from ha.cib.model.store import MAX_REQUESTS, Promise
+from ha.cib.model.store import Promise
 from ha.cib.msg import (
     OPENING,
     Accepted,
@@ -50,38 +52,33 @@ from ha.cib.msg import (
     Fetch,
     Forward,
     Have,
-    Leading,
     Outvoted,
-    Version,
     Whole,
     Write,
     Written,
 )
-from ha.machine import Instant, Local, Send
 
-REPEAT_MS = 300
-MAX_IN_FLIGHT = 1024
-COMMIT_DELAY_MS = 20
-"""A commit is told with the next proposal if there is one within this time: who changes one thing mostly changes more.
-Until then the other nodes' readers see the version before."""
-ASK_FAILING_MS = 5_000
-"""A member whose disk fails says by itself when it works again; this is for when that was lost on the way."""
+RESEND_MS = 300
+"""How long the primary waits for a follower's answer before it asks again."""
+FAILING_DISK_POLL_MS = 5_000
+"""How often a follower with a failing disk is polled, in case the report of its recovery was lost."""
 
 
 class Phase(Enum):
+    """How far this node is in becoming the CIB primary. The module's docstring has the diagram."""
+
     IDLE = "idle"
     COLLECTING = "collecting"
     FETCHING = "fetching"
     LEADING = "leading"
 
 
-class _Asker(Struct, frozen=True):
-    node: str
-    request_id: str
-
-
 class Writer:
-    """See the module's text. `settle` gets the verdicts of writes that this node itself was asked."""
+    """Takes this node through the phases of a ballot, and replicates writes while it is the CIB primary.
+
+    `answer_locally` receives the outcomes of writes that were requested on this node. `on_ready` is called when the
+    primary starts to accept writes.
+    """
 
     def __init__(
         self,
@@ -90,184 +87,117 @@ class Writer:
         journal: Journal,
         readers: Readers,
         schema: Schema,
-        settle: Callable[[Written], None],
-        ready: Callable[[], None],
+        answer_locally: Callable[[Written], None],
+        on_ready: Callable[[], None],
     ) -> None:
         self._context = context
         self._replica = replica
         self._journal = journal
-        self._readers = readers
-        self._schema = schema
-        self._settle = settle
-        self._ready = ready
-        self.phase = Phase.IDLE
-        self._ballot: Ballot | None = None
+        self._on_ready = on_ready
         self._followers = Followers(context, replica)
+        self._disks = Disks(context, self._followers)
+        self._replies = Replies(context, replica, answer_locally)
+        self._admission = Admission(context, replica, schema, self._followers, self._disks, self._replies)
+        self._commits = Commits(context, replica, readers, self._followers, self._disks, self._replies)
+        self.phase = Phase.IDLE
         self._members: tuple[str, ...] = ()
         self._source = ""
-        self._stored: deque[tuple[int, int]] = deque()
-        self._own_acked = -1
-        self._askers: dict[int, list[_Asker]] = {}
-        self._verdicts: dict[str, Written] = {}
-        """Of this ballot's writes that made no entry: a repetition may be on its way, and find another CIB."""
-        self._promise_number = 0
-        self._is_watching = False
-        self._is_commit_late = False
+        """While FETCHING: the member that has the newest CIB."""
+        self._promise_record = 0
+        """The journal record number of this node's promise of its own ballot."""
+        self._is_resend_armed = False
 
-    # Becoming --------------------------------------------------------------------------------------------------------
+    @property
+    def _ballot(self) -> Ballot:
+        return self._followers.ballot
 
-    def lead(self, view: ViewId, members: tuple[str, ...]) -> None:
-        """From the crmd. Said again in the same view with the same members it changes nothing."""
+    # Becoming the primary --------------------------------------------------------------------------------------------
+
+    def on_lead(self, view: ViewId, members: tuple[str, ...]) -> None:
+        """Start to become the CIB primary of `view`. A repeated request only repeats the Leading report."""
         assert self._context.node in members, f"{self._context.node} is to lead {members}"
-        ballot = self._ballot
-        if self.phase is not Phase.IDLE and ballot is not None and ballot.view == view and members == self._members:
-            if self._followers.committed >= 1:
-                self._tell_leading()
-            return
-        self._become_collecting(view, members)
+        if self.phase is Phase.IDLE or self._ballot.view != view or members != self._members:
+            self._become_collecting(view, members)
+        elif self._followers.committed >= OPENING:
+            self._commits.report_leading()
 
     def _become_collecting(self, view: ViewId, members: tuple[str, ...]) -> None:
+        """Start a new ballot and ask all members to promise it, unless a newer view has been promised already."""
         promised = self._replica.promised
         if promised is not None and view < promised.view:
-            self._context.note(
+            self._context.log(
                 "warning", f"not becoming CIB primary for view {view.instance}: view {promised.view.instance} is newer"
             )
             self.become_idle()
             return
         last = promised.round if promised is not None and promised.view == view else 0
-        ballot = self._ballot = Ballot(view, _round_after(last, self._context.now), self._context.node)
+        ballot = Ballot(view, round_after(last, self._context.now), self._context.node)
         self._members = members
         self.phase = Phase.COLLECTING
         self._followers.begin(ballot, [node for node in members if node != self._context.node])
-        self._tell_failing()
-        self._stored.clear()
-        self._askers.clear()
-        self._verdicts.clear()
-        self._own_acked = -1
+        self._report_failing_disks()
+        self._commits.reset()
+        self._replies.reset()
         self._replica.promise(ballot)
         self._replica.renumber(0)
-        self._promise_number = self._journal.add(Promise(ballot=ballot), durable=True)
+        self._promise_record = self._journal.add(Promise(ballot=ballot), durable=True)
         self._journal.flush()
         for node in self._followers.members:
-            self._context.tell(node, Collect(ballot=ballot))
-        self._watch()
-        self._adopt_when_all_told()
+            self._context.send_to_cib(node, Collect(ballot=ballot))
+        self._arm_resend()
+        self._adopt_newest_cib()
 
     def become_idle(self) -> None:
-        """Another leads, or nobody. Verdicts that are owed come from the next writer, which the callers ask."""
+        """Stop being the CIB primary. Callers retry their unanswered writes with the next one."""
         self.phase = Phase.IDLE
-        self._followers.members = {}
-        self._askers.clear()
-        self._is_watching = False
+        self._followers.end()
+        self._replies.reset()
+        self._is_resend_armed = False
         self._context.disarm("writer")
 
-    def yield_to_promise(self) -> None:
-        """This node may just have promised another writer a higher ballot."""
+    def step_down_if_superseded(self) -> None:
+        """Stop being the CIB primary if this node has promised a higher ballot to another node."""
         if self.phase is not Phase.IDLE and self._replica.promised != self._ballot:
             self.become_idle()
 
-    def outvoted(self, message: Outvoted) -> None:
-        """A member has promised a higher ballot: in a newer view we are nobody, in ours we try a higher round."""
-        ballot = self._ballot
-        if self.phase is Phase.IDLE or ballot is None or message.ballot < ballot:
+    def on_outvoted(self, message: Outvoted) -> None:
+        """Step down if a member has promised a newer view, or retry with a higher round if the view is the same."""
+        if self.phase is Phase.IDLE or message.ballot < self._ballot:
             return
-        if message.ballot.view > ballot.view or self._context.writer != self._context.node:
+        if message.ballot.view > self._ballot.view or self._context.writer != self._context.node:
             self.become_idle()
             return
         self._replica.promise(message.ballot)
-        self._become_collecting(ballot.view, self._members)
+        self._become_collecting(self._ballot.view, self._members)
 
-    def have(self, node: str, message: Have) -> None:
-        peer = self._followers.members.get(node)
-        if peer is None or message.ballot != self._ballot:
+    def _adopt_newest_cib(self) -> None:
+        """Choose the newest of the members' CIBs and fetch it if necessary, once all members have promised."""
+        reports = {node: peer.have for node, peer in self._followers.members.items() if peer.have is not None}
+        if len(reports) < len(self._followers.members):
             return
-        self._note_failing(node, peer, "")
-        peer.have, peer.heard_at = message, self._context.now
-        if self.phase is Phase.COLLECTING:
-            self._adopt_when_all_told()
-        elif self.phase is Phase.LEADING:
-            self._catch_up(node, peer, message)
-
-    def cannot_store(self, node: str, message: CannotStore) -> None:
-        """A member has what it was sent, in memory: the others go on without its disk, if they may."""
-        peer = self._followers.members.get(node)
-        if peer is None or message.have.ballot != self._ballot:
+        if not self._context.disk_error and self._journal.durable < self._promise_record:
             return
-        peer.have, peer.heard_at = message.have, self._context.now
-        self._note_failing(node, peer, message.reason)
-        if self.phase is Phase.COLLECTING:
-            self._adopt_when_all_told()
-        elif self.phase is Phase.LEADING and message.seq < 0:
-            self._catch_up(node, peer, message.have)
-        elif self.phase is Phase.LEADING:
-            self._has_applied(node, peer, message.seq)
-
-    def _note_failing(self, node: str, peer: Follower, reason: str) -> None:
-        if peer.failing == reason:
-            return
-        if not peer.failing or not reason:
-            text = f"{node} cannot write its CIB to disk: {reason}; only the other nodes store changes"
-            self._context.note("warning" if reason else "notice", text if reason else f"{node} can write its CIB again")
-        peer.failing = reason
-        self._tell_failing()
-
-    def _tell_failing(self) -> None:
-        """Let every member know whose disks fail, when that has changed."""
-        failing = {node: peer.failing for node, peer in self._followers.members.items() if peer.failing}
-        if self._context.failure:
-            failing[self._context.node] = self._context.failure
-        if failing != self._context.failing:
-            self._context.failing = failing
-            if self.phase is Phase.LEADING:
-                for node in self._followers.members:
-                    self._followers.tell_committed(node)
-
-    def _storing(self) -> set[str]:
-        """The members whose disks work."""
-        storing = {node for node, peer in self._followers.members.items() if not peer.failing}
-        return storing if self._context.failure else storing | {self._context.node}
-
-    def _is_safe(self) -> bool:
-        """Whether what the working disks have is safe."""
-        assert self._ballot is not None, "a writer has a ballot"
-        return suffice(self._context.view_of(self._ballot.view), self._members, self._storing())
-
-    def _adopt_when_all_told(self) -> None:
-        if self.phase is not Phase.COLLECTING or any(peer.have is None for peer in self._followers.members.values()):
-            return
-        if not self._context.failure and self._journal.durable < self._promise_number:
-            return
-        if not self._is_safe():
-            return  # a promise that is not kept through a restart binds nobody
-        assert self._ballot is not None, "collecting has a ballot"
-        told = {
-            node: _rank(peer.have.state, peer.have.version)
-            for node, peer in self._followers.members.items()
-            if peer.have
-        }
-        told[self._context.node] = _rank(self._replica.state, self._replica.head.version)
-        candidates = electors(self._context.view_of(self._ballot.view), self._members, self._storing())
-        source = max(sorted(candidates), key=lambda node: (told[node], node == self._context.node))
+        if not self._disks.are_enough_to_commit():
+            return  # promises that a restart can erase do not shut out an older primary
+        ranks = {node: rank(have.state, have.version) for node, have in reports.items()}
+        ranks[self._context.node] = rank(self._replica.state, self._replica.head.version)
+        source = max(sorted(self._disks.sync_sources()), key=lambda node: (ranks[node], node == self._context.node))
         if source == self._context.node:
             self._become_leading()
-            return
-        peer_have = self._followers.members[source].have
-        assert peer_have is not None, "all have told"
-        if peer_have.digest == self._replica.head.digest:
-            self._replica.state = peer_have.state
+        elif reports[source].digest == self._replica.head.digest:
+            self._replica.adopt_state(reports[source].state)
             self._become_leading()
-            return
-        self.phase, self._source = Phase.FETCHING, source
-        assert self._ballot is not None, "collecting has a ballot"
-        self._context.tell(source, Fetch(ballot=self._ballot))
+        else:
+            self.phase, self._source = Phase.FETCHING, source
+            self._context.send_to_cib(source, Fetch(ballot=self._ballot))
 
-    def whole(self, node: str, message: Whole) -> None:
-        """The greatest state has come."""
+    def on_whole(self, node: str, message: Whole) -> None:
+        """Install the CIB that was fetched and start leading. Restart the ballot if it is not the one reported."""
         if self.phase is not Phase.FETCHING or node != self._source or message.ballot != self._ballot:
             return
-        told = self._followers.members[node].have
-        if told is None or message.digest != told.digest:
-            self._context.note(
+        reported = self._followers.members[node].have
+        if reported is None or message.digest != reported.digest:
+            self._context.log(
                 "warning", f"the CIB of {node} has changed since it reported its version; restarting the CIB sync"
             )
             self._become_collecting(message.ballot.view, self._members)
@@ -275,176 +205,49 @@ class Writer:
         try:
             install(self._context, self._replica, message)
         except (Mismatch, Refusal) as error:
-            self._context.note("critical", f"rejecting the CIB from {node}: {error}; restarting the CIB sync")
+            self._context.log("critical", f"rejecting the CIB from {node}: {error}; restarting the CIB sync")
             self._become_collecting(message.ballot.view, self._members)
             return
-        self._journal.replace()
+        self._journal.request_checkpoint()
         self._become_leading()
 
     def _become_leading(self) -> None:
-        """Bring the adopted state to all who differ, and top it with an entry of our own."""
+        """Send the adopted CIB to the members that have a different one, and add the ballot's opening entry."""
         self.phase = Phase.LEADING
-        self._stored.append((self._journal.given, 0))
+        self._commits.await_record(self._journal.queued, 0)
         for node, peer in self._followers.members.items():
-            assert peer.have is not None, "all have told"
+            assert peer.have is not None, "all members have reported their versions"
             if peer.have.digest == self._replica.head.digest:
-                peer.applied = peer.sent = 0
-                peer.acked = -1 if peer.failing else 0
+                peer.start_at_base()
             else:
-                self._send_whole(node, peer)
+                self._send_whole(node)
         transaction = Transaction(self._replica.document)
-        set_version(transaction, self._opening_version())
+        set_version(transaction, opening_version(self._context, self._replica, self._ballot.view, self._members))
         fold_node_names(transaction)
-        self._record(transaction, None, configuration=True)
-        self._ready()
+        self._append_entry(transaction, None, configuration=True)
+        self._on_ready()
         self._flush()
-
-    def _opening_version(self) -> Version:
-        """Of our first entry. With quorum, the next epoch; the next admin_epoch too when an operator has had us go on
-        without nodes that may have taken that epoch. Without, a num_updates that no other partition can take.
-
-        Partitions without quorum share the epoch, and each counts on in a range of its own, made from the view and
-        its members; so two CIBs of equal version are the same, whoever wrote them. Of what was under way when a worker
-        died whose disk fails nobody knows: so many numbers are passed over, and each start begins elsewhere.
-        """
-        assert self._ballot is not None, "a leader has a ballot"
-        now = self._replica.document.version
-        if self._context.quorate(self._ballot.view):
-            before = self._replica.state
-            is_forced = before is not None and before.view.era < self._ballot.view.era
-            return Version(now.admin_epoch + is_forced, now.epoch + 1, 0)
-        names = sorted(str(node.get("uname")) for node in self._replica.document.root.iterfind("configuration/nodes/*"))
-        first = min(self._members)
-        if first in names:
-            place, places = names.index(first), len(names)
-        else:
-            place, places = zlib.crc32(first.encode()) % 2**20, 2**20
-        opening = (self._ballot.view.instance * places + place + 1) * 1_000_000
-        if self._context.failure:
-            opening += self._context.now % 900 * 1_000
-        return Version(now.admin_epoch, now.epoch, max(now.num_updates + 1 + MAX_IN_FLIGHT, opening))
-
-    def _tell_leading(self) -> None:
-        assert self._ballot is not None, "a leader has a ballot"
-        leading = Leading(view=self._ballot.view, version=self._replica.published.version)
-        self._context.effects.append(Send(Local("crmd"), leading))
 
     # Writing ---------------------------------------------------------------------------------------------------------
 
     def write(self, node: str, forward: Forward) -> bool:
-        """Carry out a write that `node` was asked. False when this node does not lead."""
+        """Apply and replicate a write that was requested on `node`. Return False if this node is not leading."""
         if self.phase is not Phase.LEADING:
             return False
-        assert self._ballot is not None, "a leader has a ballot"
-        write = forward.write
-        for seq, askers in self._askers.items():
-            if any(asker.request_id == write.request_id for asker in askers):
-                if _Asker(node, write.request_id) not in askers:
-                    askers.append(_Asker(node, write.request_id))
-                assert seq > self._followers.committed, "askers of what is committed were answered"
-                return True
-        if write.request_id in self._replica.requests:
-            self._repeat(node, write.request_id)
-            return True
-        given = self._verdicts.get(write.request_id)
-        if given is not None and not (forward.module and given.outcome == "refused"):  # a worker asks until it may
-            self._answer(node, given)
-            return True
-        if self._followers.seq - max(self._followers.committed, 0) >= MAX_IN_FLIGHT:
-            self._refuse(node, write.request_id, Refusal(Rc.TRY_AGAIN, f"{MAX_IN_FLIGHT} writes are already pending"))
-            return True
-        if write.view is not None and write.view != self._ballot.view:
-            rule = (
-                f"the write belongs to membership view {write.view.instance}, but the current view is "
-                f"{self._ballot.view.instance}"
-            )
-            self._refuse(node, write.request_id, Refusal(Rc.QUORUM, rule))
-            return True
-        self._perform(node, forward)
+        requester = Requester(node, forward.write.request_id)
+        applied = self._admission.admit(requester, forward)
+        if applied is not None:
+            seq = self._append_entry(applied.transaction, forward.write, applied.changes_configuration)
+            self._replies.answer_at_commit(seq, requester)
+            self._flush()
         return True
 
-    def _repeat(self, node: str, request_id: str) -> None:
-        """A repetition of what was carried out already: answered when that is committed.
-
-        What an earlier ballot left in our head is committed when a quorate one confirms it. Without quorum nobody can
-        tell, so nobody does: the caller learns "unknown", or the answer when the cluster is whole again.
-        """
-        assert self._ballot is not None, "a leader has a ballot"
-        version = self._replica.requests[request_id]
-        waiting = self._followers.waiting_entry(request_id)
-        if waiting is not None:
-            self._askers.setdefault(waiting, []).append(_Asker(node, request_id))
-        elif not self._context.quorate(self._ballot.view):
-            return
-        elif self._followers.committed >= 1:
-            self._answer(node, Written(request_id=request_id, outcome="committed", version=version))
-        else:
-            self._askers.setdefault(1, []).append(_Asker(node, request_id))
-
-    def _perform(self, node: str, forward: Forward) -> None:
-        write, document = forward.write, self._replica.document
-        try:
-            transaction = apply_write(document, write, self._schema, _user_of(forward), is_live=True)
-        except Refusal as refusal:
-            self._refuse(node, write.request_id, refusal)
-            return
-        if write.dry_run:
-            self._answer_dry_run(node, forward, transaction)
-            return
-        before, after = transaction.before, document.version
-        raised = (before.admin_epoch, before.epoch) != (after.admin_epoch, after.epoch)
-        configuration = not transaction.is_empty and (transaction.touches_configuration or raised)
-        if not self._may_write(forward, configuration):
-            transaction.rollback()
-            self._refuse(node, write.request_id, Refusal(Rc.QUORUM, self._why_not()))
-            return
-        if transaction.is_empty:
-            transaction.rollback()
-            self._answer_unchanged(node, write.request_id)
-            return
-        if configuration:
-            stamp(transaction, write, forward.program, self._context.now + self._context.wall_offset_ms)
-        seq = self._record(transaction, write, configuration)
-        self._askers.setdefault(seq, []).append(_Asker(node, write.request_id))
-        self._flush()
-
-    def _may_write(self, forward: Forward, configuration: bool) -> bool:
-        """With quorum and disks enough, anything. Without, what the cluster itself says of its status, so that it can
-        stop itself."""
-        assert self._ballot is not None, "a leader has a ballot"
-        if self._context.quorate(self._ballot.view) and self._is_safe():
-            return True
-        return not configuration and (forward.module or forward.write.view is not None)
-
-    def _why_not(self) -> str:
-        if self._is_safe():
-            return "cannot change the configuration: this partition has no quorum"
-        failing = sorted(set(self._members) - self._storing())
-        return f"a majority of the nodes must store the change, but the disk of {', '.join(failing)} cannot be written"
-
-    def _answer_unchanged(self, node: str, request_id: str) -> None:
-        """The head is as it is asked to be, perhaps by an entry that may still be lost: it shares its fate (P3)."""
-        if self._followers.committed < self._followers.seq:
-            self._askers.setdefault(self._followers.seq, []).append(_Asker(node, request_id))
-        else:
-            self._answer(node, Written(request_id=request_id, outcome="committed", version=self._replica.head.version))
-
-    def _answer_dry_run(self, node: str, forward: Forward, transaction: Transaction) -> None:
-        write, document = forward.write, self._replica.document
-        xml = _shown_to(document.root, _user_of(forward))
-        transaction.rollback()
-        version = document.version
-        written = Written(request_id=write.request_id, outcome="committed", version=version, xml=xml)
-        self._answer(node, written)
-
-    def _record(self, transaction: Transaction, write: Write | None, configuration: bool) -> int:
-        """Make an entry of what the transaction did, journal it, and have it sent. An opening has no `write`."""
-        assert self._ballot is not None, "a leader has a ballot"
-        before = self._replica.head
-        after: Snapshot = transaction.document.snapshot()
+    def _append_entry(self, transaction: Transaction, write: Write | None, configuration: bool) -> int:
+        """Add a transaction to the log and the journal, and return its number. The opening entry has no `write`."""
+        before, after = self._replica.head, transaction.document.snapshot()
         assert after.version > before.version, f"{before.version} => {after.version}: a change raises the version"
         diff = transaction.diff()
-        self._watch()
+        self._arm_resend()
         entry = Entry(
             seq=self._followers.seq + 1,
             ballot=self._ballot,
@@ -461,196 +264,137 @@ class Writer:
             durable=write is not None and write.durable,
             committed=self._replica.published.version,
         )
-        self._replica.settle(entry)
+        self._replica.add_pending(entry)
         self._followers.add(entry)
-        self._stored.append((self._journal.add_entry(entry), entry.seq))
+        self._commits.await_record(self._journal.add_entry(entry), entry.seq)
         return entry.seq
 
-    def _refuse(self, node: str, request_id: str, refusal: Refusal) -> None:
-        written = Written(request_id=request_id, outcome="refused", rc=refusal.rc, reason=str(refusal))
-        self._answer(node, written)
-
-    def _answer(self, node: str, written: Written) -> None:
-        if written.request_id not in self._replica.requests and not written.xml:
-            self._verdicts[written.request_id] = written
-            if len(self._verdicts) > MAX_REQUESTS:
-                del self._verdicts[next(iter(self._verdicts))]
-        verdict(self._context, node, written, self._settle)
-
-    # Spreading -------------------------------------------------------------------------------------------------------
-
     def _flush(self) -> None:
-        """Send what each member lacks and has room for; journal our own."""
-        for node, peer in self._followers.members.items():
-            self._followers.send_entries(node, peer)
-        if self._is_commit_late and self._followers.all_told():
-            self._is_commit_late = False
-            self._context.disarm("commit")
+        """Send the new entries to the followers, and start writing them to this node's journal."""
+        for node in self._followers.members:
+            self._followers.send_entries(node)
+        self._commits.cancel_needless_report()
         self._journal.flush()
-        self.stored()
+        self.on_journal_progress()
 
-    def _send_whole(self, node: str, peer: Follower) -> None:
-        self._watch()
-        self._followers.send_whole(node, peer)
+    def _send_whole(self, node: str) -> None:
+        self._arm_resend()
+        self._followers.send_whole(node)
 
-    def _catch_up(self, node: str, peer: Follower, have: Have) -> None:
-        """A member told where it stands, after a restart or because something was lost on the way."""
-        place = self._followers.place_of(have)
-        if place is None or place == peer.stuck:
-            peer.stuck = -1
-            self._send_whole(node, peer)
+    # Acknowledgements ------------------------------------------------------------------------------------------------
+
+    def on_have(self, node: str, message: Have) -> None:
+        """Count a follower's version report as its promise, or, when already leading, resend what it lacks."""
+        peer = self._followers.members.get(node)
+        if peer is None or message.ballot != self._ballot:
             return
-        peer.stuck = place if place < self._followers.seq else -1
-        peer.applied = place  # less than before, if it lost what it had in memory alone
-        peer.acked = max(peer.acked, -1 if peer.failing else place)
-        peer.sent = place
-        peer.batches.clear()
-        self._advance()
-        if place < self._followers.seq:
-            self._watch()
-            self._followers.send_entries(node, peer)
-        else:
-            self._followers.tell_up_to_date(node)
-            if self._context.failing:
-                self._followers.tell_committed(node)
+        self._set_disk_error(node, "")
+        peer.on_have(message, self._context.now)
+        if self.phase is Phase.COLLECTING:
+            self._adopt_newest_cib()
+        elif self.phase is Phase.LEADING:
+            self._catch_up(node, message)
 
-    def accepted(self, node: str, message: Accepted) -> None:
+    def on_cannot_store(self, node: str, message: CannotStore) -> None:
+        """Record that a follower has entries only in memory, and continue without its disk if enough others work."""
+        peer = self._followers.members.get(node)
+        if peer is None or message.have.ballot != self._ballot:
+            return
+        peer.on_have(message.have, self._context.now)
+        self._set_disk_error(node, message.reason)
+        if self.phase is Phase.COLLECTING:
+            self._adopt_newest_cib()
+        elif self.phase is Phase.LEADING and message.seq < 0:
+            self._catch_up(node, message.have)
+        elif self.phase is Phase.LEADING:
+            self._on_applied(node, message.seq)
+
+    def on_accepted(self, node: str, message: Accepted) -> None:
+        """Record that a follower has stored entries on disk, commit what is now durable, and send it more."""
         peer = self._followers.members.get(node)
         if peer is None or message.ballot != self._ballot or self.phase is not Phase.LEADING:
             return
         assert message.seq <= self._followers.seq, f"{node} accepted {message.seq} of {self._followers.seq}"
-        peer.acked, peer.heard_at = max(peer.acked, message.seq), self._context.now
-        self._note_failing(node, peer, "")
-        self._has_applied(node, peer, message.seq)
+        peer.on_stored(message.seq, self._context.now)
+        self._set_disk_error(node, "")
+        self._on_applied(node, message.seq)
 
-    def _has_applied(self, node: str, peer: Follower, seq: int) -> None:
-        peer.applied, peer.stuck = seq, -1
-        peer.sent = max(peer.sent, peer.applied)
-        while peer.batches and peer.batches[0] <= peer.applied:
-            peer.batches.popleft()
-        self._advance()
-        self._followers.send_entries(node, peer)
+    def _on_applied(self, node: str, seq: int) -> None:
+        self._followers.members[node].on_applied(seq)
+        self._commits.advance()
+        self._followers.send_entries(node)
 
-    def stored(self) -> None:
-        """Our own journal got on, or its disk fails."""
-        is_known = self._context.node in self._context.failing
-        if self.phase is not Phase.IDLE and is_known != bool(self._context.failure):
-            self._tell_failing()
+    def _catch_up(self, node: str, have: Have) -> None:
+        """Resend what a follower lacks after its restart or a lost message: entries if possible, else the whole CIB."""
+        if not self._followers.rewind(node, have):
+            self._send_whole(node)
+            return
+        self._commits.advance()
+        if self._followers.members[node].applied < self._followers.seq:
+            self._arm_resend()
+            self._followers.send_entries(node)
+        else:
+            self._followers.send_empty_proposal(node)
+            if self._context.failing_disks:
+                self._followers.send_commit(node)
+
+    def on_journal_progress(self) -> None:
+        """Continue the ballot after this node's journal has stored more records, or its disk has failed."""
+        is_reported = self._context.node in self._context.failing_disks
+        if self.phase is not Phase.IDLE and is_reported != bool(self._context.disk_error):
+            self._report_failing_disks()
         if self.phase is Phase.COLLECTING:
-            self._adopt_when_all_told()
+            self._adopt_newest_cib()
             return
-        while self._stored and self._stored[0][0] <= self._journal.durable:
-            self._own_acked = self._stored.popleft()[1]
+        self._commits.on_records_stored(self._journal.durable)
         if self.phase is Phase.LEADING:
-            if self._own_acked >= OPENING:
-                assert self._ballot is not None, "a leader has a ballot"
-                self._context.has_all(self._ballot.view)
-            self._advance()
+            if self._commits.stored_locally >= OPENING:
+                self._context.mark_synchronized(self._ballot.view)
+            self._commits.advance()
 
-    def _safe_seq(self) -> int:
-        """Every member has all up to this one, and the disks that work have it too.
+    def _set_disk_error(self, node: str, error: str) -> None:
+        if self._followers.set_disk_error(node, error):
+            self._report_failing_disks()
 
-        Where those are too few, as far as the next change of the configuration: status need not outlive the power.
-        """
-        followers = self._followers
-        if not self._context.failing:
-            return min([self._own_acked, *followers.stored_by(failing_too=True)])
-        own = [] if self._context.failure else [self._own_acked]
-        safe = min([followers.applied_by_all(), *own, *followers.stored_by(failing_too=False)])
-        unsafe = None if self._is_safe() else followers.first_unsafe_configuration()
-        return safe if unsafe is None else min(safe, unsafe - 1)
+    def _report_failing_disks(self) -> None:
+        """Update the list of failing disks and, if it has changed while leading, send it to all followers."""
+        errors = self._disks.errors()
+        if errors != self._context.failing_disks:
+            self._context.failing_disks = errors
+            if self.phase is Phase.LEADING:
+                for node in self._followers.members:
+                    self._followers.send_commit(node)
 
-    def _advance(self) -> None:
-        """What is safe is committed: publish it, tell the members, answer those who asked."""
-        everywhere = self._safe_seq()
-        if everywhere <= self._followers.committed:
-            return
-        opened = self._followers.committed < 1 <= everywhere
-        self._followers.committed = everywhere
-        self._readers.publish(self._replica.committed(everywhere))
-        answered = [asker for seq in list(self._askers) if seq <= everywhere for asker in self._askers.pop(seq)]
-        self._spread_commit({asker.node for asker in answered}, at_once=opened)
-        if opened:
-            self._tell_leading()
-        for asker in answered:
-            version = self._replica.requests.get(asker.request_id, self._replica.published.version)
-            written = Written(request_id=asker.request_id, outcome="committed", version=version)
-            self._answer(asker.node, written)
+    # Timers ----------------------------------------------------------------------------------------------------------
 
-    def _spread_commit(self, asked: set[str], at_once: bool) -> None:
-        """With the next entries, if there are any soon. Who was `asked` for a change must show it before he answers."""
-        is_late = False
-        for node, peer in self._followers.members.items():
-            if self._followers.send_entries(node, peer):
-                continue
-            if at_once or node in asked:
-                self._followers.tell_committed(node)
-            else:
-                is_late = True
-        if is_late:
-            self._is_commit_late = True
-            self._context.arm("commit", COMMIT_DELAY_MS)
+    def on_commit_timer(self) -> None:
+        self._commits.on_report_timer(self.phase is Phase.LEADING)
 
-    def tell_late(self) -> None:
-        self._is_commit_late = False
-        if self.phase is Phase.LEADING:
-            self._followers.tell_late()
-
-    def tick(self) -> None:
-        """Ask again those who owe an answer: what was under way to or from a restarted worker is lost."""
+    def on_resend_timer(self) -> None:
+        """Ask again each follower whose answer is overdue. Messages are lost when a worker on their way restarts."""
         if self.phase is Phase.IDLE:
             return
-        assert self._ballot is not None, "only an idle writer has none"
-        self._journal.watch()
+        self._journal.check_timeout()
         newest = self._followers.seq
         for node, peer in self._followers.members.items():
-            silent_ms = self._context.now - peer.heard_at
-            silent = silent_ms >= REPEAT_MS
-            if self.phase is Phase.COLLECTING and peer.have is None:
-                self._context.tell(node, Collect(ballot=self._ballot))
+            silent_ms = self._context.now - peer.answered_at
+            is_overdue = (peer.applied < newest and silent_ms >= RESEND_MS) or (
+                peer.acked < newest and silent_ms >= FAILING_DISK_POLL_MS
+            )
+            if (self.phase is Phase.COLLECTING and peer.have is None) or (self.phase is Phase.LEADING and is_overdue):
+                self._context.send_to_cib(node, Collect(ballot=self._ballot))
             elif self.phase is Phase.FETCHING and node == self._source:
-                self._context.tell(node, Fetch(ballot=self._ballot))
-            elif self.phase is Phase.LEADING and (
-                (peer.applied < newest and silent) or (peer.acked < newest and silent_ms >= ASK_FAILING_MS)
-            ):
-                self._context.tell(node, Collect(ballot=self._ballot))
-        self.stored()
-        self._is_watching = False
-        newest = self._followers.seq  # it may lead since a moment
-        is_quiet = self._own_acked == newest and all(
+                self._context.send_to_cib(node, Fetch(ballot=self._ballot))
+        self.on_journal_progress()
+        self._is_resend_armed = False
+        newest = self._followers.seq  # the call above may have added the opening entry
+        is_replicated = self._commits.stored_locally == newest and all(
             peer.applied == peer.acked == newest for peer in self._followers.members.values()
         )
-        if self.phase is not Phase.LEADING or not is_quiet:
-            self._watch()
+        if self.phase is not Phase.LEADING or not is_replicated:
+            self._arm_resend()
 
-    def _watch(self) -> None:
-        """Somebody owes an answer: see to it that it comes."""
-        if not self._is_watching:
-            self._is_watching = True
-            self._context.arm("writer", REPEAT_MS)
-
-
-def _user_of(forward: Forward) -> User:
-    name = forward.write.user
-    return User(name, forward.groups, forward.module or forward.privileged or name in PRIVILEGED_NAMES)
-
-
-def _shown_to(root: etree._Element, user: User) -> str:
-    """What the user may see of a CIB that his dry run would make."""
-    seen = Permissions(root, user).visible() if is_judged(root, user) else root
-    return etree.tostring(seen, encoding="unicode") if seen is not None else ""
-
-
-def _round_after(last: int, now: Instant) -> int:
-    """Greater than `last`, and of no earlier start of this worker: on a disk that fails its promise is not kept."""
-    return ((last >> 32) + 1) << 32 | (now & 0xFFFFFFFF)
-
-
-_NO_VIEW = ViewId(-1, "")
-
-
-def _rank(state: Ballot | None, version: Version) -> tuple[ViewId, int, str, Version]:
-    """Greater is newer: first by the ballot of the newest entry made with quorum, then by version."""
-    if state is None:
-        return _NO_VIEW, 0, "", version
-    return state.view, state.round, state.writer, version
+    def _arm_resend(self) -> None:
+        if not self._is_resend_armed:
+            self._is_resend_armed = True
+            self._context.arm_in("writer", RESEND_MS)

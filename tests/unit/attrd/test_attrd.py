@@ -6,9 +6,12 @@ from __future__ import annotations
 import pytest
 
 from ha.attrd import model
-from ha.attrd.core.attrd import ASK_LIMIT_MS, GATHER_LIMIT_MS, INVALID_PARAMETER, SETTLE_MS, TIMED_OUT
+from ha.attrd.core.attrd import REWRITE_DELAY_MS
 from ha.attrd.core.cib_writer import ARRIVAL_MS
+from ha.attrd.core.context import INVALID_PARAMETER, TIMED_OUT
+from ha.attrd.core.requests import REQUEST_TIMEOUT_MS
 from ha.attrd.core.table import LENGTH_LIMIT
+from ha.attrd.core.table_sync import LOAD_TIMEOUT_MS
 from ha.attrd.msg import ClearFailures, ClearNode, CountFailure, KeepAttributes, Refresh, UpdateAttribute
 from ha.cib.msg import Write, Written
 from ha.machine import Client, Message, Note, Received, Remote
@@ -215,7 +218,7 @@ def test_what_a_lost_node_had_is_written_again_when_recovery_is_under_way() -> N
     world.run(10)
     world.refuse = lambda write: None
     world.stop("n3")
-    world.run(SETTLE_MS - 100)
+    world.run(REWRITE_DELAY_MS - 100)
     assert world.writes == []
     world.run(200)
     assert world.written("n3") == {"a": "1"}
@@ -281,7 +284,7 @@ def test_a_fate_that_is_unknown_is_asked_for_again_with_the_same_id() -> None:
 def test_an_update_that_cannot_be_carried_out_is_answered_in_the_end() -> None:
     world = cluster("n1", "n2")
     world.cib_goes()
-    answer = world.ask("n1", update("r1", "a", "1"), ASK_LIMIT_MS + 1_000)
+    answer = world.ask("n1", update("r1", "a", "1"), REQUEST_TIMEOUT_MS + 1_000)
     assert answer is not None
     assert answer.rc == TIMED_OUT
 
@@ -292,7 +295,7 @@ def test_a_member_without_attrd_is_not_waited_for_for_ever() -> None:
     world.kill("n2")
     world.run(50)
     assert world.ask("n1", update("r1", "a", "1"), 100) is None
-    world.run(GATHER_LIMIT_MS)
+    world.run(LOAD_TIMEOUT_MS)
     assert world.written("n1") == {"a": "1"}
     assert any("n2" in note for note in world.nodes["n1"].notes)
 

@@ -22,7 +22,7 @@ MAX_USER_LENGTH = 256  # LOGIN_NAME_MAX
 Request = Write | Query | Subscribe
 
 
-class Askers:
+class Users:
     """Gives `take` each request with its user. A name that must be looked up holds up its own connection alone."""
 
     def __init__(self, context: Context, take: Callable[[Caller, Request, User], None]) -> None:
@@ -75,7 +75,7 @@ class Askers:
         elif isinstance(request, Query):
             self._context.answer(caller, Answer(request_id=request.request_id, rc=rc, reason=reason))
         else:
-            self._context.note("warning", f"{caller.program} may not subscribe: {reason}")
+            self._context.log("warning", f"{caller.program} may not subscribe: {reason}")
 
     def finished(self, operation: str, outcome: object) -> None:
         caller, wanted, requests = self._waiting.pop(operation)

@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The state that all parts of attrd share, and the outbox through which they act."""
+
+from __future__ import annotations
+
+from ha.ccm.msg import View
+from ha.machine import Client, Local, Members, Message, Outbox, Remote
+
+Caller = Local | Client
+
+INVALID_PARAMETER, BUSY, TIMED_OUT = 2, 69, 124
+"""The exit codes of requests that fail."""
+
+MAX_PENDING_REQUESTS = 5_000
+"""The most unanswered requests. Further ones are refused with BUSY."""
+
+
+class Context(Outbox):
+    """attrd's outbox, with the membership view, which determines the owner of each node's attributes."""
+
+    def __init__(self, node: str) -> None:
+        super().__init__()
+        self.node = node
+        self.view: View | None = None
+        self.incarnation = ""
+        """Identifies this run of the attrd process, and makes its request ids unique."""
+
+    def owner_of(self, node: str) -> str:
+        """Return the node whose attrd may change the attributes of `node`, or "" if no view determines it yet.
+
+        A member owns its own attributes. The oldest member owns those of all nodes that are not members.
+        """
+        if node == self.node:
+            return self.node
+        if self.view is None:
+            return ""
+        names = self.view.names()
+        return node if node in names else names[0]
+
+    def owns(self, node: str) -> bool:
+        """Return True if this attrd owns the attributes of `node`."""
+        return self.owner_of(node) == self.node
+
+    def other_members(self) -> list[str]:
+        return [] if self.view is None else [node for node in self.view.names() if node != self.node]
+
+    def multicast(self, message: Message) -> None:
+        """Send a message to the attrd of every member, including this one."""
+        self.send(Members("attrd"), message)
+
+    def send_to_attrd(self, node: str, message: Message) -> None:
+        self.send(Remote(node, "attrd"), message)
+
+    def answer(self, caller: Caller | None, message: Message) -> None:
+        """Send a message to the client program or worker that made a request. None stands for one that has gone."""
+        if isinstance(caller, Client):
+            self.reply(caller, message)
+        elif isinstance(caller, Local):
+            self.send(caller, message)

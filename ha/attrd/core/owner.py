@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Changes to the attributes that this attrd owns.
+
+Problem. Two nodes may increment the same fail count at once, and a change may be resent to the same or a new owner.
+
+Rule. Only the owner computes a new value. It remembers the ids of recent changes, and each value carries the id of the
+change that caused it, so no change is applied twice. A change is confirmed when the CIB has the value, or at once if
+the attribute is private or dampened.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Callable, Iterable
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ha.attrd import model
+from ha.attrd.core.cib_writer import CibWriter
+from ha.attrd.core.context import BUSY, INVALID_PARAMETER, MAX_PENDING_REQUESTS, Context
+from ha.attrd.core.table import AttributeTable, Key
+from ha.attrd.msg import Change, Done, Entry, Spread, Stamp
+from ha.machine import Instant
+
+MAX_REMEMBERED_CHANGES = 5_000
+"""How many completed changes are remembered, so that they are recognised when they are resent."""
+
+
+class UnwrittenChange(Struct):
+    """A change that is in the table, and is confirmed when the CIB has its value."""
+
+    key: Key
+    stamp: Stamp
+    requesters: set[str] = set()
+    """The nodes that wait for the confirmation."""
+
+
+class Owner:
+    """Applies changes to the table, multicasts the new values and has them written to the CIB.
+
+    `confirm_locally` receives the confirmations of changes that this node requested.
+    """
+
+    def __init__(
+        self, context: Context, table: AttributeTable, writer: CibWriter, confirm_locally: Callable[[Done], None]
+    ) -> None:
+        self._context = context
+        self._table = table
+        self._writer = writer
+        self._confirm_locally = confirm_locally
+        self._unwritten: dict[str, UnwrittenChange] = {}
+        self._done: OrderedDict[str, Done] = OrderedDict()
+
+    def apply(self, requester: str, change: Change) -> None:
+        """Apply a change that the node `requester` has sent. A resent change only gets the original's confirmation."""
+        done = self._done.get(change.request_id)
+        if done is not None:
+            self._confirm(requester, done)
+        elif change.request_id in self._unwritten:
+            self._unwritten[change.request_id].requesters.add(requester)
+        elif change.clear:
+            self.clear(change.node)
+            self._finish(change.request_id, {requester})
+        else:
+            self._set(requester, change)
+
+    def _set(self, requester: str, change: Change) -> None:
+        """Compute an attribute's new value and publish it, unless it is unchanged or exceeds a limit."""
+        key = change.node, change.name
+        known = self._table.entries.get(key)
+        if (known is None and self._table.is_full()) or len(self._unwritten) >= MAX_PENDING_REQUESTS:
+            reason = "too many attributes, or too many updates are waiting for the CIB"
+            self._finish(change.request_id, {requester}, BUSY, reason)
+            return
+        value = model.expand(change.name, change.value, self._table.value(key))
+        if known is not None and known.cause == change.request_id:
+            value = known.value  # the previous owner applied this increment before it failed
+        if reason := self._table.reason_to_refuse(key, value):
+            self._finish(change.request_id, {requester}, INVALID_PARAMETER, reason)
+            return
+        entry = Entry(
+            node=change.node,
+            name=change.name,
+            value=value,
+            stamp=self._table.next_stamp(),
+            set_id=change.set_id or (known.set_id if known else ""),
+            private=change.private or (known is not None and known.private and known.value is not None),
+            dampen_ms=change.dampen_ms or (known.dampen_ms if known and change.keep_dampening else 0),
+            cause=change.request_id,
+        )
+        is_same = known is not None and replace(known, stamp=entry.stamp, cause=entry.cause) == entry
+        if is_same and (entry.dampen_ms or not self._writer.is_dirty(key)):
+            self._finish(change.request_id, {requester})
+        else:
+            self._publish(requester, entry)
+
+    def _publish(self, requester: str, entry: Entry) -> None:
+        """Store a new value, send it to all members, and schedule its write to the CIB unless it is private."""
+        key = entry.node, entry.name
+        self._table.merge([entry], {})
+        self._context.multicast(Spread(entries=[entry]))
+        if requester != self._context.node:
+            # The confirmation may overtake the multicast, and the requester must have the value by then.
+            self._context.send_to_attrd(requester, Spread(entries=[entry]))
+        if not entry.private:
+            self._writer.schedule([key], self._context.now + entry.dampen_ms)
+        if entry.private or entry.dampen_ms:
+            self._finish(entry.cause, {requester})
+        else:
+            self._unwritten[entry.cause] = UnwrittenChange(key, entry.stamp, {requester})
+
+    def clear(self, node: str) -> None:
+        """Remove all attributes of a node from every member's table and from the CIB."""
+        stamp = self._table.next_stamp()
+        self._table.clear(node, stamp)
+        self._context.multicast(Spread(entries=[], cleared={node: stamp}))
+        self._writer.schedule_clear(node)
+        self._confirm_unwritten(node)
+
+    def owned_nodes(self) -> set[str]:
+        """Return the nodes that have attributes in the table and are owned by this attrd."""
+        return {node for node in self._table.nodes() if self._context.owns(node)}
+
+    def write_owned(self, keys: Iterable[Key], not_before: Instant) -> None:
+        """Schedule a CIB write for each of these attributes that is public and owned by this attrd."""
+        self._writer.schedule(self._table.public(key for key in keys if self._context.owns(key[0])), not_before)
+
+    def write_all(self) -> None:
+        """Schedule a CIB write for every public attribute that this attrd owns."""
+        self.write_owned(self._table.entries, self._context.now)
+
+    def hand_over(self, node: str) -> None:
+        """Stop writing the attributes of a node, because another attrd owns them now."""
+        self._writer.cancel(node)
+        self._confirm_unwritten(node)
+
+    def on_value_written(self, entry: Entry, rc: int, reason: str) -> None:
+        """Confirm the changes that waited for this value, with the CIB's result. A refused write is still retried."""
+        for request_id, change in list(self._unwritten.items()):
+            if change.key == (entry.node, entry.name) and change.stamp <= entry.stamp:
+                del self._unwritten[request_id]
+                self._finish(request_id, change.requesters, rc, reason)
+
+    def _confirm_unwritten(self, node: str) -> None:
+        """Confirm a node's changes that wait for the CIB, because this attrd will not write them any more."""
+        for request_id, change in list(self._unwritten.items()):
+            if change.key[0] == node:
+                del self._unwritten[request_id]
+                self._finish(request_id, change.requesters)
+
+    def _finish(self, request_id: str, requesters: Iterable[str], rc: int = 0, reason: str = "") -> None:
+        """Remember the outcome of a change, and send it to the nodes that requested the change."""
+        done = self._done[request_id] = Done(request_id=request_id, rc=rc, reason=reason)
+        while len(self._done) > MAX_REMEMBERED_CHANGES:
+            self._done.popitem(last=False)
+        for requester in sorted(requesters):
+            self._confirm(requester, done)
+
+    def _confirm(self, requester: str, done: Done) -> None:
+        if requester == self._context.node:
+            self._confirm_locally(done)
+        else:
+            self._context.send_to_attrd(requester, done)

@@ -1,0 +1,197 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Requests from this node's programs and workers, which are forwarded to the owners of the attributes they change."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+from msgspec import Struct
+
+from ha.attrd import model
+from ha.attrd.core.context import BUSY, INVALID_PARAMETER, MAX_PENDING_REQUESTS, TIMED_OUT, Caller, Context
+from ha.attrd.core.table import AttributeTable
+from ha.attrd.msg import (
+    Attribute,
+    Attributes,
+    Change,
+    Changes,
+    ClearFailures,
+    ClearNode,
+    CountFailure,
+    Done,
+    QueryAttributes,
+    Refresh,
+    Rewrite,
+    UpdateAttribute,
+    Updated,
+)
+from ha.cib.language.node_names import node_key
+from ha.machine import Instant
+
+REQUEST_TIMEOUT_MS = 20_000
+"""A request that is not confirmed within this time is answered with TIMED_OUT."""
+
+
+class PendingRequest(Struct):
+    """A local request of which some changes have not been confirmed by their owners yet."""
+
+    caller: Caller | None
+    """The program or worker that waits for the answer; None if there is none, or it has disconnected."""
+    deadline: Instant
+    changes: dict[str, Change]
+    """The unconfirmed changes, by their ids."""
+    rc: int = 0
+    """The exit code of the first change that failed; `reason` explains it."""
+    reason: str = ""
+
+
+class Requests:
+    """Turns local requests into changes, resends these until their owners confirm them, and answers the callers.
+
+    `apply_locally` receives the changes of attributes that this node owns.
+    """
+
+    def __init__(self, context: Context, table: AttributeTable, apply_locally: Callable[[Change], None]) -> None:
+        self._context = context
+        self._table = table
+        self._apply_locally = apply_locally
+        self._pending: dict[str, PendingRequest] = {}
+        self._serial = 0
+
+    @property
+    def has_pending(self) -> bool:
+        return bool(self._pending)
+
+    def on_update(self, sender: Caller, message: UpdateAttribute) -> None:
+        """Request that one attribute be set or removed."""
+        change = Change(
+            request_id=message.request_id,
+            node=node_key(message.node) or self._context.node,
+            name=message.name,
+            value=message.value,
+            set_id=message.set_id,
+            private=message.private,
+            dampen_ms=max(0, message.dampen_ms),
+            keep_dampening=message.keep_dampening,
+        )
+        self._submit_if_valid(sender, message.request_id, [change])
+
+    def on_count_failure(self, sender: Caller, message: CountFailure) -> None:
+        """Request that an operation's fail count be raised and the time of its last failure be set."""
+        values = model.failure(message.resource_id, message.operation, message.interval_ms, message.at_s, message.fatal)
+        changes = [
+            Change(request_id=f"{message.request_id}/{name}", node=node_key(message.node), name=name, value=value)
+            for name, value in values.items()
+        ]
+        self._submit_if_valid(sender, message.request_id, changes)
+
+    def on_clear_failures(self, sender: Caller, message: ClearFailures) -> None:
+        """Request the removal of all fail counts and failure times that match the message."""
+        changes = [
+            Change(request_id=f"{message.request_id}/{node}/{name}", node=node, name=name)
+            for (node, name), entry in sorted(self._table.entries.items())
+            if entry.value is not None
+            and node_key(message.node) in ("", node)
+            and model.is_failure_of(name, message.resource_id, message.operation, message.interval_ms)
+        ]
+        self._submit(sender, message.request_id, changes)
+
+    def on_clear_node(self, sender: Caller, message: ClearNode) -> None:
+        """Request the removal of all attributes of a node. The sender gets no answer."""
+        try:
+            model.check(message.node, "any", None)
+        except model.BadAttribute as error:
+            self._context.log("warning", f"cannot clear the attributes of a node: {error}")
+            return
+        self._serial += 1
+        request_id = f"clear-{self._context.incarnation}-{self._serial}"
+        self._submit(None, request_id, [Change(request_id=request_id, node=node_key(message.node), clear=True)])
+
+    def on_query(self, sender: Caller, message: QueryAttributes) -> None:
+        """Answer with the matching attributes from the local table."""
+        found = [
+            Attribute(node=entry.node, name=entry.name, value=entry.value)
+            for entry in self._table.sorted_entries()
+            if entry.value is not None
+            and message.name in ("", entry.name)
+            and node_key(message.node) in ("", entry.node)
+        ]
+        self._context.answer(sender, Attributes(request_id=message.request_id, attributes=found))
+
+    def on_refresh(self, sender: Caller, message: Refresh) -> None:
+        """Ask every attrd to write its attributes to the CIB again, and answer without waiting for that."""
+        self._context.multicast(Rewrite())
+        self._context.answer(sender, Updated(request_id=message.request_id))
+
+    def on_done(self, done: Done) -> None:
+        """Record an owner's confirmation of a change, and answer the request if this was its last open change."""
+        for request_id, request in list(self._pending.items()):
+            if request.changes.pop(done.request_id, None) is None:
+                continue
+            if not request.rc:
+                request.rc, request.reason = done.rc, done.reason
+            if not request.changes:
+                del self._pending[request_id]
+                self._answer(request.caller, request_id, request.rc, request.reason)
+
+    def on_disconnect(self, caller: object) -> None:
+        """Stop answering a caller that has disconnected. Its changes are still made."""
+        for request in self._pending.values():
+            if request.caller == caller:
+                request.caller = None
+
+    def resend(self) -> None:
+        """Fail the requests that have timed out, and resend the other requests' changes to their remote owners."""
+        for request_id, request in list(self._pending.items()):
+            if self._context.now >= request.deadline:
+                del self._pending[request_id]
+                reason = "timed out waiting for the node that owns the attribute, or for the CIB"
+                self._answer(request.caller, request_id, TIMED_OUT, reason)
+                continue
+            self._forward([change for change in request.changes.values() if not self._context.owns(change.node)])
+
+    def on_owners_changed(self) -> None:
+        """Forward all unconfirmed changes to their owners in the new view."""
+        for request in list(self._pending.values()):
+            self._forward(list(request.changes.values()))
+
+    def _submit_if_valid(self, caller: Caller, request_id: str, changes: list[Change]) -> None:
+        try:
+            for change in changes:
+                model.check(change.node, change.name, change.value, change.set_id)
+        except model.BadAttribute as error:
+            self._answer(caller, request_id, INVALID_PARAMETER, str(error))
+            return
+        self._submit(caller, request_id, changes)
+
+    def _submit(self, caller: Caller | None, request_id: str, changes: list[Change]) -> None:
+        """Register a request and forward its changes. A retry of a pending request only replaces its caller."""
+        known = self._pending.get(request_id)
+        if known is not None:
+            known.caller = caller
+        elif not changes:
+            self._answer(caller, request_id)
+        elif len(request_id) > model.REQUEST_ID_LIMIT:
+            reason = f"the request id has {len(request_id)} characters; the limit is {model.REQUEST_ID_LIMIT}"
+            self._answer(caller, request_id, INVALID_PARAMETER, reason)
+        elif len(self._pending) >= MAX_PENDING_REQUESTS:
+            self._answer(caller, request_id, BUSY, f"{MAX_PENDING_REQUESTS} requests are already pending")
+        else:
+            deadline = self._context.now + REQUEST_TIMEOUT_MS
+            self._pending[request_id] = PendingRequest(caller, deadline, {each.request_id: each for each in changes})
+            self._forward(changes)
+
+    def _forward(self, changes: Iterable[Change]) -> None:
+        """Hand each change to its owner, which may be this node. Changes for other nodes wait until there is a view."""
+        remote: dict[str, list[Change]] = {}
+        for change in changes:
+            owner = self._context.owner_of(change.node)
+            if owner == self._context.node:
+                self._apply_locally(change)
+            elif owner:
+                remote.setdefault(owner, []).append(change)
+        for owner, theirs in remote.items():
+            self._context.send_to_attrd(owner, Changes(changes=theirs))
+
+    def _answer(self, caller: Caller | None, request_id: str, rc: int = 0, reason: str = "") -> None:
+        self._context.answer(caller, Updated(request_id=request_id, rc=rc, reason=reason))

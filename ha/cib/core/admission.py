@@ -1,0 +1,170 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Admission of writes on the CIB primary: a write is applied to the document at most once, and only if it is allowed.
+
+Problem. Callers retry a write until it is answered, also with a later CIB primary, so one write may arrive many times.
+
+Rule. A retry is recognised by its request id and gets the outcome of the original. A new write must belong to the
+current view and pass validation and the ACLs. Changing the configuration also needs quorum and enough working disks.
+"""
+
+from __future__ import annotations
+
+from lxml import etree
+from msgspec import Struct
+
+from ha.cib.core.context import Context
+from ha.cib.core.followers import MAX_IN_FLIGHT, Followers
+from ha.cib.core.replica import Replica
+from ha.cib.core.replies import Replies, Requester
+from ha.cib.core.storage import Disks
+from ha.cib.core.users import PRIVILEGED_NAMES
+from ha.cib.language.refusal import Rc, Refusal
+from ha.cib.model.acl import Permissions, User, is_judged
+from ha.cib.model.edit import Transaction
+from ha.cib.model.judge import apply_write
+from ha.cib.model.operations import stamp
+from ha.cib.model.schema import Schema
+from ha.cib.msg import OPENING, Forward, Written
+
+
+class AppliedWrite(Struct, frozen=True):
+    """A write that has changed the document and must now be added to the replicated log."""
+
+    transaction: Transaction
+    changes_configuration: bool
+
+
+class Admission:
+    """Checks writes and applies them to the document. Answers those that need no log entry."""
+
+    def __init__(
+        self, context: Context, replica: Replica, schema: Schema, followers: Followers, disks: Disks, replies: Replies
+    ) -> None:
+        self._context = context
+        self._replica = replica
+        self._schema = schema
+        self._followers = followers
+        self._disks = disks
+        self._replies = replies
+
+    def admit(self, requester: Requester, forward: Forward) -> AppliedWrite | None:
+        """Apply a write to the document, and return the change.
+
+        Return None if the document is unchanged because the write is a retry, a dry run, refused or without effect.
+        The requester is then answered, at once or after the commit that the answer depends on.
+        """
+        if self._handle_retry(requester, forward):
+            return None
+        try:
+            return self._apply(requester, forward)
+        except Refusal as refusal:
+            self._replies.refuse(requester, refusal)
+            return None
+
+    def _handle_retry(self, requester: Requester, forward: Forward) -> bool:
+        """Give a repeated request the outcome of the original. Return False if the request must be treated as new."""
+        seq = self._replies.join_waiting(requester)
+        if seq is not None:
+            assert seq > self._followers.committed, "the requesters of committed entries have been answered"
+            return True
+        if requester.request_id in self._replica.requests:
+            self._answer_applied(requester)
+            return True
+        earlier = self._replies.earlier_answer(requester.request_id)
+        if earlier is None or (forward.module and earlier.outcome == "refused"):  # a worker retries until it succeeds
+            return False
+        self._replies.answer(requester.node, earlier)
+        return True
+
+    def _answer_applied(self, requester: Requester) -> None:
+        """Answer a retry of a write that is already in the document, as soon as that write is committed.
+
+        A write from an earlier ballot is committed by the first entry of a ballot with quorum. Without quorum its fate
+        is open, so no answer is sent: the caller times out with "unknown", or is answered once quorum is back.
+        """
+        seq = self._followers.uncommitted_entry_of(requester.request_id)
+        if seq is not None:
+            self._replies.answer_at_commit(seq, requester)
+        elif not self._context.quorate(self._followers.ballot.view):
+            return
+        elif self._followers.committed >= OPENING:
+            version = self._replica.requests[requester.request_id]
+            written = Written(request_id=requester.request_id, outcome="committed", version=version)
+            self._replies.answer(requester.node, written)
+        else:
+            self._replies.answer_at_commit(OPENING, requester)
+
+    def _apply(self, requester: Requester, forward: Forward) -> AppliedWrite | None:
+        """Apply a new write, as `admit` describes. Raises Refusal, and leaves the document unchanged then."""
+        write, document, view = forward.write, self._replica.document, self._followers.ballot.view
+        if self._followers.seq - max(self._followers.committed, 0) >= MAX_IN_FLIGHT:
+            raise Refusal(Rc.TRY_AGAIN, f"{MAX_IN_FLIGHT} writes are already pending")
+        if write.view is not None and write.view != view:
+            raise Refusal(
+                Rc.QUORUM,
+                f"the write belongs to membership view {write.view.instance}, but the current view is {view.instance}",
+            )
+        transaction = apply_write(document, write, self._schema, _user_of(forward), is_live=True)
+        if write.dry_run:
+            self._answer_dry_run(requester, forward, transaction)
+            return None
+        before, after = transaction.before, document.version
+        raised = (before.admin_epoch, before.epoch) != (after.admin_epoch, after.epoch)
+        changes_configuration = not transaction.is_empty and (transaction.touches_configuration or raised)
+        if not self._may_write(forward, changes_configuration):
+            transaction.rollback()
+            raise Refusal(Rc.QUORUM, self._why_read_only())
+        if transaction.is_empty:
+            transaction.rollback()
+            self._answer_unchanged(requester)
+            return None
+        if changes_configuration:
+            stamp(transaction, write, forward.program, self._context.now + self._context.wall_offset_ms)
+        return AppliedWrite(transaction, changes_configuration)
+
+    def _may_write(self, forward: Forward, changes_configuration: bool) -> bool:
+        """Return True if the partition may accept this write.
+
+        With quorum and enough working disks it may accept any. Otherwise it accepts only status updates from the
+        cluster's own daemons, which need them to stop resources.
+        """
+        if self._context.quorate(self._followers.ballot.view) and self._disks.are_enough_to_commit():
+            return True
+        return not changes_configuration and (forward.module or forward.write.view is not None)
+
+    def _why_read_only(self) -> str:
+        if self._disks.are_enough_to_commit():
+            return "cannot change the configuration: this partition has no quorum"
+        failing = sorted(self._disks.errors())
+        return f"a majority of the nodes must store the change, but the disk of {', '.join(failing)} cannot be written"
+
+    def _answer_unchanged(self, requester: Requester) -> None:
+        """Acknowledge a write that changed nothing, but only after all pending entries are committed.
+
+        The requested state may come from a pending entry, which can still be lost. An earlier answer would break the
+        durable configuration guarantee.
+        """
+        if self._followers.committed < self._followers.seq:
+            self._replies.answer_at_commit(self._followers.seq, requester)
+        else:
+            written = Written(request_id=requester.request_id, outcome="committed", version=self._replica.head.version)
+            self._replies.answer(requester.node, written)
+
+    def _answer_dry_run(self, requester: Requester, forward: Forward, transaction: Transaction) -> None:
+        """Answer with the CIB that the write would produce, and roll the write back."""
+        document = self._replica.document
+        xml = _visible_xml(document.root, _user_of(forward))
+        transaction.rollback()
+        written = Written(request_id=requester.request_id, outcome="committed", version=document.version, xml=xml)
+        self._replies.answer(requester.node, written)
+
+
+def _user_of(forward: Forward) -> User:
+    name = forward.write.user
+    return User(name, forward.groups, forward.module or forward.privileged or name in PRIVILEGED_NAMES)
+
+
+def _visible_xml(root: etree._Element, user: User) -> str:
+    """Return the parts of the CIB that the ACLs let `user` read, as text."""
+    visible = Permissions(root, user).visible() if is_judged(root, user) else root
+    return etree.tostring(visible, encoding="unicode") if visible is not None else ""

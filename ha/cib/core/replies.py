@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The CIB primary's answers to writes: those that wait for a commit, and those remembered for retries."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from msgspec import Struct
+
+from ha.cib.core.context import Context
+from ha.cib.core.replica import Replica
+from ha.cib.language.refusal import Refusal
+from ha.cib.model.store import MAX_REQUESTS
+from ha.cib.msg import Forwarded, Written
+
+
+class Requester(Struct, frozen=True):
+    """A node whose cib waits for the answer to one write."""
+
+    node: str
+    request_id: str
+
+
+class Replies:
+    """Sends the outcome of each write to the node that requested it. `answer_locally` receives this node's own."""
+
+    def __init__(self, context: Context, replica: Replica, answer_locally: Callable[[Written], None]) -> None:
+        self._context = context
+        self._replica = replica
+        self._answer_locally = answer_locally
+        self._waiting: dict[int, list[Requester]] = {}
+        """The requesters to answer when an entry is committed, by the entry's sequence number."""
+        self._answers: dict[str, Written] = {}
+        """The answers to this ballot's writes that made no entry. A late retry must not be applied to a newer CIB."""
+
+    def reset(self) -> None:
+        """Forget all waiting requesters and remembered answers. The requesters retry with the next CIB primary."""
+        self._waiting.clear()
+        self._answers.clear()
+
+    def answer_at_commit(self, seq: int, requester: Requester) -> None:
+        """Register a requester that is to be answered when entry `seq` is committed."""
+        self._waiting.setdefault(seq, []).append(requester)
+
+    def join_waiting(self, requester: Requester) -> int | None:
+        """Let a retry wait with the original request, and return the entry that both wait for.
+
+        Return None if no request with this id is waiting.
+        """
+        for seq, requesters in self._waiting.items():
+            if any(other.request_id == requester.request_id for other in requesters):
+                if requester not in requesters:
+                    requesters.append(requester)
+                return seq
+        return None
+
+    def take_committed(self, committed: int) -> list[Requester]:
+        """Remove and return the requesters that wait for entries up to `committed`."""
+        return [each for seq in list(self._waiting) if seq <= committed for each in self._waiting.pop(seq)]
+
+    def earlier_answer(self, request_id: str) -> Written | None:
+        """Return the answer already given in this ballot to a write that changed nothing, or None."""
+        return self._answers.get(request_id)
+
+    def refuse(self, requester: Requester, refusal: Refusal) -> None:
+        """Answer that the write is refused, with the exit code and text of `refusal`."""
+        written = Written(request_id=requester.request_id, outcome="refused", rc=refusal.rc, reason=str(refusal))
+        self.answer(requester.node, written)
+
+    def answer(self, node: str, written: Written) -> None:
+        """Send the outcome of a write to `node`, and remember it if the log has no record of the request."""
+        if written.request_id not in self._replica.requests and not written.xml:
+            self._answers[written.request_id] = written
+            if len(self._answers) > MAX_REQUESTS:
+                del self._answers[next(iter(self._answers))]
+        if node == self._context.node:
+            self._answer_locally(written)
+        else:
+            self._context.send_to_cib(node, Forwarded(written=written))
