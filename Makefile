@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # make demo   a three-node cluster on this machine, without root
-# make test   everything that proves the program, in about half an hour
+# make test   the test suite, in under ten minutes
 # make help   the rest
 
 PYTHON ?= python3
@@ -8,6 +8,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 READY := $(VENV)/.ready
 PARALLEL := $(BIN)/python -m pytest -n auto --dist worksteal
+IN_PROCESS := tests/sim tests/architecture tests/unit tests/property tests/fuzz tests/scenarios tests/conformance
 SEEDS ?= 1000
 EXAMPLES ?= 100000
 PORT ?= 8377
@@ -18,10 +19,10 @@ DEB_PYTHON ?= /usr/bin/python3
 DIST ?= dist
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo lint check test minimum sim lab shells bench conformance compiled fuzz chaos deb install uninstall clean
+.PHONY: help setup demo lint check test test-long minimum sim lab shells bench conformance compiled fuzz chaos deb install uninstall clean
 
 help: ## list the targets
-	@sed -n 's/^\([a-z]*\):[^#]*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 20
+	@sed -n 's/^\([a-z-]*\):[^#]*## /  make \1\t/p' $(MAKEFILE_LIST) | expand -t 20
 
 setup: $(READY) ## make .venv with every command in .venv/bin
 
@@ -41,9 +42,13 @@ lint: setup ## ruff on all code, mypy on ha/, and the import contracts
 check: lint ## the fast loop: lint, unit tests, scenarios (about three minutes)
 	$(PARALLEL) tests/architecture tests/unit tests/scenarios
 
-test: setup ## all tests, with a swarm of 300 seeds
-	$(PARALLEL) tests/sim tests/architecture tests/unit tests/property tests/fuzz tests/scenarios tests/conformance
-	$(BIN)/python -m pytest -m 'not lab and not slow' tests/real
+test: setup ## unit tests, scenarios, short searches, and real processes for every subject (under ten minutes)
+	$(PARALLEL) -m 'not long' $(IN_PROCESS)
+	$(BIN)/python -m pytest -n 2 --dist loadfile -m 'not long and not lab and not slow' tests/real
+
+test-long: setup ## the long searches and the other real-process tests (about twenty minutes)
+	$(PARALLEL) -m long $(IN_PROCESS)
+	$(BIN)/python -m pytest -m 'long and not lab and not slow' tests/real
 
 minimum: ## the tests of `make check` with the oldest version of each package that pyproject.toml allows
 	@PYTHON='$(PYTHON)' .ci/minimum
@@ -68,11 +73,11 @@ compiled: setup ## the same cases against the scheduler as machine code, built i
 	COMPILED=1 $(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --target build/compiled .
 	PYTHONSAFEPATH=1 PYTHONPATH=build/compiled:. $(MAKE) conformance
 
-fuzz: setup ## spoilt input for every parser, senseless requests for every core: make fuzz EXAMPLES=1000000
+fuzz: setup ## malformed input for every parser, invalid requests for every core: make fuzz EXAMPLES=1000000
 	$(BIN)/python -m tests.fuzz --examples $(EXAMPLES)
 	$(BIN)/python -m tests.fuzz.programs
 
-chaos: setup ## kill, freeze and cut for a while: lab hosts with fencing (as root), else a playground: make chaos MINUTES=30
+chaos: setup ## kill, freeze and partition nodes: lab hosts with fencing (as root), else a playground: make chaos MINUTES=30
 	@if [ "$$(id -u)" = 0 ]; then $(BIN)/python -m tests.real.programs.lab_chaos --minutes $(MINUTES); \
 	else $(BIN)/python -m tests.real.programs.chaos --minutes $(MINUTES); fi
 
@@ -85,5 +90,5 @@ install: ## as root: the program into PREFIX/lib/ha, ha and rmd into PREFIX/sbin
 uninstall: ## as root: remove the installation and restore the files that it replaced; configuration and state stay
 	@PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' sh init/uninstall
 
-clean: ## forget the virtual environment and what the tools cached
+clean: ## remove the virtual environment and the tools' caches
 	rm -rf $(VENV) build dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis

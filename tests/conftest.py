@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What every kind of test may use.
+"""Settings and fixtures for all tests.
 
-Property tests try the same examples each time, so that a change is judged by what it changes. Others are looked for
-with HYPOTHESIS_PROFILE=searching.
+Property tests try the same examples on every run, so that a failure points to the change under test. Set
+HYPOTHESIS_PROFILE=searching to try new examples.
 """
 
 from __future__ import annotations
@@ -19,6 +19,8 @@ import pytest
 from click.testing import CliRunner, Result
 from hypothesis import settings
 
+from tests.suites import is_long
+
 os.environ["TZ"] = "UTC"  # date rules mean local time
 time.tzset()
 settings.register_profile("same", derandomize=True, deadline=None)
@@ -31,9 +33,22 @@ if "mix_stderr" in inspect.signature(CliRunner).parameters:
     Result.output = property(lambda result: result.stdout + result.stderr)
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "long: run by `make test-long` and not by `make test`; see tests/suites.py")
+
+
+@pytest.hookimpl(tryfirst=True)  # before -m selects by marker
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    for item in items:
+        if is_long(item.nodeid):
+            item.add_marker(pytest.mark.long)
+
+
 @pytest.fixture
 def short_path() -> Iterator[Path]:
-    """A temporary directory whose path is short enough for the unix sockets of a node below it. A runner, which
-    outlives its worker on purpose, may write its result there while it is removed."""
+    """Yield a temporary directory whose path is short enough for a node's unix sockets.
+
+    Cleanup errors are ignored: an agent runner outlives its worker, and may write its result during the removal.
+    """
     with tempfile.TemporaryDirectory(prefix="ha-", dir="/tmp", ignore_cleanup_errors=True) as path:
         yield Path(path)
