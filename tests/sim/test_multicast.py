@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from ha.attrd.msg import ClearNode
-from ha.ccm.core import membership, multicast
+from ha.ccm.core import multicast, review
 from ha.ccm.msg import WINDOW, Casts, MembershipEvent, Reach
 from ha.machine import Effect, Event, Received, Remote
 from ha.sim.cluster import Cluster
@@ -156,7 +156,7 @@ def test_a_member_of_an_older_release_hears_it_too() -> None:
 @pytest.mark.parametrize("seed", range(1, 13))
 def test_all_speak_while_links_and_workers_come_and_go(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     if seed % 2:
-        monkeypatch.setattr(membership, "NODES_PER_REVIEW_MS", 1)  # news is gathered, as in a large cluster
+        monkeypatch.setattr(review, "NODES_PER_REVIEW_MS", 1)  # news is gathered, as in a large cluster
     group, chance = Group(seed), Random(seed)
     group.world.network.weather.loss, group.world.network.weather.jitter_us = 0.05, 5_000
     for number in range(300):

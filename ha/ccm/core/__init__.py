@@ -58,8 +58,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ha.ccm.core import quorum
+from ha.ccm.core.context import Context
 from ha.ccm.core.membership import Ccm
-from ha.ccm.core.tie_breaker import Kind, TieBreaker
+from ha.ccm.core.tie_breaker import TieBreaker
 from ha.ccm.msg import NodeList
 from ha.heartbeat.model.tie_breaker import TieBreakerConfig
 from ha.machine import Machine
@@ -96,20 +97,22 @@ def build(
     `tie_breaker_wait_ms`: `HaCf.tie_breaker_wait_ms`. With a `tie_breaker` of kind lease or http the shell serves
     ReadRegister and WriteRegister.
     """
-    ccm = Ccm(
-        node=node,
-        node_list=NodeList(quorum.votes_of(nodes, weights or {})),
-        has_tie_breaker=tie_breaker is not None,
+    node_list = NodeList(quorum.votes_of(nodes, weights or {}))
+    context = Context(node=node, node_list=node_list, has_tie_breaker=tie_breaker is not None)
+    return Ccm(
+        context,
+        None if tie_breaker is None else _build_tie_breaker(context, tie_breaker, tie_breaker_wait_ms),
         autojoin=autojoin,
         silence_ms=2 * deadtime_ms + 4 * keepalive_ms,
         initdead_ms=initdead_ms,
         repeat_ms=max(repeat_ms, REPEAT_MS_PER_NODE * len(nodes)),
     )
-    if tie_breaker is not None:
-        kind: Kind = "ping" if tie_breaker.kind == "ping" else "register"
-        ping = tie_breaker.target if kind == "ping" else ""
-        ccm.context.tie_breaker = TieBreaker(ccm.context, kind, timeout_ms=tie_breaker_wait_ms, ping=ping)
-    return ccm
+
+
+def _build_tie_breaker(context: Context, config: TieBreakerConfig, wait_ms: int) -> TieBreaker:
+    if config.kind == "ping":
+        return TieBreaker(context, "ping", timeout_ms=wait_ms, ping=config.target)
+    return TieBreaker(context, "register", timeout_ms=wait_ms)
 
 
 __all__ = ["REPEAT_MS", "build"]

@@ -15,9 +15,11 @@ from ha.ccm.core.connectivity import SETTLED, dropped
 from ha.ccm.core.context import Context
 from ha.ccm.core.multicast import Multicaster, lacking
 from ha.ccm.core.reporter import Reporter
+from ha.ccm.core.tie_breaker import TieBreaker
+from ha.ccm.core.view_status import ViewStatus
 from ha.ccm.msg import Accept, Delivered, EventName, Flush, Propose, View, ViewId, lives
 from ha.log_events import Evicted, ViewAgreed, ViewInDoubt, ViewProposed
-from ha.machine import Remote, Send
+from ha.machine import Remote
 
 STEPS_LIMIT = 20
 """Most things one event can set off; more is a loop, a broken invariant."""
@@ -36,10 +38,19 @@ class Agreement:
     `pending` holds what others proposed and we do not agree to yet. `progress` is set when something moved.
     """
 
-    def __init__(self, context: Context, reporter: Reporter, multicaster: Multicaster) -> None:
+    def __init__(
+        self,
+        context: Context,
+        reporter: Reporter,
+        multicaster: Multicaster,
+        view_status: ViewStatus,
+        tie_breaker: TieBreaker | None,
+    ) -> None:
         self.context = context
         self.reporter = reporter
         self.multicaster = multicaster
+        self.view_status = view_status
+        self.tie_breaker = tie_breaker
         self.proposal: Proposal | None = None
         self.pending: dict[str, Propose] = {}
         self.gathering = True
@@ -67,6 +78,28 @@ class Agreement:
         """A new life, or none: no proposal of ours stands, and no view is in force."""
         self.proposal = None
         self.context.in_force = False
+
+    def withdraw_proposal(self) -> None:
+        self.proposal = None
+
+    def record_progress(self) -> None:
+        self.progress = True
+
+    def reset_progress(self) -> None:
+        self.progress = False
+
+    def on_initdead(self) -> None:
+        """Stop waiting for nodes that may be booting together with this one."""
+        self.starting = False
+
+    def on_proposal(self, peer: str, proposal: Propose) -> None:
+        """Keep a peer's proposal until this node can accept it or it is outdated."""
+        self.pending[peer] = proposal
+
+    def on_accept(self, peer: str, accept: Accept) -> None:
+        if self.proposal is not None and self.proposal.agreed.id == accept.id:
+            self.proposal.accepted[peer] = accept.delivered
+            self.context.links.promised(peer, accept.id)
 
     def _install_agreed(self) -> bool:
         promise = self.context.state.promise
@@ -97,15 +130,15 @@ class Agreement:
         view = self.context.state.view
         if view is None or self.context.in_force or self.context.state.promised > view.id.instance:
             return False
-        if not self.context.settled_on(view):
+        if not self.view_status.is_settled_on(view):
             return False
         self.context.in_force = True
-        self.context.note("notice", f"resumed view {view.id.instance}: {', '.join(view.names())} still hold it")
+        self.context.log("notice", f"resumed view {view.id.instance}: {', '.join(view.names())} still hold it")
         self.context.tell(_event(view), view)
         return True
 
     def _ask_tie_breaker(self) -> bool:
-        tie_breaker = self.context.tie_breaker
+        tie_breaker = self.tie_breaker
         if tie_breaker is None or self.gathering or self.booting() or self._outranked():
             return False
         return tie_breaker.review()
@@ -130,7 +163,7 @@ class Agreement:
 
     def send_acceptance(self, peer: str, view: ViewId) -> None:
         accept = Accept(id=view, delivered=self.multicaster.delivered())
-        self.context.effects.append(Send(Remote(peer, "ccm"), accept))
+        self.context.send(Remote(peer, "ccm"), accept)
 
     def acceptable(self, peer: str, proposal: Propose) -> bool:
         """Whether we would propose the same, with this coordinator, and are free to promise it."""
@@ -148,7 +181,7 @@ class Agreement:
         """A tie-breaker answers the coordinator alone: its word is taken."""
         if proposal.quorate == self.context.quorate_alone(group):
             return True
-        tie_breaker = self.context.tie_breaker
+        tie_breaker = self.tie_breaker
         if tie_breaker is None or any(self.context.undecided(group)):
             return False
         return proposal.quorate and tie_breaker.acceptable(proposal)
@@ -161,7 +194,7 @@ class Agreement:
             return False
         reports = self.context.links.reports()
         instance = max(self.context.state.promised, *(report.promised for report in reports.values())) + 1
-        tie_breaker, base = self.context.tie_breaker, None
+        tie_breaker, base = self.tie_breaker, None
         if tie_breaker is not None:
             if tie_breaker.undecided(group):
                 return False
@@ -175,12 +208,12 @@ class Agreement:
         proposal = Propose(
             id=ViewId(instance, self.context.incarnation),
             members=members,
-            quorate=self.context.quorate(group),
+            quorate=self.view_status.has_quorum(group),
             evidence=succession.evidence(self.context.state.view, self.context.links, members),
             base=base,
             node_list=self.context.node_list.version,
         )
-        self.context.note("info", f"view {instance} proposed: {', '.join(group)}", ViewProposed(instance, tuple(group)))
+        self.context.log("info", f"view {instance} proposed: {', '.join(group)}", ViewProposed(instance, tuple(group)))
         self.progress = True
         self._become_promised(proposal, own=True)
         self.reporter.refresh()
@@ -194,7 +227,7 @@ class Agreement:
         proposal = self.proposal
         if proposal is not None and not any(dropped(reports[node], proposal.agreed.id) for node in group):
             same_members = lives(proposal.agreed.members) == self.context.lives_of(group)
-            if same_members and proposal.agreed.quorate == self.context.quorate(group):
+            if same_members and proposal.agreed.quorate == self.view_status.has_quorum(group):
                 return False
         if self._outranked():
             return False
@@ -203,7 +236,7 @@ class Agreement:
             return True
         return (
             lives(view.members) != self.context.lives_of(group)
-            or view.quorate != self.context.quorate(group)
+            or view.quorate != self.view_status.has_quorum(group)
             or view.node_list != self.context.node_list.version
             or highest > view.id.instance
             or any(dropped(reports[node], view.id) for node in group)
@@ -246,7 +279,7 @@ class Agreement:
         self.multicaster.flush(lacks.pop(self.context.node, ()))
         for node, casts in lacks.items():
             del proposal.accepted[node]
-            self.context.effects.append(Send(Remote(node, "ccm"), Flush(id=proposal.agreed.id, casts=casts)))
+            self.context.send(Remote(node, "ccm"), Flush(id=proposal.agreed.id, casts=casts))
         if lacks:
             return False
         self._become_member(proposal.agreed)
@@ -261,7 +294,7 @@ class Agreement:
     def send_proposal(self) -> None:
         for node in self.awaited():
             assert self.proposal is not None
-            self.context.effects.append(Send(Remote(node, "ccm"), self.proposal.agreed))
+            self.context.send(Remote(node, "ccm"), self.proposal.agreed)
 
     # Phases ----------------------------------------------------------------------------------------------------------
 
@@ -306,14 +339,14 @@ class Agreement:
             evicted=False,
             last_man=self.context.state.last_man and agreed.quorate and len(agreed.members) == 1,
         )
-        self.context.note("notice", _change(before, view), ViewAgreed(view.id.instance, tuple(view.names())))
+        self.context.log("notice", _change(before, view), ViewAgreed(view.id.instance, tuple(view.names())))
         if before is not None and self.context.told is None:
             # We held it before a restart, and cannot know whether it was told then: joined and lost build on it.
             self.context.tell(_event(before), before)
         self.context.tell(_event(view), view)
 
     def become_evicted(self, reason: str) -> None:
-        self.context.note("warning", f"member => evicted: {reason}", Evicted())
+        self.context.log("warning", f"member => evicted: {reason}", Evicted())
         self.forget()
         self.starting = False
         self.context.save(view=None, promise=None, evicted=True)
@@ -337,12 +370,12 @@ class Agreement:
             gone = [member.node for member in view.members if heard.get(member.node) != member.life]
             cause = f"no contact with {', '.join(gone)}" if gone else "not all members reach each other"
             event = ViewInDoubt(view.id.instance, tuple(gone))
-            self.context.note("notice", f"view {view.id.instance} is in doubt: {cause}", event)
+            self.context.log("notice", f"view {view.id.instance} is in doubt: {cause}", event)
             self.context.tell("NOT_PRIMARY", view)
         elif missing or self.context.told.event != "NOT_PRIMARY":
             return
         elif self.context.state.promised == view.id.instance:
-            self.context.note("notice", f"view {view.id.instance} is confirmed")
+            self.context.log("notice", f"view {view.id.instance} is confirmed")
             self.context.tell("PRIMARY_RESTORED" if view.quorate else "INVALID", view)
 
     def check(self) -> None:

@@ -138,6 +138,9 @@ class Connectivity:
             self.peers[node].report = replace(report, promised=view.instance, promise=view)
             self._groups = None
 
+    def restore_ended(self, ended: Mapping[str, Ended]) -> None:
+        self.ended = dict(ended)
+
     def end(self, ended: Ended) -> None:
         self.ended[ended.node] = ended
         self._groups = None

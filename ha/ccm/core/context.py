@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -14,19 +13,15 @@ from ha.ccm.core.connectivity import Connectivity, is_taken_back
 from ha.ccm.core.quorum import Facts
 from ha.ccm.model import State
 from ha.ccm.msg import Change, Ended, EventName, MembershipEvent, NodeList, View, ViewId, lives
-from ha.log_events import LogEvent, NodeFenced
-from ha.machine import Arm, Disarm, Effect, Instant, Level, Local, Note, Persist, Send
-
-if TYPE_CHECKING:
-    from ha.ccm.core.tie_breaker import TieBreaker
-
+from ha.log_events import NodeFenced
+from ha.machine import Instant, Local, Outbox, Persist
 
 LOSSES = "losses"
 """Timer: armed while one node is lost and others are about to be. What follows from it is told and proposed for all of
 them at once: any view with those others in it would wait for their word in vain."""
 
 
-class Context:
+class Context(Outbox):
     """`state` changes by `save` only, so that it is durable before what follows. `told` is the modules' knowledge.
 
     `in_force`: the view held has been installed, or taken up after a restart, in this incarnation. `node_list` is what
@@ -34,9 +29,9 @@ class Context:
     """
 
     def __init__(self, *, node: str, node_list: NodeList, has_tie_breaker: bool) -> None:
+        super().__init__()
         self.node = node
         self.has_tie_breaker = has_tie_breaker
-        self.tie_breaker: TieBreaker | None = None
         self.links = Connectivity(node, (*node_list.votes, node))
         self.count_by(node_list)
         self.state = State()
@@ -46,9 +41,14 @@ class Context:
         """In this view our CIB has, durably, all that the cluster had acknowledged before."""
         self.incarnation = ""
         self.subscribers: list[Local] = []
-        self.now: Instant = 0
-        self.effects: list[Effect] = []
         self.armed: dict[str, Instant] = {}
+
+    def restore(self, state: State) -> None:
+        """Adopt the state that the previous run of this worker saved."""
+        self.state = state
+        if state.nodes is not None:
+            self.count_by(state.nodes)
+        self.links.restore_ended(state.ended)
 
     def count_by(self, node_list: NodeList) -> None:
         self.node_list = node_list
@@ -61,22 +61,19 @@ class Context:
     def save(self, **changes: object) -> None:
         self.state = replace(self.state, **changes)
         self.links.hold(self.state.view)
-        self.effects.append(Persist(model.STATE_NAME, model.encode(self.state)))
-
-    def note(self, level: Level, text: str, event: LogEvent | None = None) -> None:
-        self.effects.append(Note(level, text, event))
+        self.emit(Persist(model.STATE_NAME, model.encode(self.state)))
 
     def arm(self, timer: str, delay_ms: int, *, at_latest: bool = False) -> None:
         """One that is armed stays as it is, unless it has to fire `at_latest` then."""
         deadline = self.now + delay_ms
         if timer not in self.armed or (at_latest and deadline < self.armed[timer]):
             self.armed[timer] = deadline
-            self.effects.append(Arm(timer, deadline))
+            self.arm_at(timer, deadline)
 
     def disarm(self, timer: str) -> None:
         if timer in self.armed:
             del self.armed[timer]
-            self.effects.append(Disarm(timer))
+            super().disarm(timer)
 
     def end_life(self, ended: Ended) -> None:
         """Another node's, for certain. It ends once: nodes that know different causes must not go on correcting each
@@ -85,7 +82,7 @@ class Context:
         if known is None or known.life != ended.life:
             self.links.end(ended)
             how = "has left" if ended.how == "left" else "is down: fencing confirmed"
-            self.note("notice", f"node {ended.node} {how}", None if ended.how == "left" else NodeFenced(ended.node))
+            self.log("notice", f"node {ended.node} {how}", None if ended.how == "left" else NodeFenced(ended.node))
             self.save(ended=dict(self.links.ended))
 
     def tell_evicted(self) -> None:
@@ -94,7 +91,8 @@ class Context:
 
     def tell(self, event: EventName, view: View | None) -> None:
         self.told = MembershipEvent(event=event, view=view)
-        self.effects.extend(Send(subscriber, self.told) for subscriber in self.subscribers)
+        for subscriber in self.subscribers:
+            self.send(subscriber, self.told)
 
     # Small questions -------------------------------------------------------------------------------------------------
 
@@ -111,10 +109,6 @@ class Context:
 
     def lives_of(self, group: tuple[str, ...]) -> dict[str, str]:
         return {node: self.links.life(node) for node in group}
-
-    def quorate(self, group: tuple[str, ...]) -> bool:
-        """By the group's own right, or by the word of the tie-breaker to us."""
-        return self.quorate_alone(group) or (self.tie_breaker is not None and self.tie_breaker.wins(group))
 
     def quorate_alone(self, group: tuple[str, ...]) -> bool:
         """By the node list in force, and by every one that may have been decided without our knowledge.
@@ -167,18 +161,3 @@ class Context:
 
     def _others_ended(self, group: tuple[str, ...], nodes: Iterable[str]) -> bool:
         return all(self.links.proved_down(node) for node in nodes if node not in group)
-
-    def settled(self) -> bool:
-        return self.in_force and self.state.view is not None and self.settled_on(self.state.view)
-
-    def settled_on(self, view: View) -> bool:
-        """Whether our group is `view` and all of it reports it as held, with nothing promised since."""
-        group = self.links.group()
-        reports = self.links.reports()
-        return (
-            lives(view.members) == self.lives_of(group)
-            and all(reports[node].view == view.id for node in group)
-            and all(reports[node].promised == view.id.instance for node in group)
-            and (group[0] != self.node or view.quorate == self.quorate(group))
-            and view.node_list == self.node_list.version
-        )

@@ -43,12 +43,14 @@ from typing import TypeAlias
 from ha.ccm.core.agreement import Agreement
 from ha.ccm.core.connectivity import is_taken_back
 from ha.ccm.core.context import Context
+from ha.ccm.core.tie_breaker import TieBreaker
+from ha.ccm.core.view_status import ViewStatus
 from ha.ccm.msg import Change, ChangeNodes, Enrol, Enrolled, NodeList, NodesChanged, NodesInForce
 from ha.heartbeat.model.directives import is_node_name
 from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.heartbeat.msg import NodeStatus, SetNodes
 from ha.ipc.codec import encode
-from ha.machine import Everyone, Local, Remote, Send
+from ha.machine import Everyone, Local, Remote
 
 HEARTBEAT = Local("heartbeat")
 CRMD = Local("crmd")
@@ -63,9 +65,19 @@ class Enrolment:
     """`accepted`: who keeps our change. `asked`: requests that wait for a view at rest. `strangers`: nodes that are
     heard and are none of ours. `_refused`: what was said of whom, so that it is said once."""
 
-    def __init__(self, context: Context, agreement: Agreement, *, autojoin: bool) -> None:
+    def __init__(
+        self,
+        context: Context,
+        agreement: Agreement,
+        view_status: ViewStatus,
+        tie_breaker: TieBreaker | None,
+        *,
+        autojoin: bool,
+    ) -> None:
         self.context = context
         self.agreement = agreement
+        self.view_status = view_status
+        self.tie_breaker = tie_breaker
         self.autojoin = autojoin
         self.accepted: set[str] = set()
         self.asked: list[tuple[Asker, ChangeNodes]] = []
@@ -80,12 +92,12 @@ class Enrolment:
             context.save(change=None)
             return True
         view = context.state.view
-        if view is None or not context.settled():
+        if view is None or not self.view_status.is_settled():
             return False
         group = context.links.group()
         if change is not None and change.forced and change.view == view.id and group[0] == context.node:
             return self._decide_when_accepted(change)
-        if group[0] != context.node or not context.quorate(group):
+        if group[0] != context.node or not self.view_status.has_quorum(group):
             self._pass_on(group[0], has_quorum=view.quorate and group[0] != context.node)
             return False
         if context.synchronized != view.id:
@@ -121,7 +133,7 @@ class Enrolment:
         assert self.context.may_follow(change)
         self.accepted = set()
         self.context.save(change=change)
-        self.agreement.progress = True
+        self.agreement.record_progress()
         self.put_again()
 
     def put_again(self) -> None:
@@ -129,7 +141,7 @@ class Enrolment:
         change = self.context.state.change
         for node in self.awaited():
             assert change is not None
-            self.context.effects.append(Send(Remote(node, "ccm"), Enrol(change=change)))
+            self.context.send(Remote(node, "ccm"), Enrol(change=change))
 
     def awaited(self) -> list[str]:
         """Which members have yet to accept our change."""
@@ -154,7 +166,7 @@ class Enrolment:
     def _decide(self, change: Change) -> None:
         was_alone = self.context.nodes == (self.context.node,)
         self._become_counting_by(change.nodes, is_last_man=was_alone and len(change.nodes.votes) == 2)
-        self.context.effects.append(Send(Everyone("ccm"), NodesInForce(nodes=change.nodes)))
+        self.context.send(Everyone("ccm"), NodesInForce(nodes=change.nodes))
         self._answer_who_has_it()
 
     # What is asked for ------------------------------------------------------------------------------------------------
@@ -168,7 +180,7 @@ class Enrolment:
     def _answer(self, asker: Asker, request: ChangeNodes, refused: str = "") -> None:
         version = self.context.node_list.version
         answer = NodesChanged(request_id=request.request_id, version=version, refused=refused)
-        self.context.effects.append(Send(asker, answer))
+        self.context.send(asker, answer)
 
     def _pass_on(self, coordinator: str, *, has_quorum: bool) -> None:
         """We are not the coordinator, or have no quorum."""
@@ -182,7 +194,7 @@ class Enrolment:
             elif isinstance(asker, Remote):
                 self._answer(asker, request, "the members have changed meanwhile; try again")
             else:
-                self.context.effects.append(Send(Remote(coordinator, "ccm"), request))
+                self.context.send(Remote(coordinator, "ccm"), request)
 
     def _answer_who_has_it(self) -> None:
         """Who asked for what is so by now."""
@@ -212,12 +224,12 @@ class Enrolment:
             request = ChangeNodes(request_id="", node=node, change="add")
             refused = self._refusal(request, group)
             if not refused:
-                self.context.note("notice", f"adding unknown node {node}, because autojoin is set")
+                self.context.log("notice", f"adding unknown node {node}, because autojoin is set")
                 self._put(self._changed(request), proposer=self.context.node)
                 return True
             if self._refused.get(node) != refused:
                 self._refused[node] = refused
-                self.context.note("warning", f"autojoin cannot add node {node}: {refused}")
+                self.context.log("warning", f"autojoin cannot add node {node}: {refused}")
         return False
 
     def _refusal(self, request: ChangeNodes, group: tuple[str, ...]) -> str:
@@ -265,7 +277,7 @@ class Enrolment:
         elif state.change != change:
             self.context.save(change=change)
         enrolled = Enrolled(view=change.view, version=change.nodes.version)
-        self.context.effects.append(Send(Remote(coordinator, "ccm"), enrolled))
+        self.context.send(Remote(coordinator, "ccm"), enrolled)
         return True
 
     def learn(self, sender: str, nodes: NodeList) -> None:
@@ -285,7 +297,7 @@ class Enrolment:
         """Once: it may say the same for ever."""
         if self._refused.get(node) != text:
             self._refused[node] = text
-            self.context.note("error", f"node {node} {text}")
+            self.context.log("error", f"node {node} {text}")
 
     def _become_counting_by(self, nodes: NodeList, *, is_last_man: bool = False) -> None:
         """A promise that is no view yet was made by the old list, and is void: its coordinator proposes anew. The next
@@ -298,9 +310,9 @@ class Enrolment:
         is_held = held is not None and state.promise is not None and held.id == state.promise.id
         promised = max(state.promised, nodes.version)
         context.count_by(nodes)
-        self.agreement.proposal = None
-        if context.tie_breaker is not None:
-            context.tie_breaker.forget()
+        self.agreement.withdraw_proposal()
+        if self.tie_breaker is not None:
+            self.tie_breaker.forget()
         context.save(
             nodes=nodes,
             change=state.change if state.change is not None and state.change.nodes.version > nodes.version else None,
@@ -313,7 +325,7 @@ class Enrolment:
         self.strangers -= set(nodes.votes)
         self._refused.clear()
         words = [*(f"{node} is added" for node in added), *(f"{node} is deleted" for node in gone)]
-        context.note("notice", f"node list {nodes.version}: {', '.join(words)}; nodes: {', '.join(context.nodes)}")
+        context.log("notice", f"node list {nodes.version}: {', '.join(words)}; nodes: {', '.join(context.nodes)}")
         self.tell_heartbeat()
         if held is not None and not set(held.names()).isdisjoint(gone):
             self.agreement.become_evicted(f"{', '.join(gone)} {'is' if len(gone) == 1 else 'are'} deleted")
@@ -326,7 +338,7 @@ class Enrolment:
         if nodes.version:
             farewell = encode(NodesInForce(nodes=nodes))
             told = SetNodes(nodes=nodes.votes, deleted=nodes.deleted, farewell=farewell)
-            self.context.effects.append(Send(HEARTBEAT, told))
+            self.context.send(HEARTBEAT, told)
 
     def heard(self, status: NodeStatus) -> None:
         """Of a node that is none of ours."""
@@ -335,7 +347,7 @@ class Enrolment:
                 text = (
                     f"ignoring {status.node}, which is not in the node list. To add it, run: ha node add {status.node}"
                 )
-                self.context.note("warning", text)
+                self.context.log("warning", text)
             self.strangers.add(status.node)
         else:
             self.strangers.discard(status.node)

@@ -25,25 +25,27 @@ from collections.abc import Iterable, Iterator, Set
 from ha.ccm.core.context import Context
 from ha.ccm.core.enrolment import Enrolment
 from ha.ccm.core.quorum import TwoNode
+from ha.ccm.core.view_status import ViewStatus
 from ha.ccm.msg import ERA, Ended, GoingOn, GoOnWithout, NodeList
 from ha.heartbeat.model.ha_cf import MAX_NODES
-from ha.machine import Remote, Send
+from ha.machine import Remote
 
 PLACE = ERA // 1_000
 """Between the first numbers of an era that two nodes begin: more than the changes of either until they meet."""
 
 
 class ForcedQuorum:
-    def __init__(self, context: Context, enrolment: Enrolment) -> None:
+    def __init__(self, context: Context, enrolment: Enrolment, view_status: ViewStatus) -> None:
         self.context = context
         self.enrolment = enrolment
+        self.view_status = view_status
 
     def go_on_without(self, request: GoOnWithout) -> GoingOn:
         """Do what is due for it now: it is said again until it is done."""
         context = self.context
         named = frozenset(request.nodes) - set(context.node_list.deleted)
         view = context.state.view
-        if view is not None and view.quorate and context.settled() and self._are_given_up(named):
+        if view is not None and view.quorate and self.view_status.is_settled() and self._are_given_up(named):
             return GoingOn(done=True)
         if self._is_under_way(named):
             return GoingOn()
@@ -52,12 +54,12 @@ class ForcedQuorum:
             return GoingOn(refused=refused)
         coordinator = context.links.group()[0]
         if coordinator != context.node:
-            context.effects.append(Send(Remote(coordinator, "ccm"), request))
+            context.send(Remote(coordinator, "ccm"), request)
         elif self._waits_for_the_other:
             self._go_on_alone(*named)
         elif view is not None and context.synchronized == view.id:  # else a member may have what the others lack
             left = _list(view.names())
-            context.note("warning", f"an operator has forced quorum: continuing with {left}, without {_list(named)}")
+            context.log("warning", f"an operator has forced quorum: continuing with {left}, without {_list(named)}")
             self.enrolment.force(self._without(context.node_list, named, version=self._next_era()))
         return GoingOn()
 
@@ -79,7 +81,7 @@ class ForcedQuorum:
         context, change, view = self.context, self.context.state.change, self.context.state.view
         if change is not None and change.forced and view is not None and change.view == view.id:
             return named <= set(change.nodes.deleted)
-        if context.settled():
+        if self.view_status.is_settled():
             return False
         is_believed = context.state.complete and named == self._others and all(map(context.links.proved_down, named))
         return (context.in_force and not named) or (self._waits_for_the_other and is_believed)
@@ -95,7 +97,7 @@ class ForcedQuorum:
         there = [node for node in named if context.links.peers[node].active]
         if there:
             return f"still running: {_list(there)}"
-        if not context.settled():
+        if not self.view_status.is_settled():
             return "the remaining nodes are still waiting for others; try again in a moment"
         if context.state.view is not None and context.state.view.quorate:
             return "the cluster has quorum, so nothing has to be forced. To remove a node, run: ha node delete NODE"
@@ -130,7 +132,7 @@ class ForcedQuorum:
 
     def _go_on_alone(self, other: str) -> None:
         context = self.context
-        context.note("warning", f"an operator has confirmed that {other} is off; continuing without it")
+        context.log("warning", f"an operator has confirmed that {other} is off; continuing without it")
         era = self._next_era()
         context.end_life(Ended(other, context.life(other), "fenced"))
         context.save(complete=True, promised=era, promise=None)

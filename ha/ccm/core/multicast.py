@@ -29,7 +29,7 @@ from msgspec import Struct, field
 from ha.ccm.core.context import Context
 from ha.ccm.msg import MAX_MULTICAST_BYTES, WINDOW, Cast, Casts, CastsTaken, Delivered, Multicast, View
 from ha.heartbeat.msg import Deliver, Transmit
-from ha.machine import Local, Remote, Send
+from ha.machine import Local, Remote
 
 TIMER = "multicast"
 REPEAT_MS, MAX_REPEAT_MS = 250, 4_000
@@ -97,14 +97,14 @@ class Multicaster:
     def submit(self, from_module: str, message: Multicast) -> None:
         if len(message.body) > MAX_MULTICAST_BYTES:
             size = f"{len(message.body)} bytes, the limit is {MAX_MULTICAST_BYTES}"
-            self.context.note("error", f"dropped a multicast of {from_module}: it has {size}")
+            self.context.log("error", f"dropped a multicast of {from_module}: it has {size}")
             return
         is_full = len(self._waiting) >= MAX_WAITING or self._waiting_bytes + len(message.body) > MAX_WAITING_BYTES
         if not is_full:
             self._waiting.append((from_module, message))
             self._waiting_bytes += len(message.body)
         elif not self._is_dropping:
-            self.context.note("error", f"the multicast queue is full; dropping messages of {from_module}")
+            self.context.log("error", f"the multicast queue is full; dropping messages of {from_module}")
         self._is_dropping = is_full
 
     def advance(self) -> None:
@@ -136,12 +136,12 @@ class Multicaster:
         peer = context.links.peers.get(node)
         if peer is not None and peer.report is not None and not peer.report.multicasts:
             self._taken.pop(node, None)  # of an older release: its modules get it as they always did
-            plain = (Transmit(to_node=node, to_module=cast.to_module, body=cast.body) for cast in casts)
-            context.effects.extend(Send(Local("heartbeat"), message) for message in plain)
+            for cast in casts:
+                context.send(Local("heartbeat"), Transmit(to_node=node, to_module=cast.to_module, body=cast.body))
             return
         self._taken.setdefault(node, stable)
         message = Casts(view=view.id, stream=context.incarnation, stable=stable, casts=tuple(casts))
-        context.effects.append(Send(Remote(node, "ccm"), message))
+        context.send(Remote(node, "ccm"), message)
 
     def _stabilize_own(self) -> None:
         own = self._stream(self.context.incarnation)
@@ -184,7 +184,7 @@ class Multicaster:
                 self._deliver(cast)
         if message.casts:
             taken = CastsTaken(view=view.id, stream=message.stream, last=stream.last)
-            self.context.effects.append(Send(Remote(node, "ccm"), taken))
+            self.context.send(Remote(node, "ccm"), taken)
 
     def _deliver(self, cast: Cast) -> None:
         stream = self._stream(cast.stream)
@@ -193,7 +193,7 @@ class Multicaster:
         stream.kept.append(cast)
         if Local(cast.to_module) in self.context.subscribers:
             message = Deliver(from_node=cast.node, from_module=cast.from_module, body=cast.body)
-            self.context.effects.append(Send(Local(cast.to_module), message))
+            self.context.send(Local(cast.to_module), message)
 
     # The end of a view -----------------------------------------------------------------------------------------------
 

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ha.ccm.core.context import Context
 from ha.ccm.msg import Reach, Report
-from ha.machine import Everyone, Instant, Remote, Send
+from ha.machine import Everyone, Instant, Remote
 
 RELAY_PAUSE_MS, MAX_RELAY_PAUSE_MS = 20, 4_000
 """Between two messages that only pass on what others say: twice as long each time, until there is a rest."""
@@ -31,6 +31,10 @@ class Reporter:
         """When we had nothing new ourselves, and only passed on what others say."""
         self._passed_on: dict[str, list[Report]] = {}
         self._flooded = 0
+
+    def forget_broadcast(self) -> None:
+        """Make the next `publish` repeat the report and ask for everyone else's, because messages may be lost."""
+        self.said = None
 
     def refresh(self) -> None:
         """Bring our own report up to date."""
@@ -69,7 +73,7 @@ class Reporter:
     def _send(self, node: str, others: Iterable[Report], *, ask: bool = False) -> None:
         own = self._own()
         reach = replace(own, reports=(*own.reports, *map(_in_few_words, others)), ask=ask)
-        self.context.effects.append(Send(Remote(node, "ccm"), reach))
+        self.context.send(Remote(node, "ccm"), reach)
 
     def tell(self, node: str, *, ask: bool = False) -> None:
         """Our report, and all that the node needs from us, whatever it was told before."""
@@ -85,7 +89,7 @@ class Reporter:
             self._flooded += FLOOD_LIMIT
             others = [others[(self._flooded + number) % len(others)] for number in range(FLOOD_LIMIT)]
         reach = replace(self.said, reports=(*self.said.reports, *others), ask=True)
-        self.context.effects.append(Send(Everyone("ccm"), reach))
+        self.context.send(Everyone("ccm"), reach)
 
     def publish(self, *, passes_on: bool = False) -> bool:
         """Broadcast what this node has to say, when it has changed; else, if it `passes_on` what others say, give that
@@ -96,7 +100,7 @@ class Reporter:
         elif self._has_own_news():
             # Of nodes that die together nobody needs the reports once everybody has seen it: they wait.
             self.said = self._own()
-            self.context.effects.append(Send(Everyone("ccm"), self.said))
+            self.context.send(Everyone("ccm"), self.said)
         elif passes_on and (news := self._news_of_others()):
             for node, reports in news.items():
                 self._send(node, reports)

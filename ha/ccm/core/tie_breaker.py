@@ -176,7 +176,7 @@ class TieBreaker:
         elif timer == DEADLINE:
             question.status = "silent"
             text = f"the tie-breaker has not replied within {self.timeout_ms} ms; no quorum until it does"
-            self.context.note("error", f"{text} ({question.failure})" if question.failure else text)
+            self.context.log("error", f"{text} ({question.failure})" if question.failure else text)
         else:
             self._read()
 
@@ -190,7 +190,7 @@ class TieBreaker:
         """One at a time: a register that hangs must not gather threads."""
         self._operations += 1
         self._under_way = f"tie-breaker/{self._operations}"
-        self.context.effects.append(Execute(self._under_way, request))
+        self.context.emit(Execute(self._under_way, request))
 
     def finished(self, operation: str, outcome: object) -> None:
         assert operation == self._under_way, operation
@@ -223,7 +223,7 @@ class TieBreaker:
     def _back_off(self, question: Question, level: Level, cause: str) -> None:
         """Ask again after a growing pause. A cause is logged when it differs from the last one."""
         if cause != question.failure:
-            self.context.note(level, f"tie-breaker: {cause}")
+            self.context.log(level, f"tie-breaker: {cause}")
         self.context.arm(RETRY, question.retry_ms)
         question.failure, question.retry_ms = cause, min(2 * question.retry_ms, MAX_RETRY_MS)
 
@@ -277,13 +277,13 @@ class TieBreaker:
         question.status = "won"
         self.context.disarm(DEADLINE)
         self.context.disarm(RETRY)
-        self.context.note("notice", f"the tie-breaker grants quorum to {', '.join(sorted(question.lives))}")
+        self.context.log("notice", f"the tie-breaker grants quorum to {', '.join(sorted(question.lives))}")
 
     def _lose(self, reason: str) -> None:
         assert self.question is not None
         self.question.status = "lost"
         self.context.disarm(DEADLINE)
-        self.context.note("warning", f"the tie-breaker denies quorum to this partition: {reason}")
+        self.context.log("warning", f"the tie-breaker denies quorum to this partition: {reason}")
 
     def _ask_ping(self, question: Question, group: tuple[str, ...]) -> bool:
         """At once, and again whenever the ping node's state changes."""
@@ -299,7 +299,7 @@ class TieBreaker:
             self._win(question)
         elif question.status == "asking":
             question.status = "silent"
-            self.context.note("warning", f"tie-breaker: {self.ping} does not respond")
+            self.context.log("warning", f"tie-breaker: {self.ping} does not respond")
         else:
             return False
         return True

@@ -73,7 +73,7 @@ def test_a_multicast_over_the_limit_is_dropped_and_holds_up_no_other(sender: Mul
     say(sender, MAX_MULTICAST_BYTES + 1)
     say(sender, MAX_MULTICAST_BYTES)
     assert [len(cast.body) for cast in kept(sender)] == [MAX_MULTICAST_BYTES]
-    assert [effect.level for effect in sender.context.effects if isinstance(effect, Note)] == ["error"]
+    assert [effect.level for effect in sender.context.take() if isinstance(effect, Note)] == ["error"]
 
 
 def test_what_does_not_fit_into_the_window_waits(sender: Multicaster) -> None:

@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The start and stop of this ccm, and the incarnations of its node."""
+
+from __future__ import annotations
+
+from ha.ccm import model
+from ha.ccm.core.agreement import Agreement
+from ha.ccm.core.connectivity import SETTLED
+from ha.ccm.core.context import Context
+from ha.ccm.core.tie_breaker import TieBreaker
+from ha.ccm.msg import Ended, Report
+from ha.heartbeat.msg import NodeStatus
+from ha.machine import Started
+
+INITDEAD = "initdead"
+"""Timer: who has not come by now is not waited for any more by a node that just started."""
+
+
+class Lifecycle:
+    """Restores the saved state, starts new node incarnations, and determines when this ccm may make decisions."""
+
+    def __init__(
+        self, context: Context, agreement: Agreement, tie_breaker: TieBreaker | None, *, initdead_ms: int
+    ) -> None:
+        self.context = context
+        self.agreement = agreement
+        self.tie_breaker = tie_breaker
+        self._initdead_ms = initdead_ms
+        self._awake = False
+        self._stopping = False
+        self._lives = 0
+
+    def is_participating(self) -> bool:
+        """Whether we know enough to decide, and are not about to end."""
+        return self._awake and not self._stopping
+
+    def on_started(self, event: Started) -> None:
+        self.context.incarnation = event.incarnation
+        try:
+            self.context.restore(model.load(event.persisted))
+        except model.StateError as error:
+            self.context.log("error", f"cannot use the saved membership state; starting as a new node: {error}")
+        self.context.save(starts=self.context.state.starts + 1, **self._outdated_fields())
+
+    def _outdated_fields(self) -> dict[str, object]:
+        """What of the record can hold no longer, as the nodes are others than before: ha.cf was changed, or a list was
+        learnt just before the worker died."""
+        state = self.context.state
+        bound = {member.node for agreed in (state.view, state.promise) if agreed for member in agreed.members}
+        void: dict[str, object] = {} if len(self.context.nodes) == 2 else {"last_man": False}
+        if not bound <= self.context.links.peers.keys():
+            void |= {"view": None, "promise": None, "evicted": True}
+        return void
+
+    def on_stopping(self) -> None:
+        # We cannot know whether the node leaves or this worker alone is replaced. A claim of the two-node rule that is
+        # kept wrongly splits the cluster: it stands again if the same heartbeat is still there.
+        self._stopping = True
+        if self.context.state.complete:
+            self.context.save(complete=False, complete_in=self.context.links.peers[self.context.node].generation)
+
+    def on_own_status(self, message: NodeStatus) -> None:
+        if message.returned_in not in (0, self.context.state.returned_in):
+            self.context.save(returned_in=message.returned_in, life="", view=None, evicted=False)
+            self._start_incarnation(message.boot_id, "it had left the cluster")
+        booted = not self._lives and message.boot_id != self.context.state.boot
+        if booted or not self.context.state.life:
+            self._start_incarnation(
+                message.boot_id, "the node has booted" if self.context.state.life else "first start"
+            )
+        elif self.context.state.complete_in:
+            self.context.save(complete=message.generation == self.context.state.complete_in, complete_in=0)
+        self._lives = max(self._lives, 1)
+        self.start_if_ready()
+
+    def start_if_ready(self) -> None:
+        """Decide nothing before heartbeat has said of every node where it stands, or that it does not know yet.
+
+        Of members of a view that we held before a restart we wait to know.
+        """
+        if self._awake or not self._lives:
+            return
+        held = () if self.context.state.view is None else self.context.state.view.names()
+        for node, peer in self.context.links.peers.items():
+            if peer.state is None or (node in held and node != self.context.node and peer.state not in SETTLED):
+                return
+        self._awake = True
+        if self.context.state.evicted:
+            self.context.tell_evicted()
+        self.context.arm(INITDEAD, self._initdead_ms)
+
+    def on_own_report(self, report: Report) -> None:
+        """Others have later reports of us than we can have given: our durable record was lost."""
+        if report.incarnation != self.context.incarnation and report.starts >= self.context.state.starts:
+            self.context.save(starts=report.starts + 1)
+
+    def on_ended(self, ended: Ended) -> None:
+        if ended.node == self.context.node:
+            if ended.life == self.context.state.life:
+                self._start_incarnation(self.context.state.boot, f"other nodes report it as {ended.how}")
+        elif ended.node in self.context.links.peers and ended.life and ended.life == self.context.life(ended.node):
+            self.context.end_life(ended)
+
+    def _start_incarnation(self, boot: str, reason: str) -> None:
+        """A new life: nothing of the former one may be taken up, but no instance may be used again either."""
+        self._lives += 1
+        self.context.log("info", f"this node starts a new incarnation: {reason}")
+        state = self.context.state
+        held = self.context.told is not None or (state.view is not None and boot == state.boot)
+        self.agreement.forget()
+        if self.tie_breaker is not None:
+            self.tie_breaker.forget()
+        self.context.links.restore_ended({})
+        life = f"{self.context.incarnation}.{self._lives}"
+        evicted = held or (self.context.state.evicted and boot == self.context.state.boot)
+        self.context.save(life=life, boot=boot, view=None, promise=None, base=None, ended={},
+                          complete=False, complete_in=0, evicted=evicted)  # fmt: skip
+        if held:
+            self.context.tell_evicted()
