@@ -27,7 +27,7 @@ def _rhythm(link: Link) -> str:
     return f", recent intervals {', '.join(map(str, link.arrivals.last))} ms" if link.arrivals.last else ""
 
 
-class Accusations:
+class FailureReports:
     def __init__(self) -> None:
         self.kept: deque[Accusation] = deque(maxlen=MAX_ACCUSATIONS)
         self.standing: dict[str, frozenset[str]] = {}

@@ -7,15 +7,17 @@ worker's name has; messages between clients of one name travel in the same assoc
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 from msgspec import Struct
 
+from ha.heartbeat.core.announcements import RESOURCES, Announcements
 from ha.heartbeat.core.context import Context
-from ha.heartbeat.core.legacy import RESOURCES, SERVICE
 from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.core.peers import Peers
-from ha.heartbeat.core.pings import Pings
+from ha.heartbeat.core.pings import Ping
+from ha.heartbeat.core.sender import Sender
+from ha.heartbeat.core.sequence import SERVICE
 from ha.heartbeat.model.api import (
     ANYBODY,
     BAD_REQUEST,
@@ -70,16 +72,22 @@ class BadRequest(Exception):
 
 
 class Api:
-    def __init__(self, context: Context, peers: Peers) -> None:
+    def __init__(
+        self, context: Context, peers: Peers, sender: Sender, announcements: Announcements, pings: Mapping[str, Ping]
+    ) -> None:
         self.context = context
         self.peers = peers
+        self.sender = sender
+        self.announcements = announcements
+        self.pings = pings
         self.sessions: dict[int, Session] = {}
-        self.pings: Pings
-        """Set by the machine."""
         self.rsc_hold = "none"
         """As the haresources worker says."""
         self.sent = 0
         self.signed_on = 0
+
+    def on_resources_held(self, rsc_hold: str) -> None:
+        self.rsc_hold = rsc_hold
 
     # Connections -----------------------------------------------------------------------------------------------------
 
@@ -111,7 +119,7 @@ class Api:
 
     def _execute(self, request: ApiSend | ApiHangUp) -> None:
         self.sent += 1
-        self.context.effects.append(Execute(f"api:{self.sent}", request))
+        self.context.emit(Execute(f"api:{self.sent}", request))
 
     def _send(self, session: Session, items: Pairs) -> None:
         self._execute(ApiSend(session.client.serial, encode_unsigned(Fields(items), session.framing)))
@@ -189,7 +197,7 @@ class Api:
 
     def _program_here(self, module: str, up: bool) -> None:
         """A program of this node signed on or off: all nodes hear of it."""
-        self.peers.submit_to_all(Frame("up" if up else "down", module))
+        self.sender.submit_to_all(Frame("up" if up else "down", module))
         self.program_changed(self.context.node, module, up)
         if self.peers.legacy_alive():
             self.signed_on += 1
@@ -197,16 +205,16 @@ class Api:
 
     def _nodelist(self, _session: Session, _fields: Fields) -> list[tuple[str, Pairs]]:
         names = sorted([self.context.node, *self.peers.nodes])
-        names += sorted(self.pings.pings)
+        names += sorted(self.pings)
         return [(OK, [("node", name), ("nodetype", self._type(name)), ("st", self._state(name))]) for name in names]
 
     def _type(self, name: str) -> str:
-        return "ping" if name in self.pings.pings else "normal"
+        return "ping" if name in self.pings else "normal"
 
     def _state(self, name: str) -> str:
         """As Heartbeat names it: a node that has left is dead to its clients."""
-        if name in self.pings.pings:
-            return self.pings.pings[name].state
+        if name in self.pings:
+            return self.pings[name].state
         node = self.peers.nodes.get(name)
         state = node.state if node is not None else self.context.state
         return "dead" if state == "left" else state
@@ -216,17 +224,17 @@ class Api:
         votes = self.peers.votes
         if all(count == 1 for count in votes.values()):
             return DEFAULT_WEIGHT
-        return "0" if name in self.pings.pings else str(votes.get(name, 1))
+        return "0" if name in self.pings else str(votes.get(name, 1))
 
     def _node(self, fields: Fields) -> str:
         name = fields.text("node").lower()
-        if name != self.context.node and name not in self.peers.nodes and name not in self.pings.pings:
+        if name != self.context.node and name not in self.peers.nodes and name not in self.pings:
             raise BadRequest(f"unknown node {name!a}")
         return name
 
     def _links(self, name: str) -> dict[str, bool]:
-        if name in self.pings.pings:
-            return {name: self.pings.pings[name].state == "ping"}
+        if name in self.pings:
+            return {name: self.pings[name].state == "ping"}
         node = self.peers.nodes.get(name)
         links = dict.fromkeys(self.context.transmitter.links.values(), node is None)
         if node is not None:
@@ -334,7 +342,7 @@ class Api:
                 "invalid field name: it starts with '(' or has an unprintable character"
             )  # in lines, "(0)t" is "t"
         if fields.text("t") == "ask_resources" and fields.text("info") == "me":
-            self.peers.announced(self.context.node, {"t": "ask_resources", "rsc_hold": fields.text("rsc_hold")})
+            self.announcements.deliver(self.context.node, {"t": "ask_resources", "rsc_hold": fields.text("rsc_hold")})
             return
         name, dest = PREFIX + session.name, fields.text("dest").lower()
         if fields.text("t") == QUERY_OF_CLIENT:
@@ -347,7 +355,7 @@ class Api:
             self.arrived(Frame("message", name, name, body))
         for node in self.peers.alive():
             if node.ours and dest in ("", node.name):
-                self.peers.submit(node, Frame("message", name, name, body))
+                self.sender.submit(node, Frame("message", name, name, body))
         kind = fields.text("t")
         if not _is_type_of_clients(kind):
             self.context.complain("own type", "warning", f"{session.name} may not send {kind[:40]!a} to other nodes")

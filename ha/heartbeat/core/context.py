@@ -12,26 +12,24 @@ from ha.heartbeat.core.transmitter import Transmitter
 from ha.heartbeat.model import AuthKeys, HaCf, Times
 from ha.heartbeat.model.wire import Value
 from ha.heartbeat.msg import NodeState
-from ha.log_events import LogEvent
-from ha.machine import Arm, Disarm, Effect, Instant, Level, Note
+from ha.machine import Instant, Level, Outbox
 
 
-class Context:
+class Context(Outbox):
     def __init__(self, node: str, ha_cf: HaCf, keys: AuthKeys, boot_id: str) -> None:
+        super().__init__()
         self.node = node
         self.ha_cf = ha_cf
         self.keys = keys
         self.boot_id = boot_id
         self.state: NodeState = "init"
-        self.now: Instant = 0
-        self.effects: list[Effect] = []
         self.armed: dict[str, Instant] = {}
         self.random = random.Random(0)
         self.seq = 0
-        self.transmitter = Transmitter(node, ha_cf, keys)
+        self.transmitter = Transmitter(self, node, ha_cf, keys)
         self.history = History(ha_cf.max_rexmit_delay_ms)
-        self.throttle = Throttle()
-        self.modules = Modules()
+        self.throttle = Throttle(self)
+        self.modules = Modules(self)
 
     @property
     def times(self) -> Times:
@@ -41,12 +39,9 @@ class Context:
     def generation(self) -> int:
         return self.transmitter.generation
 
-    def note(self, level: Level, text: str, event: LogEvent | None = None) -> None:
-        self.effects.append(Note(level, text, event))
-
     def complain(self, subject: str, level: Level, text: str) -> None:
         """A note about what may come in floods."""
-        self.effects.extend(self.throttle.note(subject, level, text, self.now))
+        self.throttle.log(subject, level, text)
 
     def wake_by(self, timer: str, deadline: Instant | None) -> None:
         """Have `timer` fire at `deadline` or earlier. Who is woken early looks at the clock and asks again."""
@@ -56,17 +51,17 @@ class Context:
         armed = self.armed.get(timer)
         if armed is None or deadline < armed:
             self.armed[timer] = deadline
-            self.effects.append(Arm(timer, deadline))
+            self.arm_at(timer, deadline)
 
     def wake_at(self, timer: str, deadline: Instant | None) -> None:
         """Have `timer` fire at `deadline` and not before; None: not at all. For what is put off again and again: waking
         up for nothing costs more than arming anew."""
         if deadline is None:
             if self.armed.pop(timer, None) is not None:
-                self.effects.append(Disarm(timer))
+                self.disarm(timer)
         elif self.armed.get(timer) != (deadline := max(deadline, self.now)):
             self.armed[timer] = deadline
-            self.effects.append(Arm(timer, deadline))
+            self.arm_at(timer, deadline)
 
     def fired(self, timer: str) -> None:
         self.armed.pop(timer, None)
@@ -80,8 +75,7 @@ class Context:
         for it again and again."""
         numbered: list[tuple[str, Value]] = [*items, ("seq", f"{self.seq + 1:x}")]
         said = [*numbered, ("srcuuid", self.transmitter.uuid)]
-        sends = self.transmitter.to_all(said, self.now, compact)
+        self.transmitter.to_all(said, compact, times)
         self.seq += 1
         self.history.keep(self.seq, numbered)
-        self.effects.extend(sends * times)
         return said

@@ -9,13 +9,16 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from ha.heartbeat.core.accusations import FailureReports
 from ha.heartbeat.core.context import Context
+from ha.heartbeat.core.modules import HEARTBEAT
 from ha.heartbeat.core.nodes import Node
-from ha.heartbeat.core.peers import HEARTBEAT, Peers
+from ha.heartbeat.core.peers import Peers
+from ha.heartbeat.core.sender import Sender
 from ha.heartbeat.model.stream import Frame
 from ha.heartbeat.msg import AccusationLine, Accusations, Inquiry, InquiryAnswer, NodeState
 from ha.ipc.codec import CodecError, decode, encode
-from ha.machine import Client, Reply
+from ha.machine import Client
 
 TIMER = "inquiry"
 WAIT_MS = 1_000
@@ -32,21 +35,23 @@ class Open(Struct):
 
 
 class Inquiries:
-    def __init__(self, context: Context, peers: Peers) -> None:
+    def __init__(self, context: Context, peers: Peers, sender: Sender, failure_reports: FailureReports) -> None:
         self.context = context
         self.peers = peers
+        self.sender = sender
+        self.failure_reports = failure_reports
         self.open: dict[int, Open] = {}
         self.serial = 0
 
     def ask(self, client: Client, node: str, known: dict[str, NodeState]) -> None:
         """Answer `client` with Accusations, once all who are there have told theirs, or after WAIT_MS."""
-        lines = self.peers.accusations.about(node, self.context.transmitter.wall_offset_ms)
+        lines = self.failure_reports.about(node, self.context.transmitter.wall_offset_ms)
         others = [peer for peer in self.peers.nodes.values() if peer.alive and peer.ours]
         self.serial += 1
         self.open[self.serial] = Open(client, node, {peer.name for peer in others}, lines, known)
         body = encode(Inquiry(serial=self.serial, node=node))
         for peer in others:
-            self.peers.submit(peer, Frame("message", HEARTBEAT, HEARTBEAT, body))
+            self.sender.submit(peer, Frame("message", HEARTBEAT, HEARTBEAT, body))
         self.context.wake_by(f"{TIMER}:{self.serial}", self.context.now + WAIT_MS)
         self._conclude(self.serial)
         while len(self.open) > MAX_INQUIRIES:
@@ -64,12 +69,12 @@ class Inquiries:
         if isinstance(message, Inquiry):
             lines = self._own_about(message.node)
             body = encode(InquiryAnswer(serial=message.serial, lines=lines))
-            self.peers.submit(node, Frame("message", HEARTBEAT, HEARTBEAT, body))
+            self.sender.submit(node, Frame("message", HEARTBEAT, HEARTBEAT, body))
         elif isinstance(message, InquiryAnswer) and message.serial in self.open:
             self._take(node.name, message)
 
     def _own_about(self, node: str) -> list[AccusationLine]:
-        lines = self.peers.accusations.about(node, self.context.transmitter.wall_offset_ms)
+        lines = self.failure_reports.about(node, self.context.transmitter.wall_offset_ms)
         return [line for line in lines if line.accuser == self.context.node][-MAX_LINES:]
 
     def _take(self, accuser: str, answer: InquiryAnswer) -> None:
@@ -92,4 +97,4 @@ class Inquiries:
         if inquiry is not None:
             lines = sorted(inquiry.lines, key=lambda line: line.at_ms)
             answer = Accusations(lines=lines, known=inquiry.known, silent=sorted(inquiry.awaited))
-            self.context.effects.append(Reply(inquiry.client, answer))
+            self.context.reply(inquiry.client, answer)

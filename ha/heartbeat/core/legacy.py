@@ -10,40 +10,29 @@ Source: Heartbeat 3.0.6 as observed on the wire.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 
+from ha.heartbeat.core.announcements import ANNOUNCED_FIELDS, RESOURCES, Announcements
+from ha.heartbeat.core.api import Api
 from ha.heartbeat.core.context import Context
+from ha.heartbeat.core.liveness import Liveness
 from ha.heartbeat.core.nodes import Node
-from ha.heartbeat.core.peers import Peers
+from ha.heartbeat.core.sequence import SERVICE
 from ha.heartbeat.model.stream import is_module_name
 from ha.heartbeat.model.wire import Fields, Value, WireError
-from ha.heartbeat.msg import MAX_ANNOUNCED_FIELDS, MAX_ANNOUNCED_LENGTH
 
 CLIENT_STATUS = "hbapi-clstat"
 QUERY, RESPONSE = "query-cstatus", "respond-cstatus"
 SHUT_DOWN = "shutdone"
 MAX_CLIENTS = 100  # of one node
-RESOURCES = ("starting", "resource", "ask_resources", "hb_takeover", "shutdone", "stonith")
-"""What the haresources workers say to each other."""
-_PASSED_ON = ("t", "rsc_hold", "rtype", "isstable", "info", "st", "node", "result")
-SERVICE = ("status", "reqnodes", "repnodes")
-"""Numbered types that are heartbeat's own and wait for no gap."""
-
-
-def is_announcement(fields: Mapping[str, str]) -> bool:
-    """Whether the haresources worker may have these fields sent."""
-    return (
-        fields.get("t") in RESOURCES
-        and len(fields) <= MAX_ANNOUNCED_FIELDS
-        and set(fields) <= set(_PASSED_ON)
-        and all(len(value) <= MAX_ANNOUNCED_LENGTH and value.isprintable() for value in fields.values())
-    )
 
 
 class Legacy:
-    def __init__(self, context: Context, peers: Peers) -> None:
+    def __init__(self, context: Context, announcements: Announcements, liveness: Liveness, api: Api) -> None:
         self.context = context
-        self.peers = peers
+        self.announcements = announcements
+        self.liveness = liveness
+        self.api = api
 
     # Repeats ---------------------------------------------------------------------------------------------------------
 
@@ -68,7 +57,7 @@ class Legacy:
 
     def _answer(self, node: Node, items: list[tuple[str, Value]]) -> None:
         transmitter = self.context.transmitter
-        self.context.effects.extend(transmitter.to_node([*items, ("dest", node.name)], node, self.context.now))
+        transmitter.to_node([*items, ("dest", node.name)], node)
 
     def repeat(self, node: Node, fields: Fields) -> None:
         """NS_rexmit: the node misses packets of ours."""
@@ -76,9 +65,9 @@ class Legacy:
         if first is None or last is None or first > last:
             raise WireError("invalid retransmission request: expected firstseq <= lastseq")
         found, gone = self.context.history.repeat(first, last, self.context.now)
-        transmitter, now = self.context.transmitter, self.context.now
+        transmitter = self.context.transmitter
         for items in found:
-            self.context.effects.extend(transmitter.to_node([*items, ("srcuuid", transmitter.uuid)], node, now))
+            transmitter.to_node([*items, ("srcuuid", transmitter.uuid)], node)
         for number in gone[:1]:
             self._answer(node, [("t", "NS_nak_rexmit"), ("firstseq", f"{number:x}"), ("info", "unknown or too old")])
 
@@ -108,11 +97,13 @@ class Legacy:
         kind = fields.text("t")
         handler = HANDLERS.get(kind)
         if kind in RESOURCES:
-            self.peers.announced(node.name, {name: fields.text(name) for name in _PASSED_ON if name in fields})
+            self.announcements.deliver(
+                node.name, {name: fields.text(name) for name in ANNOUNCED_FIELDS if name in fields}
+            )
         if handler is not None:
             handler(self, node, fields)
         elif fields.text("to_id") and kind not in RESOURCES:
-            self.peers.audience.legacy_message(fields.text("to_id"), fields)
+            self.api.legacy_message(fields.text("to_id"), fields)
 
     def _client_status(self, node: Node, fields: Fields) -> None:
         name, state = fields.text("from_id"), fields.text("st")
@@ -122,7 +113,7 @@ class Legacy:
             node.modules[f"api-{name}"] = None
         elif state == "leave":
             node.modules.pop(f"api-{name}", None)
-        self.peers.audience.program_changed(node.name, f"api-{name}", state == "join")
+        self.api.program_changed(node.name, f"api-{name}", state == "join")
 
     def _query(self, node: Node, fields: Fields) -> None:
         client, asker = fields.text("cn"), fields.text("from_id")
@@ -142,10 +133,10 @@ class Legacy:
     def _shut_down(self, node: Node, fields: Fields) -> None:
         """Said in haresources mode once its resources are released. With a CRM it stops without a word."""
         if fields.text("st") == "dead":
-            self.peers.leave(node)
+            self.liveness.on_leave(node)
 
     def _response(self, _node: Node, fields: Fields) -> None:
-        self.peers.audience.legacy_response(fields.text("to_id"), fields)
+        self.api.legacy_response(fields.text("to_id"), fields)
 
 
 Handler = Callable[[Legacy, Node, Fields], None]

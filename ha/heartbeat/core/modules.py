@@ -6,7 +6,12 @@ from __future__ import annotations
 from collections import deque
 
 from ha.heartbeat.msg import Deliver
-from ha.machine import Effect, Local, Note, Send
+from ha.machine import Local, Outbox
+
+HEARTBEAT = "heartbeat"
+CCM = "ccm"
+HARESOURCES = "haresources"
+CRMD = "crmd"
 
 MAX_HELD_MESSAGES = 10_000
 MAX_HELD_BYTES = 128 * 1024 * 1024
@@ -14,7 +19,8 @@ MAX_HELD_MODULES = 64
 
 
 class Modules:
-    def __init__(self) -> None:
+    def __init__(self, outbox: Outbox) -> None:
+        self.outbox = outbox
         self.up: dict[str, None] = {}
         """In the order of signing on."""
         self.programs: dict[str, None] = {}
@@ -28,28 +34,29 @@ class Modules:
         """All who can be reached here, as our peers are told."""
         return [*self.up, *self.programs]
 
-    def signed_on(self, module: str) -> list[Effect]:
-        """The worker is there: it gets what was held for it."""
+    def on_connected(self, module: str) -> None:
         self.up[module] = None
-        effects: list[Effect] = []
+
+    def release_held(self, module: str) -> None:
+        """Send a worker the messages that arrived while it was not connected."""
         dropped = self.dropped.pop(module, 0)
         if dropped:
-            effects.append(Note("error", f"{dropped} messages for {module} were dropped while it was not running"))
+            self.outbox.log("error", f"{dropped} messages for {module} were dropped while it was not running")
         for message in self.held.pop(module, ()):
             self.held_messages -= 1
             self.held_bytes -= len(message.body)
-            effects.append(Send(Local(module), message))
+            self.outbox.send(Local(module), message)
         assert self.held_messages >= 0
         assert self.held_bytes >= 0
-        return effects
 
-    def hung_up(self, module: str) -> None:
+    def on_disconnected(self, module: str) -> None:
         self.up.pop(module, None)
 
-    def deliver(self, module: str, message: Deliver) -> list[Effect]:
+    def deliver(self, module: str, message: Deliver) -> None:
         """To the worker, or held until it signs on; beyond the limits the newest is dropped, with a Note."""
         if module in self.up:
-            return [Send(Local(module), message)]
+            self.outbox.send(Local(module), message)
+            return
         full = (
             self.held_messages >= MAX_HELD_MESSAGES
             or self.held_bytes + len(message.body) > MAX_HELD_BYTES
@@ -57,12 +64,10 @@ class Modules:
         )
         if full:
             self.dropped[module] = self.dropped.get(module, 0) + 1
-            if self.dropped[module] > 1:
-                return []
-            return [
-                Note("error", f"dropping messages for {module}: the queue for workers that are not running is full")
-            ]
+            if self.dropped[module] == 1:
+                text = f"dropping messages for {module}: the queue for workers that are not running is full"
+                self.outbox.log("error", text)
+            return
         self.held.setdefault(module, deque()).append(message)
         self.held_messages += 1
         self.held_bytes += len(message.body)
-        return []

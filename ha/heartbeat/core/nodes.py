@@ -10,7 +10,7 @@ from ha.heartbeat.core.association import Association
 from ha.heartbeat.core.detector import Silence
 from ha.heartbeat.core.sequence import PeerSequence
 from ha.heartbeat.model.wire import Fields
-from ha.heartbeat.msg import NodeState
+from ha.heartbeat.msg import NodeState, NodeStatus
 from ha.machine import Instant
 
 TRANSITIONS: dict[NodeState, tuple[NodeState, ...]] = {
@@ -95,6 +95,16 @@ class Node(Struct):
     @property
     def alive(self) -> bool:
         return self.state in ALIVE
+
+    def status(self, evidence: str = "", more_within_ms: int = 0) -> NodeStatus:
+        return NodeStatus(
+            node=self.name,
+            state=self.state,
+            generation=self.generation,
+            boot_id=self.boot_id,
+            evidence=evidence,
+            more_within_ms=more_within_ms,
+        )
 
     def forget_addresses(self) -> None:
         self.targets.clear()

@@ -17,7 +17,7 @@ from msgspec import Struct
 
 from ha.heartbeat.core.context import Context
 from ha.heartbeat.model.ha_cf import PING, PingNode
-from ha.machine import Instant, Packet, Send, Wire
+from ha.machine import Instant, Packet, Wire
 
 PingState: TypeAlias = Literal["init", "ping", "dead"]  # as Heartbeat names them
 
@@ -34,16 +34,16 @@ class Ping(Struct):
 class Pings:
     """`changed` is told of every change of state."""
 
-    def __init__(self, context: Context, changed: Callable[[str, PingState], None]) -> None:
+    def __init__(self, context: Context, pings: dict[str, Ping], changed: Callable[[str, PingState], None]) -> None:
         self.context = context
         self.changed = changed
-        self.pings: dict[str, Ping] = {}
+        self.pings = pings
         self.count = 0
 
     def begin(self) -> None:
         ha_cf = self.context.ha_cf
         deadline = self.context.now + max(ha_cf.deadping_ms, ha_cf.times.initdead_ms)
-        self.pings = {node.name: Ping(node, deadline) for node in ha_cf.ping}
+        self.pings.update({node.name: Ping(node, deadline) for node in ha_cf.ping})
 
     def _token(self, count: int) -> bytes:
         return f"ha {self.context.node} {self.context.generation:x} {count:x}".encode()
@@ -61,7 +61,7 @@ class Pings:
                 silent = "never" if ping.last_heard is None else f"{context.now - ping.last_heard} ms ago"
                 self._become(ping, "dead", f"last answered {silent} (deadping {context.ha_cf.deadping_ms} ms)")
             for address in ping.node.addresses:
-                context.effects.append(Send(Wire(ping.node.medium, address), packet))
+                context.send(Wire(ping.node.medium, address), packet)
 
     def heard(self, wire: Wire, data: bytes) -> None:
         """An echo on one of our media. What is no answer to us is passed by: other programs ping too."""
@@ -88,5 +88,5 @@ class Pings:
     def _become(self, ping: Ping, state: PingState, evidence: str) -> None:
         old, ping.state = ping.state, state
         level: Literal["warning", "notice"] = "warning" if state == "dead" else "notice"
-        self.context.note(level, f"ping node {ping.node.name}: {old} => {state}: {evidence}")
+        self.context.log(level, f"ping node {ping.node.name}: {old} => {state}: {evidence}")
         self.changed(ping.node.name, state)

@@ -37,6 +37,9 @@ class Probes:
         self.next_at: Instant = 0
         """No probe is sent before then."""
 
+    def on_status_sent(self, status: list[tuple[str, Value]]) -> None:
+        self.status = status
+
     def watch(self) -> None:
         """With every keepalive: wake up for whoever will be late before the next one. At rest nobody will."""
         context = self.context
@@ -63,7 +66,7 @@ class Probes:
             self.watch()
             return
         items: list[tuple[str, Value]] = [("t", PROBE), ("late", " ".join(late))]
-        context.effects.extend(context.transmitter.to_all(items, context.now, compact=True))
+        context.transmitter.to_all(items, compact=True)
         self.next_at = context.now + max((context.times.shortest_ms - late_ms) // PROBES, MIN_INTERVAL_MS)
         context.wake_by(TIMER, self.next_at)
 
@@ -72,7 +75,7 @@ class Probes:
         context = self.context
         if context.now >= asker.answer_from and f" {context.node} " in f" {late} ":
             asker.answer_from = context.now + MIN_INTERVAL_MS // 2
-            context.effects.extend(context.transmitter.to_node(self.status, asker, context.now))
+            context.transmitter.to_node(self.status, asker)
 
     def _answering(self) -> list[Node]:
         return [node for node in self.nodes.values() if node.alive and node.ours]

@@ -8,11 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from ha.heartbeat.core.accusations import FailureReports
 from ha.heartbeat.core.context import Context
 from ha.heartbeat.core.legacy import Legacy
+from ha.heartbeat.core.liveness import Liveness
+from ha.heartbeat.core.node_list import FAREWELL, NodeList
 from ha.heartbeat.core.nodes import Node
-from ha.heartbeat.core.peers import FAREWELL, Peers
-from ha.heartbeat.core.probes import PROBE
+from ha.heartbeat.core.peers import Peers
+from ha.heartbeat.core.probes import PROBE, Probes
+from ha.heartbeat.core.receiver import Receiver
 from ha.heartbeat.core.throttle import INTERVAL_MS, Throttle
 from ha.heartbeat.core.transmitter import UNNUMBERED, VIA
 from ha.heartbeat.model.ha_cf import MAX_NODES
@@ -28,15 +32,30 @@ _ANNOUNCED: dict[str, NodeState] = {"init": "init", "up": "up", "active": "activ
 
 
 class Reception:
-    def __init__(self, context: Context, peers: Peers) -> None:
+    def __init__(
+        self,
+        context: Context,
+        peers: Peers,
+        node_list: NodeList,
+        liveness: Liveness,
+        receiver: Receiver,
+        legacy: Legacy,
+        probes: Probes,
+        failure_reports: FailureReports,
+    ) -> None:
         self.context = context
         self.peers = peers
-        self.legacy = Legacy(context, peers)
+        self.node_list = node_list
+        self.liveness = liveness
+        self.receiver = receiver
+        self.legacy = legacy
+        self.probes = probes
+        self.failure_reports = failure_reports
         self.strangers: set[str] = set()
         """Whose packets the log has a warning of."""
         self.unopened: dict[str, tuple[str, Instant]] = {}
         """By host, the longest silent first: from where and when its last packet came that no key of ours opens."""
-        self.throttle = Throttle()
+        self.throttle = Throttle(context)
         """For bad packets alone: who has no key must not push out the subjects of other complaints."""
         self.named: set[str] = set()
         self.named_until: Instant = 0
@@ -51,7 +70,7 @@ class Reception:
                 self._keep_unopened(wire.peer)
             if self.context.ha_cf.log_badpack:
                 text = f"bad packet of {len(data)} bytes from {wire.peer or '?'} on {wire.medium}: {error}"
-                self.context.effects.extend(self.throttle.note(self._subject(wire), "warning", text, self.context.now))
+                self.throttle.log(self._subject(wire), "warning", text)
 
     def _subject(self, wire: Wire) -> str:
         """Under which a bad packet is noted. Its sender chooses port and address, so only few hosts get a line of their
@@ -87,9 +106,11 @@ class Reception:
         node = self.peers.known(source)
         if node is None:
             if source in self.peers.deleted and kind == FAREWELL and fields.text("dest") == self.context.node:
-                self.peers.told_farewell(source, fields.binary("body"))  # it has deleted us: one of us is wrong
+                self.node_list.on_deletion_notice(
+                    source, fields.binary("body")
+                )  # it has deleted us: one of us is wrong
             self._stranger(source)
-            self.peers.bid_farewell(source)
+            self.node_list.send_deletion_notice(source)
             return
         if generation < node.generation:
             text = (
@@ -112,7 +133,7 @@ class Reception:
             self.context.complain(f"unknown {name}", "info", text)
         else:
             self.strangers.add(name)
-            self.context.note("warning", text)
+            self.context.log("warning", text)
 
     def _own(self, fields: Fields, wire: Wire) -> None:
         """Our own packet, come back by broadcast; or somebody else uses our name: one of another uuid, or a copy of our
@@ -134,10 +155,10 @@ class Reception:
         if generation > node.generation:
             if kind != "status":
                 return  # what is known of its new generation comes with a status
-            self.peers.new_generation(node, generation, fields.text("bootid"), fields.hexadecimal("ha") or 0)
+            self.liveness.on_new_generation(node, generation, fields.text("bootid"), fields.hexadecimal("ha") or 0)
         arrival = node.sequence.receive(seq, self.context.now)
         if kind == "status" and seq == node.sequence.last:
-            self.peers.heard_on_link(node, wire, seq)
+            self.liveness.on_link_status(node, wire, seq)
         if arrival == "duplicate":
             return
         if not node.ours:
@@ -158,33 +179,33 @@ class Reception:
         if announced is None:
             raise WireError(f"invalid node status {fields.text('st')[:40]!a}: expected one of {', '.join(_ANNOUNCED)}")
         if announced == "dead":
-            self.peers.leave(node)
+            self.liveness.on_leave(node)
             return
         if node.ends:
             return
-        self.peers.heard(node, wire)
+        self.liveness.on_status(node, wire)
         node.uuid, node.hears_everywhere = fields.binary("srcuuid"), "allup" in fields
         complaints = fields.text("lost"), fields.text("suspects"), fields.text("unheard")
         if complaints != node.complaints:  # they are the same, packet after packet
             self._complains(node, *complaints)
             node.complaints = complaints
         if node.lost_session:
-            self.peers.lost_us(node, node.lost_session)
-        self.peers.announce(node, announced)
+            self.liveness.on_declared_dead(node, node.lost_session)
+        self.liveness.on_announced_state(node, announced)
 
     def _complains(self, node: Node, lost: str, suspected: str, unheard: str) -> None:
         """The nodes that it does not hear. We may be among them."""
         entries = [entry.partition(":") for entry in lost.split(" ")[:MAX_NODES] if entry]
         known = [name for name, _, _ in entries if name == self.context.node or name in self.peers.nodes]
-        self.peers.accusations.others(node.name, known, self.context.now)
+        self.failure_reports.others(node.name, known, self.context.now)
         suspects = suspected.split(" ")[:MAX_NODES]
         misses = frozenset(name for name in (*known, *suspects) if name in self.peers.nodes)
-        self.peers.observed(node, misses, misses.intersection(unheard.split(" ")[:MAX_NODES]))
+        self.liveness.on_observation(node, misses, misses.intersection(unheard.split(" ")[:MAX_NODES]))
         sessions = Fields((name, session) for name, _, session in entries if name == self.context.node)
         node.lost_session = sessions.hexadecimal(self.context.node) or 0
 
     def _probe(self, node: Node, fields: Fields, _wire: Wire) -> None:
-        self.peers.probes.asked(node, fields.text("late"))
+        self.probes.asked(node, fields.text("late"))
 
     def _rexmit(self, node: Node, fields: Fields, _wire: Wire) -> None:
         self.legacy.repeat(node, fields)
@@ -200,14 +221,14 @@ class Reception:
         hello, via = from_fields(fields), fields.text("via")
         if len(via) > MAX_VIA_LENGTH or VIA in via:
             raise WireError("invalid address in the field via")
-        self.peers.greeted(node, wire.medium, via, fields.text("reached"), fields.text("met"), "asks" in fields)
-        self.peers.stream(node, hello)
+        self.receiver.on_hello(node, wire.medium, via, fields.text("reached"), fields.text("met"), "asks" in fields)
+        self.receiver.on_stream_packet(node, hello)
 
     def _stream(self, node: Node, fields: Fields, _wire: Wire) -> None:
-        self.peers.stream(node, from_fields(fields))
+        self.receiver.on_stream_packet(node, from_fields(fields))
 
     def _farewell(self, node: Node, fields: Fields, _wire: Wire) -> None:
-        self.peers.told_farewell(node.name, fields.binary("body"))
+        self.node_list.on_deletion_notice(node.name, fields.binary("body"))
 
     def _pass_by(self, _node: Node, _fields: Fields, _wire: Wire) -> None:
         """Understood, and nothing to do: NS_ackmsg (our history is bounded without it), repnodes (ha.cf decides)."""

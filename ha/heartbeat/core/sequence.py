@@ -25,6 +25,9 @@ LOSSY_AFTER, SOUND_AFTER = 3, 5
 """A peer is lossy when so many packets in a row came after a gap each, until so many in a row came after none. A cable
 that was out makes one gap, however long."""
 
+SERVICE = ("status", "reqnodes", "repnodes")
+"""Numbered types that are heartbeat's own and wait for no gap."""
+
 Arrival: TypeAlias = Literal["new", "late", "duplicate"]
 
 

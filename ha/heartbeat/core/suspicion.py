@@ -57,7 +57,7 @@ class Suspicion:
         node.suspected = True
         silent_ms = self.context.now - node.silence.last_heard
         why = "and its port is closed" if self.context.transmitter.is_refused(node) else "longer than usual"
-        self.context.note("info", f"node {node.name} is suspected: silent for {silent_ms} ms, {why}")
+        self.context.log("info", f"node {node.name} is suspected: silent for {silent_ms} ms, {why}")
 
     def confirmed(self, node: Node) -> str:
         """Who bears out our suspicion, in words; "" while it takes more than that."""

@@ -11,7 +11,7 @@ from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.heartbeat.model.medium import UNICAST, is_socket_name
 from ha.heartbeat.model.wire import Compression, Fields, Nonces, Value, WireError, compress, pack
 from ha.heartbeat.model.wire.sealed import SALT_BYTES
-from ha.machine import Instant, Packet, Send, Wire
+from ha.machine import Instant, Outbox, Packet, Wire
 
 LOOPBACK_FRAGMENT_BYTES = 32 * 1024
 ETHERNET_FRAGMENT_BYTES = 1200  # fits an MTU of 1500 with IP, UDP, our fields and the signature
@@ -31,7 +31,8 @@ VIA = "|"  # between entries of `reached`; no medium's or peer's name has it
 class Transmitter:
     """Knows the media, signs, and adds the fields that every packet has."""
 
-    def __init__(self, node: str, ha_cf: HaCf, keys: AuthKeys) -> None:
+    def __init__(self, outbox: Outbox, node: str, ha_cf: HaCf, keys: AuthKeys) -> None:
+        self.outbox = outbox
         self.node = node
         self.listed = ha_cf.nodes
         self.keys = keys
@@ -65,6 +66,10 @@ class Transmitter:
             ha_cf.compression, ha_cf.compression_threshold_kib * 1024, ha_cf.traditional_compression
         )
 
+    def begin(self, generation: int, uuid: bytes, nonces: Nonces) -> None:
+        """Set the identity under which this run of heartbeat sends its packets."""
+        self.generation, self.uuid, self.nonces = generation, uuid, nonces
+
     def _packet(self, items: Sequence[tuple[str, Value]], now: Instant, compact: bool = False) -> Packet:
         assert self.generation > 0
         common: list[tuple[str, Value]] = [
@@ -79,18 +84,18 @@ class Transmitter:
             fields = compress(fields, self.compression)
         return Packet(data=pack(fields, self.keys, self.framing, self.nonces, compact))
 
-    def to_all(self, items: Sequence[tuple[str, Value]], now: Instant, compact: bool = False) -> list[Send]:
+    def to_all(self, items: Sequence[tuple[str, Value]], compact: bool = False, times: int = 1) -> None:
         """`compact`: strings and bytes alone, in the shorter form where all know it. A node that does not, and starts
         now, is heard before it has missed anything. Raises WireError for what fits no datagram."""
-        packet = self._packet(items, now, compact and self.is_compact)
+        packet = self._packet(items, self.outbox.now, compact and self.is_compact)
         if len(packet.data) > MAX_BROADCAST_BYTES:
             raise WireError(f"a packet of {len(packet.data)} bytes exceeds the limit of {MAX_BROADCAST_BYTES}")
         confirmed = Packet(data=packet.data, confirmed=True)
-        return [
-            Send(Wire(medium, peer), confirmed if (medium, peer) in self.confirmed else packet)
-            for medium, peers in self.peers.items()
-            for peer in peers
-        ]
+        send = self.outbox.send
+        for _ in range(times):
+            for medium, peers in self.peers.items():
+                for peer in peers:
+                    send(Wire(medium, peer), confirmed if (medium, peer) in self.confirmed else packet)
 
     def confirm(self, nodes: Iterable[Node]) -> None:
         """Note the addresses at which we are known to be heard, for the kernel to be told.
@@ -107,32 +112,35 @@ class Transmitter:
         media = [medium for medium in self.peers if medium.startswith(UNICAST)]
         return bool(media) and all(self._works(node, medium) for node in nodes if node.alive for medium in media)
 
-    def to_node(self, items: Sequence[tuple[str, Value]], node: Node, now: Instant, bulk: bool = False) -> list[Send]:
+    def to_node(self, items: Sequence[tuple[str, Value]], node: Node, bulk: bool = False) -> None:
         """By every medium, or by one that works when `bulk`. Where we know no address of the node, others that listen
         there see it too, and pass it by."""
+        now = self.outbox.now
         packet = self._packet(items, now, self.is_compact)
         media = list(self.peers)
         if bulk:
             working = [medium for medium in media if self._works(node, medium)]
             media = sorted(working, key=lambda medium: medium.startswith("serial "))[:1] or media  # the slow ones last
-        return [Send(Wire(medium, peer), packet) for medium in media for peer in self._addresses(node, medium, now)]
+        for medium in media:
+            for peer in self._addresses(node, medium, now):
+                self.outbox.send(Wire(medium, peer), packet)
 
-    def greet(self, items: Sequence[tuple[str, Value]], node: Node, now: Instant) -> list[Send]:
+    def greet(self, items: Sequence[tuple[str, Value]], node: Node) -> None:
         """A hello to each address, which it names in `via`: the node says in `reached` which of them are its own.
 
         A ucast address may lead through a relay, so where packets come from does not tell where to send them. But it
         mostly does, and is tried alone at first.
         """
+        now = self.outbox.now
         if node.greeted_at is None:
             node.greeted_at = now
         said = [*items, ("reached", VIA.join(f"{medium} {peer}" for medium, peer in node.via.items()))]
         if self.seeks(node):
             said.append(("asks", "1"))
-        return [
-            Send(Wire(medium, peer), self._packet([*said, ("via", peer), *self._others_met(node.name, medium)], now))
-            for medium in self.peers
-            for peer in self._known(node, medium) or self._guess(node, medium, now) or self._next_few(node, medium)
-        ]
+        for medium in self.peers:
+            for peer in self._known(node, medium) or self._guess(node, medium, now) or self._next_few(node, medium):
+                packet = self._packet([*said, ("via", peer), *self._others_met(node.name, medium)], now)
+                self.outbox.send(Wire(medium, peer), packet)
 
     def seeks(self, node: Node) -> bool:
         """Whether we hear the node, and do not know which address is its own: what we send goes to all of them."""

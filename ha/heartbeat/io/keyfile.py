@@ -3,14 +3,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ha.heartbeat.io.config import load_key_file
 from ha.heartbeat.model.authkeys import AuthKeysError, WatchKeys
 from ha.root import Root
-
-if TYPE_CHECKING:
-    from ha.shell import Loop
+from ha.shell import Loop
 
 LOOK_EVERY_MS = 2_000
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 import errno
 import socket
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
 
 from ha.heartbeat.io.icmp import IcmpMedium
 from ha.heartbeat.io.serial import SerialMedium
@@ -17,9 +16,7 @@ from ha.heartbeat.io.udp import MEDIA, Datagrams, OpenMedium, Ucast
 from ha.heartbeat.model.medium import Medium, MediumKind
 from ha.heartbeat.msg import PortClosed
 from ha.machine import Instant, Packet, Received, Wire
-
-if TYPE_CHECKING:
-    from ha.shell import Loop
+from ha.shell import Loop
 
 RETRY_MS = 2_000
 MAX_PACKETS_PER_WAKE = 64  # then others have their turn; the socket stays readable

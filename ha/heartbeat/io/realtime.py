@@ -5,12 +5,9 @@ from __future__ import annotations
 
 import gc
 import os
-from typing import TYPE_CHECKING
 
 from ha.apphbd.io.realtime import lock_memory, stop_collecting, take_priority
-
-if TYPE_CHECKING:
-    from ha.shell import Loop
+from ha.shell import Loop
 
 LOCK_AFTER_MS = 100
 """By then the peers have heard from a worker that was missed."""

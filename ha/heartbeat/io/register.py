@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import socket
 from collections import deque
-from typing import TYPE_CHECKING
 
 from ha.heartbeat.model.api import (
     HEADER,
@@ -21,9 +20,7 @@ from ha.ipc import credentials
 from ha.ipc.listener import Listener
 from ha.machine import Client, Lost, Received
 from ha.root import Root
-
-if TYPE_CHECKING:
-    from ha.shell import Loop
+from ha.shell import Loop
 
 REGISTER = "/run/heartbeat/register"  # as in Heartbeat 3.0.6
 PROGRAM = "register"

@@ -5,13 +5,11 @@ from __future__ import annotations
 
 import signal
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ha.heartbeat.model import HaCf, HaCfError
 from ha.heartbeat.model.ha_cf import WatchHaCf
-
-if TYPE_CHECKING:
-    from ha.shell import Loop
+from ha.shell import Loop
 
 
 class Reload:

@@ -70,7 +70,7 @@ class Key(Struct, frozen=True):
 
     def cipher(self, subkey: bytes) -> Cipher:
         assert len(subkey) == SECRET_BYTES
-        # Loaded late: it takes 8 MB, and who does not encrypt never needs it.
+        # Imported here to keep cryptography (8 MB) out of workers whose cluster does not encrypt.
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM, ChaCha20Poly1305
 
         return ChaCha20Poly1305(subkey) if self.method == "chacha20-poly1305" else AESGCM(subkey)

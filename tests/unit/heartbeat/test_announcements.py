@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import pytest
 
-from ha.heartbeat.core.legacy import is_announcement
+from ha.heartbeat.core.announcements import is_announcement
 from ha.heartbeat.model.wire import Fields, encode_unsigned, unpack
 from ha.heartbeat.msg import Announce, Announced, ApiFrame, NodeStatus, NothingRuns
 from ha.ipc.codec import decode, encode

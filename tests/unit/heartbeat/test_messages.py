@@ -6,8 +6,8 @@ from __future__ import annotations
 import pytest
 
 from ha.heartbeat.core import modules as modules_limits
-from ha.heartbeat.core.heartbeat import Heartbeat
 from ha.heartbeat.core.incoming import MAX_FRAME_BYTES
+from ha.heartbeat.core.own_node import OwnNode
 from ha.heartbeat.core.transmitter import Transmitter
 from ha.heartbeat.model.wire import Value, unpack
 from ha.heartbeat.msg import ModuleStatus, Transmit
@@ -58,13 +58,13 @@ def test_a_message_to_oneself_comes_back_at_once() -> None:
 
 def test_a_node_of_the_version_before_is_spoken_to_as_it_speaks(monkeypatch: pytest.MonkeyPatch) -> None:
     """It knows no packed packets. Restarted in this version, it gets them."""
-    old, now_said = {"b"}, Heartbeat._status_items
+    old, now_said = {"b"}, OwnNode._status_items
 
-    def said(heartbeat: Heartbeat, state: str) -> list[tuple[str, Value]]:
-        protocol = "1" if heartbeat.context.node in old else "2"
-        return [(name, protocol if name == "ha" else value) for name, value in now_said(heartbeat, state)]
+    def said(own_node: OwnNode, state: str) -> list[tuple[str, Value]]:
+        protocol = "1" if own_node.context.node in old else "2"
+        return [(name, protocol if name == "ha" else value) for name, value in now_said(own_node, state)]
 
-    monkeypatch.setattr(Heartbeat, "_status_items", said)
+    monkeypatch.setattr(OwnNode, "_status_items", said)
     world = settled()
 
     def packed() -> dict[str, bool]:

@@ -13,7 +13,7 @@ from ha.heartbeat.model import AuthKeys, AuthKeysError, parse, parse_authkeys
 from ha.heartbeat.model.authkeys import render
 from ha.heartbeat.model.wire import BadSignature, Fields, Nonces, WireError, pack, sealed, unpack
 from ha.heartbeat.model.wire.sealed import HEADER, START
-from ha.machine import Packet, Received, Send, Started, Wall, Wire
+from ha.machine import Outbox, Packet, Received, Send, Started, Wall, Wire
 from tests.unit.heartbeat.wire_world import WALL_OFFSET_MS, World
 
 SECRET, OTHER = "00112233445566778899aabbccddeeff" * 2, "ff" * 32
@@ -55,11 +55,13 @@ def test_no_other_key_opens_it(method: str, others: str) -> None:
 
 def test_a_status_takes_the_shorter_form_once_all_know_it(method: str) -> None:
     own = keys(f"auth 2\n2 {method} {SECRET}\n")
-    transmitter = Transmitter("a", parse("node a b\nbcast lo\n", "ha.cf"), own)
+    outbox = Outbox()
+    transmitter = Transmitter(outbox, "a", parse("node a b\nbcast lo\n", "ha.cf"), own)
     transmitter.generation, transmitter.nonces = 5, salted()
     packets = []
     for transmitter.is_compact in (False, True):
-        [send] = transmitter.to_all([("t", "status"), ("srcuuid", bytes(16))], 0, compact=True)
+        transmitter.to_all([("t", "status"), ("srcuuid", bytes(16))], compact=True)
+        [send] = outbox.take()
         assert isinstance(send.message, Packet)
         packets.append(send.message.data)
     assert len(packets[1]) < len(packets[0])

@@ -94,7 +94,8 @@ def unseal(packet: bytes, keys: AuthKeys) -> Fields:
         raise WireError("an encrypted packet that is longer or shorter than it says")
     if key is None or not key.encrypts:
         raise BadSignature("no key of ours opens the packet")
-    from cryptography.exceptions import InvalidTag  # loaded late: most nodes of old clusters never need it
+    # Imported here to keep cryptography (8 MB) out of workers whose cluster does not encrypt.
+    from cryptography.exceptions import InvalidTag
 
     try:
         plain = _cipher(key, generation, salt, name).decrypt(_nonce(count), packet[body:], packet[:body])

@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The state of this node, and the status packets that announce it."""
+
+from __future__ import annotations
+
+from ha.heartbeat.core.context import Context
+from ha.heartbeat.core.notifier import Notifier
+from ha.heartbeat.core.peers import Peers
+from ha.heartbeat.core.probes import Probes
+from ha.heartbeat.core.run_records import RunRecords
+from ha.heartbeat.model.stream import PACKING_PROTOCOL
+from ha.heartbeat.model.wire import Value
+from ha.heartbeat.msg import (
+    NodeState,
+    NodeStatus,
+)
+from ha.machine import Instant
+
+PROTOCOL = f"{PACKING_PROTOCOL:x}"  # of our associations: the field `ha` of a status
+NEWS = "news"
+"""Timer: a change that came soon after the last status is told."""
+NEWS_PER_MS = 6
+"""So many statuses that tell of changes a node hears in a millisecond at most, however many nodes there are. When all
+boot together each finds n others: told one by one that would be n³ packets, and nobody would hear the keepalives."""
+GOODBYES = 3  # the last words of a node that leaves are said so often
+
+
+class OwnNode:
+    def __init__(
+        self, context: Context, peers: Peers, notifier: Notifier, probes: Probes, run_records: RunRecords
+    ) -> None:
+        self.context = context
+        self.peers = peers
+        self.notifier = notifier
+        self.probes = probes
+        self.run_records = run_records
+        self.last_status_at: Instant = 0
+
+    def announce_start(self) -> None:
+        self._send_status()  # "init" comes first, as in Heartbeat 3.0.6
+        self._become("up")
+
+    def send_keepalive(self) -> None:
+        self._send_status()
+        self.peers.clear_changed()
+
+    def leave(self, *, has_haresources: bool) -> None:
+        """Send the leave message, and only then record the clean shutdown, so that a failed disk cannot delay it."""
+        context = self.context
+        context.state = "left"
+        # Heartbeat 3.0.6 with haresources waits for `shutdone`. If it receives `dead` while it starts, it never takes
+        # its resource groups.
+        if not has_haresources or not self.peers.legacy_alive():
+            context.broadcast([*self._status_items("dead"), ("leave", "1")], times=GOODBYES)
+        self.run_records.record_clean_shutdown()
+        context.log("notice", f"node {context.node} is leaving the cluster")
+
+    def announce_changes(self) -> None:
+        """After every event: what has changed is told at once, not with the next keepalive; in a large cluster what
+        changes in the same moment is told together."""
+        self._consider_active()
+        if not self.peers.changed:
+            return
+        next_at = self.last_status_at + len(self.peers.nodes) // NEWS_PER_MS
+        if self.context.now < next_at:
+            self.context.wake_by(NEWS, next_at)
+        else:
+            self.peers.clear_changed()
+            self._send_status()
+
+    def _become(self, state: NodeState) -> None:
+        context = self.context
+        old, context.state = context.state, state
+        assert (old, state) in (("init", "up"), ("up", "active"))
+        context.log("notice", f"node {context.node} (this one): {old} => {state}")
+        self.notifier.node_changed(self.status())
+        self.peers.mark_changed()
+
+    def status(self) -> NodeStatus:
+        context = self.context
+        return NodeStatus(
+            node=context.node,
+            state=context.state,
+            generation=context.generation,
+            boot_id=context.boot_id,
+            evidence="this node",
+            returned_in=self.run_records.returned_in,
+        )
+
+    def _consider_active(self) -> None:
+        """Every node has been heard or given up: we are a full member."""
+        if self.context.state == "up" and all(node.state != "init" for node in self.peers.nodes.values()):
+            self._become("active")
+
+    def _status_items(self, state: str) -> list[tuple[str, Value]]:
+        context = self.context
+        lost = " ".join(
+            f"{node.name}:{node.association.session:x}"
+            for node in self.peers.nodes.values()
+            if node.state == "dead" and node.ours
+        )
+        suspects = " ".join(node.name for node in self.peers.nodes.values() if node.suspected)
+        unheard = " ".join(
+            node.name for node in self.peers.nodes.values() if node.state == "dead" and not node.generation
+        )
+        return [
+            ("t", "status"),
+            ("st", state),
+            ("dt", f"{context.times.deadtime_ms:x}"),
+            ("protocol", "1"),
+            ("ha", PROTOCOL),
+            ("bootid", context.boot_id),
+            *([("lost", lost)] if lost else []),
+            *([("suspects", suspects)] if suspects else []),
+            *([("unheard", unheard)] if unheard else []),
+            *([("allup", "1")] if context.transmitter.hears_everywhere(self.peers.nodes.values()) else []),
+        ]
+
+    def _send_status(self) -> None:
+        self.last_status_at = self.context.now
+        self.context.transmitter.confirm(self.peers.nodes.values())
+        self.probes.on_status_sent(self.context.broadcast(self._status_items(self.context.state), compact=True))

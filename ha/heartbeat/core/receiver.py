@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The receiving side of the associations: packets are reassembled into frames and passed to their recipients."""
+
+from __future__ import annotations
+
+from ha.heartbeat.core.api import Api
+from ha.heartbeat.core.association import Began, Violation
+from ha.heartbeat.core.context import Context
+from ha.heartbeat.core.inquiries import Inquiries
+from ha.heartbeat.core.liveness import Liveness
+from ha.heartbeat.core.modules import HEARTBEAT
+from ha.heartbeat.core.nodes import Node
+from ha.heartbeat.core.notifier import Notifier
+from ha.heartbeat.core.sender import Sender
+from ha.heartbeat.model.api import PREFIX
+from ha.heartbeat.model.stream import Frame, StreamPacket
+from ha.heartbeat.msg import (
+    Deliver,
+)
+
+
+class Receiver:
+    def __init__(
+        self, context: Context, sender: Sender, liveness: Liveness, notifier: Notifier, api: Api, inquiries: Inquiries
+    ) -> None:
+        self.context = context
+        self.sender = sender
+        self.liveness = liveness
+        self.notifier = notifier
+        self.api = api
+        self.inquiries = inquiries
+
+    def on_stream_packet(self, node: Node, packet: StreamPacket) -> None:
+        """A packet of the association. Before a status was heard, and after a death, there is none."""
+        if not node.alive and not node.greeting:
+            return
+        try:
+            arrivals = node.association.receive(packet, self.context.now, self.context.modules.names())
+        except Violation as violation:
+            self.sender.reset_association(node, f"protocol violation: {violation}")
+            return
+        if node.association.established:
+            self.liveness.promote(node)
+        for arrival in arrivals:
+            if isinstance(arrival, Began):
+                self.notifier.mark_modules_down(node)
+            else:
+                self._deliver_frame(node, arrival)
+        self.sender.flush(node)
+
+    def on_hello(self, node: Node, medium: str, via: str, reached: str, met: str, asks: bool) -> None:
+        """A hello says by which address it was sent, which of our addresses reach the node, and whom it has met; and
+        whether it asks for the same, because our answer was lost."""
+        self.context.transmitter.reached(node, reached)
+        # While we ask too, our next question is the answer: else each would call forth the other for ever.
+        if asks and node.association.established and not self.context.transmitter.seeks(node):
+            node.association.answer_hello(self.context.now)
+        if met:
+            self.context.transmitter.told_met(medium, met)
+        # The first address is kept: of two that lead here, hellos by turns would be answered for ever.
+        if medium not in node.via and (node.alive or node.greeting):
+            node.via[medium] = via
+            node.association.hello_at = self.context.now  # so that the node learns it too
+
+    def _deliver_frame(self, node: Node, frame: Frame) -> None:
+        context = self.context
+        assert node.alive, node.state
+        if frame.kind == "message" and frame.to_module.startswith(PREFIX):
+            self.api.arrived(frame)  # never held: unlike a worker, a program may never come
+        elif frame.kind == "message" and frame.to_module == HEARTBEAT:
+            if frame.from_module == HEARTBEAT:  # its workers have nothing to say to us
+                self.inquiries.received(node, frame)
+        elif frame.kind == "message":
+            message = Deliver(from_node=node.name, from_module=frame.from_module, body=frame.body)
+            context.modules.deliver(frame.to_module, message)
+        elif frame.kind == "up":
+            if frame.from_module in node.modules:
+                self.notifier.module_changed(node, frame.from_module, up=False)
+            node.modules[frame.from_module] = None
+            self.notifier.module_changed(node, frame.from_module, up=True)
+        elif frame.from_module in node.modules:
+            del node.modules[frame.from_module]
+            self.notifier.module_changed(node, frame.from_module, up=False)

@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The sending side of the associations with the other nodes."""
+
+from __future__ import annotations
+
+from ha.heartbeat.core.association import QueueFull
+from ha.heartbeat.core.context import Context
+from ha.heartbeat.core.nodes import Node
+from ha.heartbeat.core.peers import Peers
+from ha.heartbeat.model.stream import Frame, Hello, to_fields
+
+
+class Sender:
+    def __init__(self, context: Context, peers: Peers) -> None:
+        self.context = context
+        self.peers = peers
+
+    def submit(self, node: Node, frame: Frame) -> None:
+        """Queue a frame for a node of our kind that is there."""
+        assert node.ours
+        assert node.alive or node.greeting
+        try:
+            node.association.submit(frame)
+        except QueueFull:
+            self.reset_association(node, "the send queue is full")
+            return
+        self.flush(node)
+
+    def submit_to_all(self, frame: Frame) -> None:
+        """To every node with an association, begun or established."""
+        for node in self.peers.nodes.values():
+            if node.ours and (node.alive or node.greeting):
+                self.submit(node, frame)
+
+    def reset_association(self, node: Node, why: str) -> None:
+        self.context.log("error", f"node {node.name}: resetting the connection: {why}")
+        node.association.break_off(self.context.now, self.context.modules.names())
+        self.flush(node)
+
+    def flush(self, node: Node) -> None:
+        """Send what is due to the node and see to being woken for the rest."""
+        context = self.context
+        for outbound in node.association.due(context.now):
+            items = [*to_fields(outbound.packet, node.packs), ("dest", node.name)]
+            if isinstance(outbound.packet, Hello):
+                context.transmitter.greet(items, node)
+            else:
+                context.transmitter.to_node(items, node, outbound.bulk)
+        if node.association.established and context.transmitter.seeks(node):
+            node.association.ask_again(context.now)
+        context.wake_at(f"association:{node.name}", node.association.deadline())
