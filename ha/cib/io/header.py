@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from ha.cib.io.layout import HEADER, SEGMENT_MAGIC, fields_of
+from ha.cib.io.layout import HEADER, HEADER_BYTES, SEGMENT_MAGIC
 from ha.cib.msg import Version
 
 
@@ -34,12 +34,19 @@ class Header(Struct, frozen=True):
     @classmethod
     def unpack(cls, data: bytes | memoryview, size: int) -> Header | None:
         """None when this is no whole segment of `size` bytes."""
-        found = fields_of(data, size)
-        text = found.digest.rstrip(b"\0") if found is not None else b""
-        if found is None or not text.isalnum():
+        if len(data) < HEADER.size:
             return None
-        version = Version(found.admin_epoch, found.epoch, found.num_updates)
+        fields = HEADER.unpack_from(data)
+        magic, generation, admin_epoch, epoch, num_updates, length, checksum, diff_length, diff_checksum = fields[:9]
+        digest, term, requests_length, requests_checksum = fields[9:]
+        digest = digest.rstrip(b"\0")
+        if (
+            magic != SEGMENT_MAGIC
+            or HEADER_BYTES + length + diff_length + requests_length > size
+            or not digest.isalnum()
+        ):
+            return None
         return cls(
-            found.generation, version, found.length, found.checksum, found.diff_length, found.diff_checksum,
-            text.decode("ascii"), found.term, found.requests_length, found.requests_checksum,
+            generation, Version(admin_epoch, epoch, num_updates), length, checksum, diff_length, diff_checksum,
+            digest.decode("ascii"), term, requests_length, requests_checksum,
         )  # fmt: skip

@@ -16,7 +16,6 @@ import mmap
 import os
 import struct
 import zlib
-from collections import namedtuple
 
 import posix_ipc
 
@@ -34,28 +33,6 @@ HEADER_BYTES = 128
 DIFF_END = b"\0"
 """Between the diffs of a generation that holds several versions (XML has no NUL)."""
 assert HEADER.size <= HEADER_BYTES, "the header fits its place"
-
-
-class Fields(
-    namedtuple(
-        "Fields",
-        "magic generation admin_epoch epoch num_updates length checksum diff_length diff_checksum digest term"
-        " requests_length requests_checksum",
-    )
-):
-    """A header as it lies there, for those who look once and want the text alone; others have `ha.cib.io.header`."""
-
-    __slots__ = ()
-
-
-def fields_of(data: bytes | memoryview, size: int) -> Fields | None:
-    """None when this is no whole segment of `size` bytes."""
-    if len(data) < HEADER.size:
-        return None
-    found = Fields(*HEADER.unpack_from(data))
-    length = HEADER_BYTES + found.length + found.diff_length + found.requests_length
-    whole = found.magic == SEGMENT_MAGIC and length <= size
-    return found if whole else None
 
 
 class SharedMemoryError(OSError):

@@ -5,7 +5,8 @@ from __future__ import annotations
 
 import mmap
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+
+from lxml import etree
 
 from ha.cib.io.header import Header
 from ha.cib.io.layout import (
@@ -19,15 +20,14 @@ from ha.cib.io.layout import (
     checksum,
     map_segment,
 )
+from ha.cib.language.parse import parse
+from ha.cib.language.refusal import Refusal
+from ha.cib.model.diff import apply_diff
+from ha.cib.model.document import Document
+from ha.cib.model.edit import Transaction
 from ha.cib.msg import CibCopy, CibGone, ReadCib
 from ha.root import Root
-
-if TYPE_CHECKING:
-    from lxml import etree
-
-    from ha.cib.model.document import Document
-    from ha.cib.model.edit import Transaction
-    from ha.shell import Loop
+from ha.shell import Loop
 
 ATTEMPTS = 50
 """Looks at the newest generation before giving up: each failure means that it was replaced while we looked."""
@@ -155,7 +155,6 @@ class CibReader:
         It comes from the kept tree by diffs where that can be done, else it is parsed.
         Raises ha.cib.language.refusal.Refusal for what is no CIB.
         """
-        from ha.cib.model.document import Document
 
         if self._tree is not None and self._tree[0] != generation and not self._follow(generation):
             self._tree = None
@@ -165,10 +164,6 @@ class CibReader:
 
     def _follow(self, newest: int) -> bool:
         """Bring the kept tree up to `newest` by diffs; False when that cannot be done."""
-        from ha.cib.language.parse import parse
-        from ha.cib.language.refusal import Refusal
-        from ha.cib.model.diff import apply_diff
-        from ha.cib.model.edit import Transaction
 
         assert self._tree is not None, "there is a tree to follow with"
         at, document = self._tree
@@ -192,7 +187,6 @@ class CibReader:
         return document.snapshot().digest == digest
 
     def _parse(self) -> tuple[int, Document] | None:
-        from ha.cib.model.document import Document
 
         copy = self.read()
         return (copy.generation, Document.from_bytes(copy.xml)) if isinstance(copy, CibCopy) else None

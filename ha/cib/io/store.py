@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ha.cib.io import history
 from ha.cib.io.files import CibFiles
@@ -12,11 +11,8 @@ from ha.cib.io.publisher import Publisher
 from ha.cib.io.users import find_user
 from ha.cib.model.store import AppendRecords, CheckpointCib, FindUser, KeepDropped, LoadCib, LoadedCib, PublishCib
 from ha.root import Root
+from ha.shell import Loop
 from ha.shell.threads import Threads
-
-if TYPE_CHECKING:
-    from ha.shell import Loop
-
 
 LAST_WRITE_S = 0.3
 """How long a stopping worker waits for the write under way; the journal is whole without it."""

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import unicodedata
+
 NOT_XML = "[\\x00-\\x08\\x0b\\x0c\\x0e-\\x1f\ud800-\udfff\ufffe\uffff]"
 """A character that it cannot, as a regular expression; compiled by who needs it, as commands load this. (The few that
 it cannot, not all but the many that it can: that one takes ten times as long to compile.)"""
@@ -12,8 +14,6 @@ def name_of(character: str) -> str:
     """Return a character's name for a message: `'&'`, or `U+00A0 (NO-BREAK SPACE)` if it could be mistaken."""
     if "!" <= character <= "~":
         return repr(character)
-    import unicodedata
-
     name = unicodedata.name(character, "")
     return f"U+{ord(character):04X} ({name})" if name else f"U+{ord(character):04X}"
 

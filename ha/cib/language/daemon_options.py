@@ -6,20 +6,19 @@ Options of Pacemaker that have no effect here are listed too: clients refuse to 
 
 from __future__ import annotations
 
+from msgspec import Struct
+
 NO_EFFECT = "accepted, but has no effect"
 
 
-class Parameter:
+class Parameter(Struct, frozen=True):
     """One option: `type` is the type in OCF metadata, `words` what a select allows."""
 
-    __slots__ = ("default", "meaning", "name", "type", "words")
-
-    def __init__(self, name: str, type: str, default: str, meaning: str, words: tuple[str, ...] = ()) -> None:
-        self.name = name
-        self.type = type
-        self.default = default
-        self.meaning = meaning
-        self.words = words
+    name: str
+    type: str
+    default: str
+    meaning: str
+    words: tuple[str, ...] = ()
 
 
 CONTROLLER = (

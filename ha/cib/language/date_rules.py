@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from ha.cib.language.dates import UNIT_S, add_components, calendar_parts, parse_date, parse_moment
 from ha.cib.language.element import Element
-from ha.cib.language.rules import RuleInput
+from ha.cib.language.rule_input import RuleInput
 from ha.cib.language.values import integer, integer_range
 
 

@@ -8,6 +8,7 @@ Source: ISO 8601; Pacemaker Explained, "Rules".
 
 from __future__ import annotations
 
+import calendar
 import re
 from collections.abc import Mapping
 from datetime import UTC, date, datetime, timedelta, timezone
@@ -137,8 +138,6 @@ def add_components(start: datetime, components: Mapping[str, int | Fraction]) ->
 
     A day that the resulting month lacks becomes the month's last. A fraction of a month counts in months of 30 days.
     """
-    import calendar  # Few configurations have dates, and it brings the locales along.
-
     months = components.get("years", 0) * 12 + components.get("months", 0)
     year, month = divmod(start.year * 12 + start.month - 1 + int(months), 12)
     seconds = (months - int(months)) * UNIT_S["months"]

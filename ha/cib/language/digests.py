@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
+from hashlib import md5
 
 from ha.cib.language.values import MEMO_SIZE, integer
 
@@ -47,8 +48,6 @@ def matches(recorded: str, parameters: Mapping[str, str]) -> bool:
 
 
 def _md5_of_element(parameters: Mapping[str, str], escape: Callable[[str], str]) -> str:
-    from hashlib import md5  # few commands that read a cluster compare parameters
-
     attributes = "".join(f' {name}="{escape(parameters[name])}"' for name in sorted(parameters))
     return md5(f" <parameters{attributes}/>\n".encode(), usedforsecurity=False).hexdigest()
 

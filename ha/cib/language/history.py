@@ -6,9 +6,9 @@ Sources: OCF resource agent API 1.1 (exit codes); Pacemaker's published executio
 
 from __future__ import annotations
 
-from collections import namedtuple
 from enum import IntEnum
 from functools import lru_cache
+from typing import NamedTuple
 
 from ha.cib.language.digits import number
 from ha.cib.language.values import MEMO_SIZE, integer
@@ -98,10 +98,9 @@ def split_key(key: str) -> tuple[str, str, int] | None:
     return resource_id, task, interval_ms
 
 
-class TransitionKey(namedtuple("TransitionKey", "action_id transition_id target_rc te_uuid")):
+class TransitionKey(NamedTuple):
     """`ACTION:TRANSITION:TARGET_RC:UUID`: which action of which graph of which DC, and the exit code it expects."""
 
-    __slots__ = ()
     action_id: int
     transition_id: int
     target_rc: int

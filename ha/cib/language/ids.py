@@ -6,6 +6,10 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 
+from lxml import etree
+
+from ha.cib.language.parse import parse_own
+
 _SUSPECT = re.compile(r"[^A-Za-z0-9_.-]")
 _GRAMMAR = """<element name="e" xmlns="http://relaxng.org/ns/structure/1.0">
   <data type="NCName" datatypeLibrary="http://www.w3.org/2001/XMLSchema-datatypes"/></element>"""
@@ -31,10 +35,6 @@ def _is_name(text: str) -> bool:
         return text.isidentifier()
     if not text.isprintable():
         return False
-    from lxml import etree  # most commands never see such a name, and lxml takes longer to load than they run
-
-    from ha.cib.language.parse import parse_own
-
     element = etree.Element("e")
     element.text = text
     return bool(etree.RelaxNG(parse_own(_GRAMMAR)).validate(element))

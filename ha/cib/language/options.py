@@ -8,25 +8,21 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from msgspec import Struct
+
 from ha.cib.language.scores import parse
 from ha.cib.language.values import boolean, milliseconds
 
 
-class Option:
+class Option(Struct, frozen=True):
     """One cluster option. `default` is text as in the CIB; `allows` refuses a value, which then counts as absent."""
 
-    __slots__ = ("allows", "default", "meaning", "name", "older_name", "unit")
-
-    def __init__(
-        self, name: str, default: str, unit: str, allows: Callable[[str], bool], meaning: str,
-        older_name: str | None = None,
-    ) -> None:  # fmt: skip
-        self.name = name
-        self.default = default
-        self.unit = unit
-        self.allows = allows
-        self.meaning = meaning
-        self.older_name = older_name
+    name: str
+    default: str
+    unit: str
+    allows: Callable[[str], bool]
+    meaning: str
+    older_name: str | None = None
 
 
 def _flag(text: str) -> bool:

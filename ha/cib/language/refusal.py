@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Why something asked of the CIB was not done, and the exit codes that the tools share.
-
-Commands load this, `document` and `schema`: so their small classes are written out, and need no msgspec.
-"""
+"""Why something asked of the CIB was not done, and the exit codes that the tools share."""
 
 from __future__ import annotations
 

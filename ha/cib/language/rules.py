@@ -7,47 +7,15 @@ Source: Pacemaker Explained, "Rules".
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
 
+from ha.cib.language.date_rules import passes
 from ha.cib.language.element import Element, children
+from ha.cib.language.rule_input import Resolve, RuleInput
 from ha.cib.language.values import compare_versions, integer, interval_ms
 
-Resolve = Callable[[Element], "Element | None"]
-"""Follows an id-ref: gives the element itself if it has none, None if it leads nowhere."""
+__all__ = ["Resolve", "RuleInput", "evaluate", "is_within_lifetime", "with_submatches"]
 
 _COMPARISONS = frozenset(("defined", "not_defined", "eq", "ne", "lt", "lte", "gt", "gte"))
-
-
-class RuleInput:
-    """What a rule is judged by. What is absent makes the conditions that need it fail.
-
-    `now` is in seconds since the epoch; `next_change` collects the earliest later moment at which a date condition
-    that was met on the way will turn out otherwise. `was_asked`: some attribute set had a rule.
-    """
-
-    __slots__ = (
-        "agent", "match", "next_change", "node_attributes", "now", "op_interval_ms", "op_name", "provider",
-        "resolve", "resource_meta", "resource_parameters", "standard", "was_asked",
-    )  # fmt: skip
-
-    def __init__(self, now: int, resolve: Resolve) -> None:
-        self.now = now
-        self.resolve = resolve
-        self.node_attributes: Mapping[str, str] | None = None
-        self.resource_parameters: Mapping[str, str] | None = None
-        self.resource_meta: Mapping[str, str] | None = None
-        self.standard: str | None = None
-        self.provider: str | None = None
-        self.agent: str | None = None
-        self.op_name: str | None = None
-        self.op_interval_ms = 0
-        self.match: re.Match[str] | None = None
-        self.next_change: int | None = None
-        self.was_asked = False
-
-    def changes_at(self, moment: int) -> None:
-        if self.next_change is None or moment < self.next_change:
-            self.next_change = moment
 
 
 def with_submatches(text: str, match: re.Match[str] | None) -> str:
@@ -96,8 +64,6 @@ def _condition(condition: Element, given: RuleInput) -> bool:
     if tag == "expression":
         return _attribute(condition, given)
     if tag == "date_expression":
-        from ha.cib.language.date_rules import passes  # few clusters have one
-
         return passes(condition, given)
     if tag == "rsc_expression":
         return _resource(condition, given)

@@ -8,8 +8,10 @@ is recognised by content, because a pipe has no name. A byte-order mark decides 
 
 from __future__ import annotations
 
+import bz2
 import codecs
 import re
+import zlib
 
 from ha.cib.language.limits import MAX_DOCUMENT_BYTES
 from ha.cib.language.refusal import Rc, Refusal
@@ -74,9 +76,6 @@ def compress(data: bytes, compression: str) -> bytes:
     """Compress data as `compression_of` names it; "" leaves it unchanged."""
     if not compression:
         return data
-    import bz2
-    import zlib
-
     return bz2.compress(data) if compression == "bzip2" else zlib.compress(data, wbits=_GZIP_WINDOW)
 
 
@@ -87,9 +86,6 @@ def _check_size(size: int) -> None:
 
 def _decompress(data: bytes, compression: str) -> bytes:
     """Unpack all streams in `data`, and stop as soon as the result passes the limit."""
-    import bz2
-    import zlib
-
     pieces: list[bytes] = []
     size = at = 0
     for _ in range(_MAX_STREAMS):

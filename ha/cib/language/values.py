@@ -6,6 +6,7 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 
+from ha.cib.language.dates import duration_ms
 from ha.cib.language.digits import number
 
 _TRUE = frozenset(("true", "on", "yes", "y", "1"))
@@ -74,7 +75,7 @@ def milliseconds(text: str | None) -> int | None:
         return None
     text = text.strip()
     if text.startswith("P"):
-        return _iso_milliseconds(text.split()[0].partition("/")[0])
+        return duration_ms(text.split()[0].partition("/")[0])
     match = _AMOUNT.match(text)
     if match is None:
         return None
@@ -90,7 +91,7 @@ def exact_milliseconds(text: str, *, allow_days: bool = False) -> int | None:
     """
     text = text.strip()
     if text.startswith("P"):
-        return _iso_milliseconds(text)
+        return duration_ms(text)
     match = _AMOUNT.match(text)
     if match is None:
         return None
@@ -106,12 +107,6 @@ def _scaled_ms(amount: str, unit_us: int) -> int:
     billionths = number(whole or "0") * 10**9 + int(fraction[:9].ljust(9, "0"))
     value = billionths * unit_us // 10**12
     return -value if amount.startswith("-") else value
-
-
-def _iso_milliseconds(text: str) -> int | None:
-    from ha.cib.language.dates import duration_ms
-
-    return duration_ms(text)
 
 
 def interval_ms(text: str | None) -> int:

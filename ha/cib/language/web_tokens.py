@@ -8,10 +8,7 @@ The status is replicated and stored like the configuration, but no export, plan,
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element as Element
+from lxml.etree import _Element as Element
 
 ID_PREFIX = "ha-web-token."
 XPATH = "/cib/status/tickets"

@@ -5,6 +5,8 @@ from __future__ import annotations
 
 import re
 
+from ha.cib.language.characters import NOT_XML
+
 _REFERENCES = str.maketrans(
     {"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "\n": "&#10;", "\r": "&#13;", "\t": "&#9;"}
 )
@@ -12,15 +14,11 @@ _REFERENCES = str.maketrans(
 
 def is_xml(text: str) -> bool:
     """Whether XML can hold it."""
-    from ha.cib.language.characters import NOT_XML
-
     return re.search(NOT_XML, text) is None
 
 
 def as_xml(text: str) -> str:
     """The text with what XML cannot hold by its number."""
-    from ha.cib.language.characters import NOT_XML
-
     return re.sub(NOT_XML, lambda match: f"\\x{ord(match.group()):02x}", text)
 
 

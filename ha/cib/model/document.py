@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from hashlib import blake2b
 from typing import NamedTuple, cast
 
 from lxml import etree
@@ -18,12 +19,7 @@ from ha.cib.language.parse import describe, line_of, parse
 from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.sections import CONTAINERS, SECTIONS
 from ha.cib.model.version import numbers_of, version_of
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from hashlib import blake2b
-
-    from ha.cib.msg import Version
+from ha.cib.msg import Version
 
 FEATURE_SET = "3.16.2"
 """For crmsh and pcs: that of the Pacemaker whose tools ours stand in for. Nodes go by the schema (`release`)."""
@@ -62,8 +58,6 @@ class _Part(NamedTuple):
 
 
 def _blake2b(data: bytes = b"") -> blake2b:
-    from hashlib import blake2b  # and OpenSSL with it: dear to commands, which read a CIB and need no digest
-
     return blake2b(data, digest_size=_DIGEST_BYTES)
 
 

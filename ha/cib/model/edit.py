@@ -29,10 +29,7 @@ from ha.cib.language.parse import line_of
 from ha.cib.model.document import Document, attributes_of
 from ha.cib.model.path import FEW, Paths
 from ha.cib.model.version import COUNTERS, counters
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.cib.msg import Version
+from ha.cib.msg import Version
 
 PASSING_ATTRIBUTES = frozenset(
     (*COUNTERS, "have-quorum", "dc-uuid", "execution-date", "no-quorum-panic", "cib-last-written", "update-origin",

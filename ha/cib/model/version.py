@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The three counters of a CIB as attributes of an element (`<cib>`, `<source>`, `<target>`).
-
-The messages, to which Version belongs, are imported when one is made: crm_verify checks a CIB and makes none.
-"""
+"""The three counters of a CIB as attributes of an element (`<cib>`, `<source>`, `<target>`)."""
 
 from __future__ import annotations
 
@@ -10,10 +7,7 @@ from lxml import etree
 
 from ha.cib.language.parse import describe, line_of
 from ha.cib.language.refusal import Rc, Refusal
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.cib.msg import Version
+from ha.cib.msg import Version
 
 COUNTERS = ("admin_epoch", "epoch", "num_updates")
 MAX_COUNTER = 2**62
@@ -40,8 +34,6 @@ def numbers_of(element: etree._Element) -> tuple[int, int, int]:
 
 def version_of(element: etree._Element) -> Version:
     """Raises Refusal, as `numbers_of`."""
-    from ha.cib.msg import Version
-
     return Version(*numbers_of(element))
 
 
