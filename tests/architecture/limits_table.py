@@ -69,7 +69,7 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("cib.model.acl_xpath.MAX_LEGS", "legs", "an ACL's XPath", REFUSED),
         ("cib.core.callers.MAX_WAITING", "writes", "writes queued on a node", 'refused: "try again"'),
         ("cib.core.readers.MAX_SUBSCRIBERS", "subscribers", "one node", "a new one is told nothing; logged"),
-        ("lrm.core.slots.MAX_RESOURCES", "resources", "resources on a node", "operations of another are refused"),
+        ("lrm.core.requests.MAX_RESOURCES", "resources", "resources on a node", "operations of another are refused"),
     ),
     "Files": (
         ("heartbeat.model.ha_cf.MAX_HA_CF_BYTES", "bytes", "ha.cf", REFUSED),

@@ -18,22 +18,22 @@ from graphlib import TopologicalSorter
 from msgspec.structs import replace
 
 from ha.cib.model.stop_chain import StopOrder
+from ha.lrm.core.jobs import DEFAULT_TIMEOUT_MS, Jobs
+from ha.lrm.core.peers import RMD
 from ha.lrm.core.queue import ResourceQueue
-from ha.lrm.core.slots import DEFAULT_TIMEOUT_MS, Slots
+from ha.lrm.core.requests import Requests
+from ha.lrm.core.resources import Resources
+from ha.lrm.core.slots import Slots
 from ha.lrm.model import codes
-from ha.lrm.model.execution import KeepRecord, ReadStopOrder
-from ha.lrm.model.records import DOUBT_PREFIX, encode
+from ha.lrm.model.execution import ReadStopOrder
 from ha.lrm.msg import (
     ARRIVES_FROM,
     OF_ONE_OPERATION,
-    ForgetResource,
     OperationResult,
     RunOperation,
 )
-from ha.machine import Arm, Effect, Execute, Instant, Local, Note, Send
+from ha.machine import Execute, Outbox
 from ha.rmd.msg import ResourcesStopped
-
-RMD = Local("rmd")
 
 ORDER_TIMER, ORDER_WAIT_MS = "stop order", 1_500
 """Until the CIB is read: what the grace allows for a worker that hangs (docs/internals/timing.md)."""
@@ -51,8 +51,12 @@ scheduler would take their results for failures."""
 
 
 class Departure:
-    def __init__(self, slots: Slots) -> None:
+    def __init__(self, outbox: Outbox, resources: Resources, slots: Slots, jobs: Jobs, requests: Requests) -> None:
+        self._outbox = outbox
+        self._resources = resources
         self._slots = slots
+        self._jobs = jobs
+        self._requests = requests
         self._begun = False
         self._is_waiting = False
         self._order = StopOrder()
@@ -65,68 +69,62 @@ class Departure:
         self._is_second_round = False
         self._failed: list[str] = []
 
-    def forget(self, message: ForgetResource, now: Instant) -> list[Effect]:
-        """Forgotten is not stopped (P1): how to stop it is kept, and counts until an operation tells more."""
-        name, doubts = message.resource_id, self._slots.doubts
-        queue = self._slots.queues.get(name)
-        effects: list[Effect] = []
-        if queue is not None and not (name in doubts and queue.last is None):
-            if may_be_active(queue):
-                doubts[name] = _order(queue, "stop")
-                effects.append(_keep_doubt(name, encode(doubts[name])))
-            elif doubts.pop(name, None) is not None:
-                effects.append(_keep_doubt(name, None))
-        return effects + self._slots.forget(message, now)
+    def before_cleanup(self, resource_id: str) -> None:
+        queue = self._resources.queues.get(resource_id)
+        if queue is None or (resource_id in self._resources.fallback_stops and queue.last is None):
+            return
+        if may_be_active(queue):
+            self._resources.save_fallback_stop(_order(queue, "stop"))
+        else:
+            self._resources.discard_fallback_stop(resource_id)
 
-    def doubtful(self) -> list[str]:
-        queues = self._slots.queues
-        return sorted(name for name in self._slots.doubts if name not in queues or queues[name].last is None)
-
-    def begin(self, now: Instant) -> list[Effect]:
+    def begin(self) -> None:
         """StopResources has come; repeated, it is answered when all is done."""
         if self._begun:
-            return [] if self._is_waiting or self._round is not None else [self._answer()]
+            if not (self._is_waiting or self._round is not None):
+                self._answer()
+            return
         self._begun = self._is_waiting = True
-        for name in self.doubtful():
-            self._slots.queues.setdefault(name, ResourceQueue(self._slots.doubts[name].resource))
+        for name in self._resources.with_unknown_state():
+            self._resources.queue_for(self._resources.fallback_stops[name].resource)
         active = sorted(
-            (queue for queue in self._slots.queues.values() if may_be_active(queue)),
+            (queue for queue in self._resources.queues.values() if may_be_active(queue)),
             key=lambda queue: (_started_by_call(queue), queue.resource.id),
         )
         self._active = [queue.resource.id for queue in active]
-        effects: list[Effect] = [
-            Note("warning", f"stopping {len(active)} resources: rmd is taking this node out of the cluster")
-        ]
-        effects += self._slots.refuse_all(REFUSAL)
+        self._outbox.log("warning", f"stopping {len(active)} resources: rmd is taking this node out of the cluster")
+        self._requests.refuse_all(REFUSAL)
         for queue in active:
-            effects += self._slots.make_way(queue)
+            self._requests.make_way(queue)
         if active:
-            return [*effects, Execute("stop-order", ReadStopOrder()), Arm(ORDER_TIMER, now + ORDER_WAIT_MS)]
-        return effects + self.wait_no_longer(now)
+            self._outbox.emit(Execute("stop-order", ReadStopOrder()))
+            self._outbox.arm_in(ORDER_TIMER, ORDER_WAIT_MS)
+            return
+        self.wait_no_longer()
 
-    def ordered(self, order: StopOrder | OSError, now: Instant) -> list[Effect]:
+    def ordered(self, order: StopOrder | OSError) -> None:
         """The CIB is read. A migration to this node gets the rest of the wait to reach it: else its stop would find
         nothing to break off (P1)."""
         if not self._is_waiting:
-            return []
+            return
         if isinstance(order, OSError):
-            return [
-                Note(
-                    "warning",
-                    f"stopping resources one at a time, because their ordering constraints cannot be read: {order}",
-                )
-            ]
+            self._outbox.log(
+                "warning",
+                f"stopping resources one at a time, because their ordering constraints cannot be read: {order}",
+            )
+            return
         self._order = order
-        queues = [self._slots.queues[name] for name in self._active]
+        queues = [self._resources.queues[name] for name in self._active]
         is_one_expected = any(queue.last is not None and ARRIVES_FROM in queue.last.meta for queue in queues)
-        return [] if is_one_expected else self.wait_no_longer(now)
+        if not is_one_expected:
+            self.wait_no_longer()
 
-    def wait_no_longer(self, now: Instant) -> list[Effect]:
+    def wait_no_longer(self) -> None:
         if not self._is_waiting:
-            return []
+            return
         self._is_waiting = False
         self._begin_round(self._active, self._order.waits_for)
-        return self.proceed(now)
+        self.proceed()
 
     def _begin_round(self, names: list[str], waits_for: Mapping[str, list[str]]) -> None:
         self._round, self._left = TopologicalSorter(waits_for), set(names)
@@ -141,54 +139,55 @@ class Departure:
                 self._round.add(primitive, name)
         self._round.prepare()
 
-    def proceed(self, now: Instant) -> list[Effect]:
+    def proceed(self) -> None:
         """Some operation has ended."""
         if self._round is None:
-            return []
+            return
         for name in list(filter(self._is_idle, self._stopping)):
             self._stopping.remove(name)
             self._round.done(name)
-            if may_be_active(self._slots.queues[name]):
+            if may_be_active(self._resources.queues[name]):
                 self._failed.append(name)
         while ready := self._round.get_ready():
             for name in ready:
                 if name in self._left:
-                    self._stop(self._slots.queues[name], now)
+                    self._stop(self._resources.queues[name])
                 else:
                     self._round.done(name)
-        return self._slots.pump(now) if self._stopping else self._end_round(now)
+        if self._stopping:
+            self._jobs.start_ready()
+        else:
+            self._end_round()
 
-    def _end_round(self, now: Instant) -> list[Effect]:
+    def _end_round(self) -> None:
         if self._is_second_round or not self._failed:
             self._round = None
-            return [self._answer()]
+            self._answer()
+            return
         again, self._failed, self._is_second_round = self._failed, [], True
         self._begin_round(again[::-1], {})
-        return self.proceed(now)
+        self.proceed()
 
     @property
     def has_begun(self) -> bool:
         return self._begun
 
     def _is_idle(self, resource_id: str) -> bool:
-        queue = self._slots.queues.get(resource_id)
+        queue = self._resources.queues.get(resource_id)
         return queue is None or (queue.running is None and not queue.waiting)
 
-    def _stop(self, queue: ResourceQueue, now: Instant) -> None:
+    def _stop(self, queue: ResourceQueue) -> None:
         name = queue.resource.id
-        kept = self._slots.doubts.get(name) if queue.last is None else None
+        kept = self._resources.fallback_stops.get(name) if queue.last is None else None
         timeouts_ms = self._order.timeouts_ms.get(name.partition(":")[0], {})
         for operation in _operations_to_stop(queue):
             order = kept or _order(queue, operation)
-            self._slots.order(queue, replace(order, timeout_ms=timeouts_ms.get(operation, order.timeout_ms)), now)
+            order = replace(order, timeout_ms=timeouts_ms.get(operation, order.timeout_ms))
+            self._slots.enqueue(queue, order, self._resources.new_call_id(queue))
         self._stopping.append(name)
 
-    def _answer(self) -> Effect:
-        return Send(RMD, ResourcesStopped(failed=list(self._failed)))
-
-
-def _keep_doubt(resource_id: str, data: bytes | None) -> Effect:
-    return Execute(f"keep {DOUBT_PREFIX}{resource_id}", KeepRecord(name=DOUBT_PREFIX + resource_id, data=data))
+    def _answer(self) -> None:
+        self._outbox.send(RMD, ResourcesStopped(failed=list(self._failed)))
 
 
 def may_be_active(queue: ResourceQueue) -> bool:

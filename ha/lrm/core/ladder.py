@@ -13,15 +13,14 @@ the timeout.
 
 from __future__ import annotations
 
-from typing import Protocol
-
 from msgspec.structs import replace
 
 from ha.cib.language.values import is_true
-from ha.lrm.core.queue import Task
+from ha.lrm.core.jobs import Jobs
+from ha.lrm.core.queue import CONFIRM, STOP, STOP_AGAIN, Task
 from ha.lrm.model import codes
 from ha.lrm.model.execution import AgentResult, EvidenceKept, GatherEvidence, KillProcesses, ProcessesKilled
-from ha.machine import Arm, Effect, Execute, Instant, Note
+from ha.machine import Execute, Outbox
 
 MAX_RETRY_TIMEOUT_MS = 10_000
 """Of the second stop and of the monitor after it: what was slow to end has been killed."""
@@ -30,9 +29,6 @@ PATIENCE_MS = 10_000
 """With evidence and kill together: both may hang on what the stop hung on, a dead disk say."""
 
 POLICY = "kill_if_stop_fails"
-
-STOP, STOP_AGAIN, CONFIRM = 1, 2, 3
-"""The rungs (`Task.attempt`) of a task whose order is a stop; every other task is on the first always."""
 
 
 def is_failed_stop(task: Task, outcome: AgentResult) -> bool:
@@ -60,29 +56,25 @@ def evidence_text(task: Task, outcome: AgentResult) -> str:
     )
 
 
-class Retrier(Protocol):
-    """What the ladder needs of the slots."""
-
-    def try_again(self, job: str, operation: str, attempt: int, timeout_ms: int, now: Instant) -> list[Effect]: ...
-
-    def settle(self, job: str, outcome: AgentResult, now: Instant) -> list[Effect]: ...
-
-
 class StopLadder:
-    def __init__(self, slots: Retrier) -> None:
-        self._slots = slots
+    def __init__(self, outbox: Outbox, jobs: Jobs) -> None:
+        self._outbox = outbox
+        self._jobs = jobs
         self._failed: dict[str, tuple[Task, AgentResult]] = {}  # job -> its failed stop, while evidence is taken
 
-    def climb(self, job: str, task: Task, outcome: AgentResult, now: Instant) -> list[Effect] | None:
-        """The next rung after the end of a job; None when there is none and `verdict` is to be told."""
+    def climb(self, job: str, task: Task, outcome: AgentResult) -> bool:
         if task.attempt == STOP and is_failed_stop(task, outcome):
             self._failed[job] = (task, outcome)
-            text = evidence_text(task, outcome)
-            gathering = Execute(f"evidence {job}", GatherEvidence(resource_id=task.order.resource.id, text=text))
-            return [gathering, Arm(f"guard {job}", now + PATIENCE_MS)]
+            gather = GatherEvidence(resource_id=task.order.resource.id, text=evidence_text(task, outcome))
+            self._outbox.disarm(f"guard {job}")
+            self._outbox.emit(Execute(f"evidence {job}", gather))
+            self._outbox.arm_in(f"guard {job}", PATIENCE_MS)
+            return True
         if task.attempt == STOP_AGAIN and not is_failed_stop(task, outcome):
-            return self._slots.try_again(job, "monitor", CONFIRM, _retry_timeout_ms(task), now)
-        return None
+            self._outbox.disarm(f"guard {job}")
+            self._jobs.try_again(job, "monitor", CONFIRM, _retry_timeout_ms(task))
+            return True
+        return False
 
     def verdict(self, task: Task, outcome: AgentResult) -> AgentResult:
         """What is told of a job's end at the rung where it ended."""
@@ -96,43 +88,46 @@ class StopLadder:
         rc = outcome.rc if asked == "stop" else codes.ERR_GENERIC
         return replace(outcome, rc=rc, exit_reason=f"not stopped, although {text}: {asked} returned {said}")
 
-    def overdue(self, job: str, now: Instant) -> list[Effect] | None:
+    def overdue(self, job: str) -> AgentResult | None:
         """Evidence or kill hangs: the failure is told without. None when the job is at neither."""
         if job not in self._failed:
             return None
         task, outcome = self._failed.pop(job)
         text = f"cannot inspect the processes of {task.order.resource.id} within {PATIENCE_MS} ms"
-        return [Note("error", text), *self._slots.settle(job, outcome, now)]
+        self._outbox.log("error", text)
+        return outcome
 
-    def evidence_kept(self, job: str, kept: EvidenceKept | OSError, now: Instant) -> list[Effect]:
+    def evidence_kept(self, job: str, kept: EvidenceKept | OSError) -> AgentResult | None:
         if job not in self._failed:
-            return []  # too late
+            return None  # the time limit has passed
         task, outcome = self._failed[job]
         resource_id = task.order.resource.id
         if isinstance(kept, OSError):
-            note = Note("error", f"cannot save evidence of the failed stop of {resource_id}: {kept}")
+            self._outbox.log("error", f"cannot save evidence of the failed stop of {resource_id}: {kept}")
         else:
             task.evidence = kept.path
             text = f"stop of {resource_id} failed: {kept.members} of its processes remain; evidence in {kept.path}"
-            note = Note("warning", text)
+            self._outbox.log("warning", text)
         if not may_kill(task):
             del self._failed[job]
-            return [note, *self._slots.settle(job, outcome, now)]
-        return [note, Execute(f"slay {job}", KillProcesses(resource_id=resource_id))]
+            return outcome
+        self._outbox.emit(Execute(f"slay {job}", KillProcesses(resource_id=resource_id)))
+        return None
 
-    def killed(self, job: str, result: ProcessesKilled | OSError, now: Instant) -> list[Effect]:
+    def killed(self, job: str, result: ProcessesKilled | OSError) -> AgentResult | None:
         if job not in self._failed:
-            return []  # too late
+            return None  # the time limit has passed
         task, outcome = self._failed.pop(job)
         resource_id = task.order.resource.id
         if isinstance(result, OSError) or result.left:
             text = str(result) if isinstance(result, OSError) else f"{result.killed} killed, {result.left} remain"
-            note = Note("error", f"cannot kill all processes of {resource_id}: {text}")
-            return [note, *self._slots.settle(job, outcome, now)]
+            self._outbox.log("error", f"cannot kill all processes of {resource_id}: {text}")
+            return outcome
         task.victims = result.killed
         task.killed = False
-        note = Note("warning", f"killed {result.killed} processes of {resource_id}; retrying the stop")
-        return [note, *self._slots.try_again(job, "stop", STOP_AGAIN, _retry_timeout_ms(task), now)]
+        self._outbox.log("warning", f"killed {result.killed} processes of {resource_id}; retrying the stop")
+        self._jobs.try_again(job, "stop", STOP_AGAIN, _retry_timeout_ms(task))
+        return None
 
 
 def _retry_timeout_ms(task: Task) -> int:

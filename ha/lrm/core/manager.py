@@ -5,15 +5,22 @@ from __future__ import annotations
 
 import random
 from collections import deque
-from collections.abc import Callable
 
 from ha.cib.model.stop_chain import StopOrder
 from ha.lrm.core.activities import activities
 from ha.lrm.core.adoption import Adoption
 from ha.lrm.core.alerts import ALERT_TIMER, Alerts
-from ha.lrm.core.departure import ORDER_TIMER, RMD, Departure
+from ha.lrm.core.cleanup import Cleanup
+from ha.lrm.core.completion import Completion
+from ha.lrm.core.departure import ORDER_TIMER, Departure
+from ha.lrm.core.jobs import Jobs
 from ha.lrm.core.metadata import Asker, MetadataCache
+from ha.lrm.core.peers import CRMD, RMD, STONITHD
+from ha.lrm.core.recurring import RecurringOperations
+from ha.lrm.core.requests import Requests
+from ha.lrm.core.resources import Resources
 from ha.lrm.core.slots import Slots
+from ha.lrm.core.watches import Watches
 from ha.lrm.model.execution import (
     AdoptAgents,
     AgentResult,
@@ -54,11 +61,9 @@ from ha.machine import (
     Local,
     Lost,
     Message,
-    Note,
+    Outbox,
     Received,
     Remote,
-    Reply,
-    Send,
     Started,
     Stopping,
     Wall,
@@ -68,8 +73,6 @@ from ha.rmd.msg import StopResources
 from ha.runner.model import Adopted
 from ha.stonith.msg import DeviceOperationDone
 
-CRMD = Local("crmd")
-STONITHD = Local("stonithd")
 MAX_HELD_MESSAGES = 10_000
 """Messages that wait for the adoption of earlier jobs to end (milliseconds). Beyond it they are refused in the log:
 the crmd repeats them."""
@@ -80,11 +83,18 @@ class ResourceManager:
 
     def __init__(self, *, node: str, max_parallel: int) -> None:
         self._node = node
-        self._max_parallel = max_parallel
-        self._slots: Slots | None = None
-        self._alerts: Alerts | None = None
+        self._outbox = outbox = Outbox()
+        self._resources = resources = Resources(outbox)
+        self._watches = watches = Watches(outbox)
+        self._slots = slots = Slots(outbox, resources, max_parallel)
+        self._jobs = jobs = Jobs(outbox, slots)
+        self._recurring = recurring = RecurringOperations(outbox, resources, slots, jobs, watches)
+        self._cleanup = Cleanup(outbox, resources, slots, recurring)
+        self._requests = Requests(outbox, resources, slots, jobs, recurring)
+        self._completion = Completion(outbox, resources, slots, jobs, recurring, self._cleanup, watches)
+        self._departure = Departure(outbox, resources, slots, jobs, self._requests)
+        self._alerts = Alerts(outbox)
         self._adoption: Adoption | None = None
-        self._departure: Departure | None = None
         self._held: deque[Received] = deque()
         self._metadata = MetadataCache()
         self._searches: dict[int, tuple[Asker, str]] = {}
@@ -93,192 +103,185 @@ class ResourceManager:
         self._found: Adopted | None = None  # what was found before the wall clock was known
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
+        self._outbox.begin(now)
         match event:
             case Started():
-                return self._start(event)
+                self._start(event)
             case Wall(offset_ms):
-                return self._set_wall(offset_ms, now)
+                self._set_wall(offset_ms)
+            case Received() if self._adoption is not None:
+                self._hold(event)
             case Received(sender, message):
-                if self._is_adopting():
-                    return self._hold(event)
-                return self._receive(sender, message, now)
+                self._receive(sender, message)
             case Fired(timer):
-                if timer == ORDER_TIMER:
-                    return self._running_departure().wait_no_longer(now)
-                if timer.startswith(ALERT_TIMER):
-                    return self._running_alerts().overdue(timer.removeprefix(ALERT_TIMER))
-                return self._running_slots().fired(timer, now) + self._running_departure().proceed(now)
+                self._on_timer(timer)
             case Finished(operation, outcome):
-                return self._finish(operation, outcome, now)
-            case Connected(peer):
-                return self._running_slots().stonithd_connected() if peer == STONITHD and self._slots else []
-            case Lost() | Stopping():
-                # Whoever comes back asks; runners go on without us.
-                return []
+                self._finish(operation, outcome)
+            case Connected(peer) if peer == STONITHD:
+                self._jobs.stonithd_connected()
+            case Connected() | Lost() | Stopping():
+                pass  # a peer that reconnects repeats its requests, and runners outlive lrmd
+        return self._outbox.take()
+
+    def _on_timer(self, timer: str) -> None:
+        if timer == ORDER_TIMER:
+            self._departure.wait_no_longer()
+            return
+        if timer.startswith(ALERT_TIMER):
+            self._alerts.overdue(timer.removeprefix(ALERT_TIMER))
+            return
+        kind, _, name = timer.partition(" ")
+        if kind == "guard":
+            self._completion.overdue(name)
+        elif kind == "delay":
+            serial, resource_id = name.split(" ", 1)
+            self._requests.on_delay_passed(int(serial), resource_id)
+        else:
+            assert kind == "recur", timer
+            operation, interval, resource_id = name.split(" ", 2)
+            self._recurring.on_due(operation, int(interval), resource_id)
+        self._departure.proceed()
 
     # Start -----------------------------------------------------------------------------------------------------------
 
-    def _start(self, event: Started) -> list[Effect]:
-        assert self._slots is None
-        self._slots = Slots(
-            incarnation=event.incarnation,
-            chance=random.Random(event.seed),
-            max_parallel=self._max_parallel,
-        )
-        self._alerts = Alerts(event.incarnation)
-        self._departure = Departure(self._slots)
-        self._adoption = Adoption(self._slots)
-        return [Execute("adopt", AdoptAgents())]
+    def _start(self, event: Started) -> None:
+        self._jobs.on_started(event.incarnation)
+        self._alerts.on_started(event.incarnation)
+        chance = random.Random(event.seed)
+        self._adoption = Adoption(self._outbox, self._resources, self._slots, self._jobs, self._watches, chance)
+        self._outbox.emit(Execute("adopt", AdoptAgents()))
 
-    def _is_adopting(self) -> bool:
-        return self._adoption is not None
-
-    def _hold(self, event: Received) -> list[Effect]:
+    def _hold(self, event: Received) -> None:
         if len(self._held) >= MAX_HELD_MESSAGES:
-            return [
-                Note(
-                    "error", f"dropping {type(event.message).__name__}: {MAX_HELD_MESSAGES} messages are already queued"
-                )
-            ]
+            self._outbox.log(
+                "error", f"dropping {type(event.message).__name__}: {MAX_HELD_MESSAGES} messages are already queued"
+            )
+            return
         self._held.append(event)
-        return []
-
-    def _running_slots(self) -> Slots:
-        assert self._slots is not None
-        return self._slots
-
-    def _running_alerts(self) -> Alerts:
-        assert self._alerts is not None
-        return self._alerts
-
-    def _running_departure(self) -> Departure:
-        assert self._departure is not None
-        return self._departure
 
     # Messages --------------------------------------------------------------------------------------------------------
 
-    def _receive(self, sender: Local | Remote | Client | Wire, message: Message, now: Instant) -> list[Effect]:
+    def _receive(self, sender: Local | Remote | Client | Wire, message: Message) -> None:
         if isinstance(sender, (Remote, Wire)):
-            return [
-                Note(
-                    "warning",
-                    f"ignoring {type(message).__name__} from {sender}: lrmd accepts requests only from its own node",
-                )
-            ]
-        slots = self._running_slots()
-        from_crmd: dict[type[Message], Callable[[], list[Effect]]] = {
-            RunOperation: lambda: slots.run(message, now),  # type: ignore[arg-type]
-            CancelOperation: lambda: slots.cancel(message),  # type: ignore[arg-type]
-            ForgetResource: lambda: self._running_departure().forget(message, now),  # type: ignore[arg-type]
-            WithdrawBeginnings: lambda: slots.withdraw_beginnings(now),
-            GetHistory: lambda: [Send(CRMD, self._history())],
-            RunAlert: lambda: self._running_alerts().run(message, now),  # type: ignore[arg-type]
-        }
+            self._outbox.log(
+                "warning",
+                f"ignoring {type(message).__name__} from {sender}: lrmd accepts requests only from its own node",
+            )
+            return
         match message:
             case GetMetadata():
-                return self._read_metadata(message, sender)
+                self._read_metadata(message, sender)
             case GetActivities() if isinstance(sender, Client):
-                return [Reply(sender, Activities(resources=activities(*slots.history())))]
+                self._outbox.reply(sender, Activities(resources=activities(*self._resources.history())))
             case ListAgents():
-                return self._find_agents(message, sender)
+                self._find_agents(message, sender)
             case DeviceOperationDone() if sender == STONITHD:
-                return slots.device_done(message, now)
+                self._completion.device_done(message)
             case StopResources() if sender == RMD:
-                return self._running_departure().begin(now)
-            case ForgetResource() if self._running_departure().has_begun:
-                return []  # what is being stopped is not forgotten; the crmd asks again
-            case _ if sender == CRMD and type(message) in from_crmd:
-                return from_crmd[type(message)]()
+                self._departure.begin()
+            case ForgetResource() if self._departure.has_begun:
+                pass  # a resource that is being stopped keeps its history; the crmd asks again
+            case ForgetResource() if sender == CRMD:
+                self._departure.before_cleanup(message.resource_id)
+                self._cleanup.forget(message)
+            case RunOperation() if sender == CRMD:
+                self._requests.on_request(message)
+            case CancelOperation() if sender == CRMD:
+                self._recurring.cancel(message)
+            case WithdrawBeginnings() if sender == CRMD:
+                self._requests.withdraw_beginnings()
+            case GetHistory() if sender == CRMD:
+                self._outbox.send(CRMD, self._history())
+            case RunAlert() if sender == CRMD:
+                self._alerts.run(message)
             case _:
-                return [Note("warning", f"ignoring unexpected message {type(message).__name__} from {sender}")]
+                self._outbox.log("warning", f"ignoring unexpected message {type(message).__name__} from {sender}")
 
     def _history(self) -> History:
-        results, running = self._running_slots().history()
-        return History(results=results, running=running, doubtful=self._running_departure().doubtful())
+        results, running = self._resources.history()
+        return History(results=results, running=running, doubtful=self._resources.with_unknown_state())
 
     # What has ended --------------------------------------------------------------------------------------------------
 
-    def _finish(self, operation: str, outcome: object, now: Instant) -> list[Effect]:
+    def _finish(self, operation: str, outcome: object) -> None:
         kind, _, name = operation.partition(" ")
         match kind, outcome:
             case "adopt", Adopted():
-                return self._adopt(outcome, now)
+                self._adopt(outcome)
             case "run", AgentResult():
-                effects = self._running_slots().agent_seen(name, outcome.agent_stamp)
-                effects += self._running_slots().ended(name, outcome, now)
-                return effects + self._running_departure().proceed(now)
+                self._jobs.agent_seen(name, outcome.agent_stamp)
+                self._completion.ended(name, outcome)
+                self._departure.proceed()
             case "alert", AgentResult():
-                return self._running_alerts().ended(name, outcome, now)
+                self._alerts.ended(name, outcome)
             case "find", ProcessFound() | ProcessUnknown():
-                return self._running_slots().watches.found(int(name), outcome, now)
+                self._watches.found(int(name), outcome)
             case "watch", ProcessEnded():
-                return self._running_slots().watches.ended(int(name), now)
+                self._watches.ended(int(name))
             case "evidence", EvidenceKept() | OSError():
-                effects = self._running_slots().ladder.evidence_kept(name, outcome, now)
-                return effects + self._running_departure().proceed(now)
+                self._completion.on_evidence_saved(name, outcome)
+                self._departure.proceed()
             case "slay", ProcessesKilled() | OSError():
-                effects = self._running_slots().ladder.killed(name, outcome, now)
-                return effects + self._running_departure().proceed(now)
+                self._completion.on_processes_killed(name, outcome)
+                self._departure.proceed()
             case "stop-order", StopOrder() | OSError():
-                return self._running_departure().ordered(outcome, now)
+                self._departure.ordered(outcome)
             case "metadata", MetadataRead():
-                return self._tell_metadata(int(name), outcome)
+                self._tell_metadata(int(name), outcome)
             case "agents", AgentsFound():
                 asker, request_id = self._searches.pop(int(name))
-                return [_answer(asker, Agents(request_id=request_id, names=list(outcome.names)))]
+                self._answer(asker, Agents(request_id=request_id, names=list(outcome.names)))
             case "agents", OSError():
                 asker, request_id = self._searches.pop(int(name))
-                return [
-                    _answer(asker, Agents(request_id=request_id, names=[])),
-                    Note("warning", f"cannot list agents: {outcome}"),
-                ]
+                self._answer(asker, Agents(request_id=request_id, names=[]))
+                self._outbox.log("warning", f"cannot list agents: {outcome}")
             case (("keep" | "drop" | "kill" | "unwatch"), Done()):
-                return []
+                pass
             case (("keep" | "drop" | "kill"), OSError()):
-                return [Note("error", f"cannot write lrmd's records ({operation}): {outcome}")]
+                self._outbox.log("error", f"cannot write lrmd's records ({operation}): {outcome}")
             case _:
                 raise AssertionError(f"{operation} ended in {outcome!r}")
 
-    def _set_wall(self, offset_ms: int, now: Instant) -> list[Effect]:
+    def _set_wall(self, offset_ms: int) -> None:
         self._wall_offset_ms = offset_ms
-        self._running_slots().wall_offset_ms = offset_ms
+        self._completion.on_wall_clock(offset_ms)
         found, self._found = self._found, None
-        return self._adopt(found, now) if found is not None else []
+        if found is not None:
+            self._adopt(found)
 
-    def _adopt(self, adopted: Adopted, now: Instant) -> list[Effect]:
+    def _adopt(self, adopted: Adopted) -> None:
         if self._wall_offset_ms is None:
             self._found = adopted  # results among it are dated
-            return []
+            return
         assert self._adoption is not None
-        effects = self._adoption.take_up(adopted, now)
+        self._adoption.take_up(adopted)
         self._adoption = None
         while self._held:
             event = self._held.popleft()
-            effects += self._receive(event.sender, event.message, now)
-        return effects
+            self._receive(event.sender, event.message)
 
     # Agents on disk --------------------------------------------------------------------------------------------------
 
-    def _read_metadata(self, request: GetMetadata, asker: Asker) -> list[Effect]:
+    def _read_metadata(self, request: GetMetadata, asker: Asker) -> None:
         reading = self._metadata.ask(request, asker)
         if reading is None:
-            return []
+            return
         serial, what = reading
-        return [Execute(f"metadata {serial}", what)]
+        self._outbox.emit(Execute(f"metadata {serial}", what))
 
-    def _tell_metadata(self, serial: int, read: MetadataRead) -> list[Effect]:
+    def _tell_metadata(self, serial: int, read: MetadataRead) -> None:
         waiting, rc, xml, reason = self._metadata.answered(serial, read)
-        return [
-            _answer(asker, Metadata(request_id=request_id, rc=rc, xml=xml, reason=reason))
-            for asker, request_id in waiting
-        ]
+        for asker, request_id in waiting:
+            self._answer(asker, Metadata(request_id=request_id, rc=rc, xml=xml, reason=reason))
 
-    def _find_agents(self, request: ListAgents, asker: Asker) -> list[Effect]:
+    def _find_agents(self, request: ListAgents, asker: Asker) -> None:
         self._search_serial += 1
         self._searches[self._search_serial] = (asker, request.request_id)
         what = FindAgents(agent_class=request.agent_class, provider=request.provider)
-        return [Execute(f"agents {self._search_serial}", what)]
+        self._outbox.emit(Execute(f"agents {self._search_serial}", what))
 
-
-def _answer(asker: Asker, message: Message) -> Effect:
-    return Reply(asker, message) if isinstance(asker, Client) else Send(asker, message)
+    def _answer(self, asker: Asker, message: Message) -> None:
+        if isinstance(asker, Client):
+            self._outbox.reply(asker, message)
+        else:
+            self._outbox.send(asker, message)

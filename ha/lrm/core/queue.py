@@ -32,9 +32,11 @@ RUN_ONCE = frozenset({"monitor", "start", "stop", "promote", "demote", "migrate_
 would even fail, for the resource has gone, and have it restarted; and slow probes would pile up."""
 
 BEGINNINGS = frozenset({"start", "promote", "migrate_to", "migrate_from"})
-ENDS_WITH = frozenset({"stop", "demote"})
+STOPS = frozenset({"stop", "demote"})
 BEGIN_WITH = frozenset({"start", "migrate_from"})
 RELOADS = frozenset({"reload", "reload-agent"})
+
+STOP, STOP_AGAIN, CONFIRM = 1, 2, 3
 
 RecurringKey = tuple[str, int]
 """Operation and interval_ms: what names a recurring operation of a resource."""
@@ -76,9 +78,13 @@ class Task(Struct, eq=False):
     cut: bool = False
     delayed: bool = False
     killed: bool = False
-    attempt: int = 1
+    attempt: int = STOP
     victims: int = 0
     evidence: str = ""
+
+    @property
+    def is_fence_device(self) -> bool:
+        return self.order.resource.agent_class == "stonith"
 
 
 class ResourceQueue(Struct, eq=False):
@@ -205,7 +211,7 @@ class ResourceQueue(Struct, eq=False):
 
     def means_for(self, order: RunOperation) -> tuple[Resource, dict[str, str]]:
         """The agent, and what it is told."""
-        if order.operation not in ENDS_WITH or self.runs_with is None:
+        if order.operation not in STOPS or self.runs_with is None:
             return order.resource, order.parameters
         return self.runs_by or order.resource, self.runs_with
 

@@ -93,3 +93,8 @@ def last_words(result: OperationResult) -> str:
     lines = (line.strip() for line in reversed(result.output.splitlines()))
     printed = next((line for line in lines if line and (not reason or reason not in line)), "")
     return "; ".join(filter(None, (reason, printed)))
+
+
+def describe(of: RunOperation | OperationResult) -> str:
+    every = f" every {of.interval_ms} ms" if of.interval_ms else ""
+    return f"{of.operation} of {of.resource.id}{every}"

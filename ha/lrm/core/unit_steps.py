@@ -41,6 +41,15 @@ class Nonsense(Exception):
     """An answer that is not of the form that the interface promises."""
 
 
+class BusFailure(Struct, frozen=True):
+    """The dialogue came to no end of its own. `late`: its deadline passed; else the bus or an answer was at fault."""
+
+    reason: str
+    late: bool = False
+    absent: bool = False
+    """This node has no systemd: there is nobody to ask."""
+
+
 class Ask(Struct, frozen=True):
     """A method call; what is sent back is the answer's body, a tuple."""
 

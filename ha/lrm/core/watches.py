@@ -16,7 +16,7 @@ from ha.lrm.model import codes
 from ha.lrm.model.execution import FindProcess, ProcessFound, ProcessUnknown, UnwatchProcess, WatchProcess
 from ha.lrm.model.processes import pid_file
 from ha.lrm.msg import OperationResult
-from ha.machine import Arm, Effect, Execute, Instant, Note
+from ha.machine import Execute, Instant, Outbox
 
 MIN_ALARM_GAP_MS = 1_000
 """Between two monitors of a resource that the end of a process caused: a daemon whose processes come and go while its
@@ -37,85 +37,91 @@ class Watch(Struct, eq=False):
 
 
 class Watches:
-    def __init__(self) -> None:
+    def __init__(self, outbox: Outbox) -> None:
+        self._outbox = outbox
         self._serial = 0
         self._watches: dict[int, Watch] = {}
         self._by_operation: dict[tuple[str, RecurringKey], int] = {}
         self._alarms: dict[str, Instant] = {}  # timer -> the last time that it was set off
         self._polled: dict[tuple[str, RecurringKey], str] = {}  # why: told once
 
-    def resume(self, queue: ResourceQueue, known: Recurring, timer: str) -> list[Effect]:
+    def resume(self, queue: ResourceQueue, known: Recurring, timer: str) -> None:
         """After a restart of the LRM."""
         if known.last is None or not is_well(known.last):
-            return []
-        return self._find(queue, known, timer, adopted=True)
+            return
+        self._find(queue, known, timer, adopted=True)
 
     def looked(
         self, queue: ResourceQueue, known: Recurring, timer: str, result: OperationResult, changed: bool
-    ) -> list[Effect]:
+    ) -> None:
         """A run of the recurring operation ended; `changed`: otherwise than the one before."""
         serial = self._by_operation.get((queue.resource.id, known.key))
         if not is_well(result):
-            return self.end(queue, known)
+            self.end(queue, known)
+            return
         if serial is not None:
-            return []
+            return
         if not changed and not _names_process(known) and timer not in self._alarms:
-            return []  # it was not to be found before
-        return self._find(queue, known, timer, adopted=False)
+            return  # it was not to be found before
+        self._find(queue, known, timer, adopted=False)
 
-    def end(self, queue: ResourceQueue, known: Recurring) -> list[Effect]:
+    def end(self, queue: ResourceQueue, known: Recurring) -> None:
         self._polled.pop((queue.resource.id, known.key), None)
         serial = self._by_operation.pop((queue.resource.id, known.key), None)
         if serial is None:
-            return []
+            return
         watch = self._watches.pop(serial)
-        return [Execute(f"unwatch {serial}", UnwatchProcess(watch=f"watch {serial}"))] if watch.pid else []
+        if watch.pid:
+            self._outbox.emit(Execute(f"unwatch {serial}", UnwatchProcess(watch=f"watch {serial}")))
 
     def forget(self, timer: str) -> None:
         self._alarms.pop(timer, None)
 
-    def found(self, serial: int, outcome: ProcessFound | ProcessUnknown, now: Instant) -> list[Effect]:
+    def found(self, serial: int, outcome: ProcessFound | ProcessUnknown) -> None:
         watch = self._watches.get(serial)
         if watch is None:
-            return []  # no longer wanted
+            return  # no longer wanted
         if isinstance(outcome, ProcessFound):
             watch.pid = outcome.pid
-            return [Execute(f"watch {serial}", WatchProcess(pid=outcome.pid, start_ticks=outcome.start_ticks))]
+            self._outbox.emit(
+                Execute(f"watch {serial}", WatchProcess(pid=outcome.pid, start_ticks=outcome.start_ticks))
+            )
+            return
         self._remove(serial)
         if outcome.dead and watch.adopted:
-            return [
-                Note("info", f"{watch.resource_id}: {outcome.reason}; running its monitor now"),
-                Arm(watch.timer, now),
-            ]
+            self._outbox.log("info", f"{watch.resource_id}: {outcome.reason}; running its monitor now")
+            self._outbox.arm_at(watch.timer, self._outbox.now)
+            return
         operation = (watch.resource_id, watch.key)
         is_news = watch.named and self._polled.get(operation) != outcome.reason
         self._polled[operation] = outcome.reason
-        return [
-            Note(
-                "info" if is_news else "debug",
-                f"{watch.resource_id}: cannot watch its process, so only the recurring monitor detects a failure: "
-                f"{outcome.reason}",
-            )
-        ]
+        self._outbox.log(
+            "info" if is_news else "debug",
+            f"{watch.resource_id}: cannot watch its process, so only the recurring monitor detects a failure: "
+            f"{outcome.reason}",
+        )
 
-    def ended(self, serial: int, now: Instant) -> list[Effect]:
+    def ended(self, serial: int) -> None:
         watch = self._watches.get(serial)
         if watch is None:
-            return []  # its end was on the way when the watch was given up
+            return  # its end was on the way when the watch was given up
         self._remove(serial)
-        due = max(now, self._alarms.get(watch.timer, now - MIN_ALARM_GAP_MS) + MIN_ALARM_GAP_MS)
+        due = max(
+            self._outbox.now, self._alarms.get(watch.timer, self._outbox.now - MIN_ALARM_GAP_MS) + MIN_ALARM_GAP_MS
+        )
         self._alarms[watch.timer] = due
         text = f"{watch.resource_id}: its process {watch.pid} has exited; running {watch.key[0]} now"
-        return [Note("warning", text), Arm(watch.timer, due)]
+        self._outbox.log("warning", text)
+        self._outbox.arm_at(watch.timer, due)
 
-    def _find(self, queue: ResourceQueue, known: Recurring, timer: str, *, adopted: bool) -> list[Effect]:
+    def _find(self, queue: ResourceQueue, known: Recurring, timer: str, *, adopted: bool) -> None:
         if queue.resource.agent_class == "stonith" or (queue.resource.id, known.key) in self._by_operation:
-            return []
+            return
         self._serial += 1
         self._watches[self._serial] = Watch(queue.resource.id, known.key, timer, _names_process(known), adopted)
         self._by_operation[queue.resource.id, known.key] = self._serial
         what = FindProcess(resource=queue.resource, pid_file=pid_file(known.order.parameters))
-        return [Execute(f"find {self._serial}", what)]
+        self._outbox.emit(Execute(f"find {self._serial}", what))
 
     def _remove(self, serial: int) -> None:
         watch = self._watches.pop(serial)

@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from ha.lrm.core.unit_steps import BusFailure
 from ha.lrm.core.units import UnitOutcome, action, exists, list_units, main_pid
 from ha.lrm.model import codes
 from ha.lrm.model.execution import AgentResult, MetadataRead
@@ -64,7 +65,6 @@ class UnitAdapter:
 
     def if_exists(self, agent_type: str, then: Callable[[bool | str], None]) -> None:
         """Tell whether systemd knows the unit (without a bus it does not), or why that cannot be known."""
-        from ha.lrm.io.systemd import BusFailure
 
         def answered(outcome: object) -> None:
             if isinstance(outcome, BusFailure):
@@ -106,7 +106,7 @@ class UnitAdapter:
 
     def _system_bus(self) -> SystemBus:
         if self._bus is None:
-            # The library takes tens of milliseconds to load, for which a node without units need not wait.
+            # Imported here to keep jeepney out of rmd's preloaded image, and out of an lrmd that has no systemd units.
             from ha.lrm.io.systemd import SystemBus, bus_address
 
             try:
@@ -124,8 +124,6 @@ def _result(operation: str, outcome: object, started_ms: int, now: int) -> Agent
 
 
 def _fate(operation: str, outcome: object, exec_ms: int) -> tuple[int, ExecutionStatus, str]:
-    from ha.lrm.io.systemd import BusFailure
-
     match outcome:
         case UnitOutcome(rc=codes.ERR_INSTALLED, reason=reason):
             return codes.ERR_INSTALLED, "not installed", reason

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.lrm.core.slots import GUARD_MARGIN_MS
+from ha.lrm.core.jobs import GUARD_MARGIN_MS
 from ha.lrm.model.execution import MetadataRead
 from ha.lrm.msg import Agents, GetMetadata, ListAgents, Metadata
 from ha.machine import Client, Local, Received

@@ -6,7 +6,7 @@ Imported when the first resource of class systemd or service is seen: a node wit
 
 from __future__ import annotations
 
-from ha.lrm.io.systemd.bus import Answer, BusFailure, SystemBus
+from ha.lrm.io.systemd.bus import Answer, SystemBus
 from ha.lrm.io.systemd.files import bus_address
 
-__all__ = ["Answer", "BusFailure", "SystemBus", "bus_address"]
+__all__ = ["Answer", "SystemBus", "bus_address"]

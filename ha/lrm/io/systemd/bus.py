@@ -31,6 +31,7 @@ from ha.lrm.core.unit_steps import (
     Ask,
     AwaitJob,
     AwaitReload,
+    BusFailure,
     Nonsense,
     Pause,
     Refused,
@@ -54,15 +55,6 @@ MAX_ERROR_TEXT_LENGTH = 300
 RELOAD_TIMEOUT_MS = 600_000
 """Only a backstop: each operation that waits for a reload has its own timeout."""
 LAST_RELOAD_WAIT_S = 0.5
-
-
-class BusFailure(Struct, frozen=True):
-    """The dialogue came to no end of its own. `late`: its deadline passed; else the bus or an answer was at fault."""
-
-    reason: str
-    late: bool = False
-    absent: bool = False
-    """This node has no systemd: there is nobody to ask."""
 
 
 Answer = Any

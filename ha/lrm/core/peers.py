@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The addresses of the local workers that lrmd talks to."""
+
+from __future__ import annotations
+
+from ha.machine import Local
+
+CRMD = Local("crmd")
+RMD = Local("rmd")
+STONITHD = Local("stonithd")

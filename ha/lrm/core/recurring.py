@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Recurring operations, such as monitors: each run is queued one interval after the previous run has ended."""
+
+from __future__ import annotations
+
+from ha.lrm.core.jobs import Jobs
+from ha.lrm.core.peers import CRMD
+from ha.lrm.core.queue import Recurring, ResourceQueue
+from ha.lrm.core.resources import Resources
+from ha.lrm.core.slots import Slots
+from ha.lrm.core.watches import Watches
+from ha.lrm.msg import (
+    Cancelled,
+    CancelOperation,
+    RunOperation,
+)
+from ha.machine import Outbox
+
+
+class RecurringOperations:
+    def __init__(self, outbox: Outbox, resources: Resources, slots: Slots, jobs: Jobs, watches: Watches) -> None:
+        self._outbox = outbox
+        self._resources = resources
+        self._slots = slots
+        self._jobs = jobs
+        self._watches = watches
+
+    def schedule(self, queue: ResourceQueue, order: RunOperation, call_id: int) -> None:
+        former = queue.recurring.get((order.operation, order.interval_ms))
+        if former is not None:
+            self.withdraw(queue, former)
+        known = Recurring(order, call_id)
+        queue.recurring[known.key] = known
+        self._resources.save(queue)
+        if order.start_delay_ms > 0:
+            self._outbox.arm_in(recurring_timer(queue, known), order.start_delay_ms)
+        else:
+            self._slots.enqueue(queue, order, call_id, known)
+
+    def cancel_all(self, queue: ResourceQueue) -> None:
+        """A run that is nobody's any more, also since a refresh or a cancel, must not hold up what comes next."""
+        if self.withdraw_all(queue):
+            self._resources.save(queue)
+        run = queue.running
+        if run is not None and run.discard and not run.cut and not run.is_fence_device:
+            self._jobs.interrupt(run, "its result is no longer needed, and it may hang", "info")
+
+    def withdraw(self, queue: ResourceQueue, known: Recurring) -> None:
+        queue.withdraw(known)
+        self._slots.reconsider(queue)
+        timer = recurring_timer(queue, known)
+        self._watches.forget(timer)
+        self._outbox.disarm(timer)
+        self._watches.end(queue, known)
+
+    def cancel(self, message: CancelOperation) -> None:
+        queue = self._resources.queues.get(message.resource_id)
+        known = queue.recurring.get((message.operation, message.interval_ms)) if queue else None
+        if queue is not None and known is not None:
+            self.withdraw(queue, known)
+            self._resources.save(queue)
+        answer = Cancelled(
+            resource_id=message.resource_id,
+            operation=message.operation,
+            interval_ms=message.interval_ms,
+            user_data=message.user_data,
+        )
+        self._outbox.send(CRMD, answer)
+
+    def withdraw_all(self, queue: ResourceQueue) -> list[Recurring]:
+        """Withdraw all recurring operations of a resource and return them. The caller saves the record."""
+        withdrawn = list(queue.recurring.values())
+        for known in withdrawn:
+            self.withdraw(queue, known)
+        return withdrawn
+
+    def on_due(self, operation: str, interval_ms: int, resource_id: str) -> None:
+        """Queue the next run. If a run is still pending, the next one follows it without an interval."""
+        queue = self._resources.queues.get(resource_id)
+        known = queue.recurring.get((operation, interval_ms)) if queue else None
+        if queue is None or known is None:
+            return  # the timer fired just before it was disarmed
+        if queue.is_pending(known):
+            known.alarmed = True
+            return
+        self._slots.enqueue(queue, known.order, known.call_id, known)
+        self._jobs.start_ready()
+
+    def schedule_next_run(self, queue: ResourceQueue, known: Recurring) -> None:
+        self._outbox.arm_in(recurring_timer(queue, known), 0 if known.alarmed else known.order.interval_ms)
+        known.alarmed = False
+
+
+def recurring_timer(queue: ResourceQueue, known: Recurring) -> str:
+    return f"recur {known.order.operation} {known.order.interval_ms} {queue.resource.id}"
