@@ -14,6 +14,7 @@ from ha.client.rehearsal.model import Reason
 from ha.crm.core.fencing import DEFAULT_TIMEOUT_MS
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.self_fencing import wait_of
+from ha.machine import Outbox
 from ha.stonith.core.plan import Step, executors, make_plan
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.sbd_reports import SbdReports
@@ -36,7 +37,7 @@ class _ArmedWatchdogs(Watchdogs):
     """Every node fences itself within the same time."""
 
     def __init__(self, wait_ms: int) -> None:
-        super().__init__("")
+        super().__init__(Outbox(), "")
         self._wait_ms = wait_ms
 
     def wait_ms(self, node: str) -> int:
@@ -50,7 +51,7 @@ class Fencer:
         self.watchdog_wait_ms = wait_of(
             configuration.watchdog_wait_ms, watchdog_timeout_ms or ASSUMED_WATCHDOG_TIMEOUT_MS
         )
-        self._registry = Registry(_ArmedWatchdogs(self.watchdog_wait_ms), SbdReports(""))
+        self._registry = Registry(Outbox(), _ArmedWatchdogs(self.watchdog_wait_ms), SbdReports(Outbox(), ""))
         self._registry.configuration = parse_configuration(etree.tostring(element))
         self._action: FenceAction = "off" if configuration.fences_off else "reboot"
         self._timeout_ms = max(configuration.fencing_timeout_ms, DEFAULT_TIMEOUT_MS)

@@ -8,7 +8,8 @@ may be holding two copies right now; it is shot without delay. What a person ord
 
 from __future__ import annotations
 
-from ha.machine import Instant
+from ha.machine import Instant, Outbox
+from ha.stonith.core.cluster import Cluster
 from ha.stonith.core.registry import Registry
 
 MASS_WINDOW_MS = 60_000
@@ -16,23 +17,26 @@ MASS_WINDOW_MS = 60_000
 
 
 class Brake:
-    def __init__(self, registry: Registry) -> None:
+    def __init__(self, outbox: Outbox, cluster: Cluster, registry: Registry) -> None:
+        self._outbox = outbox
+        self._cluster = cluster
         self._registry = registry
         self._lost: dict[str, Instant] = {}  # targets that the crmd asked for, and when first
         self._waited: set[str] = set()  # held once; they do not wait again
 
-    def disarmed(self, unix_s: float) -> str:
+    def disarmed(self) -> str:
         """Why the cluster may fence nobody now; "" when it may."""
         options = self._registry.configuration.options
+        unix_s = self._cluster.unix_ms / 1_000
         if not options.disarmed_at(unix_s):
             return ""
         return f"fencing is disarmed for another {int(options.disarmed_until_s - unix_s)} s; run: ha fencing arm"
 
-    def hold_ms(self, target: str, now: Instant) -> int:
+    def hold_ms(self, target: str) -> int:
         """How long a fence of a lost node waits. Called once for each such fence."""
         options = self._registry.configuration.options
-        self._lost = {name: at for name, at in self._lost.items() if now - at < MASS_WINDOW_MS}
-        self._lost.setdefault(target, now)
+        self._lost = {name: at for name, at in self._lost.items() if self._outbox.now - at < MASS_WINDOW_MS}
+        self._lost.setdefault(target, self._outbox.now)
         if not options.mass_limit or len(self._lost) <= options.mass_limit or target in self._waited:
             return 0
         self._waited.add(target)

@@ -6,9 +6,8 @@ Where a device is started does not say who may use it: every node that its const
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
-from ha.machine import Effect, Execute, Instant, Local, Send
+from ha.cib.language.history import GENERIC_ERROR, NOT_INSTALLED, NOT_RUNNING, OK, UNIMPLEMENTED
+from ha.machine import Execute, Local, Outbox
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device import FENCE_WATCHDOG, Device
@@ -17,13 +16,13 @@ from ha.stonith.model.records import REGISTERED, Registered, decode, encode
 from ha.stonith.msg import DeviceOperation, DeviceOperationDone
 
 LRMD = Local("lrmd")
-OCF_SUCCESS, OCF_ERR_GENERIC, OCF_ERR_UNIMPLEMENTED, OCF_ERR_INSTALLED, OCF_NOT_RUNNING = 0, 1, 3, 5, 7
 
 
 class DeviceResources:
-    def __init__(self, *, node: str, hands: Callable[[], Executor], registry: Registry) -> None:
+    def __init__(self, outbox: Outbox, node: str, executor: Executor, registry: Registry) -> None:
+        self._outbox = outbox
         self._node = node
-        self._hands = hands
+        self._executor = executor
         self._registry = registry
         self._registered: set[str] = set()
 
@@ -31,57 +30,66 @@ class DeviceResources:
         """Raises RecordError."""
         self._registered = set(decode(data, Registered).devices)
 
-    def operate(self, message: DeviceOperation, now: Instant) -> list[Effect]:
-        if self._hands().find(message.request_id) is not None:
-            return []
+    def operate(self, message: DeviceOperation) -> None:
+        if self._executor.find(message.request_id) is not None:
+            return
         match message.operation:
             case "start" | "migrate_from":
-                return self._monitor(message, now, register=True)
+                self._monitor(message, register=True)
             case "migrate_to":  # with allow-migrate among the rsc_defaults: the target takes it up, then we stop it
-                return [_done(message, OCF_SUCCESS if message.device in self._registered else OCF_NOT_RUNNING)]
+                self._answer(message, OK if message.device in self._registered else NOT_RUNNING)
             case "stop":
-                return [*self._register(message.device, False), _done(message, OCF_SUCCESS)]
+                self._register(message.device, False)
+                self._answer(message, OK)
             case "monitor" | "status":
                 if message.device not in self._registered:
-                    return [_done(message, OCF_NOT_RUNNING)]
-                return self._monitor(message, now, register=False)
-        reason = f"fence devices do not support the operation {message.operation!r}"
-        return [_done(message, OCF_ERR_UNIMPLEMENTED, reason=reason)]
+                    self._answer(message, NOT_RUNNING)
+                    return
+                self._monitor(message, register=False)
+            case _:
+                reason = f"fence devices do not support the operation {message.operation!r}"
+                self._answer(message, UNIMPLEMENTED, reason=reason)
 
-    def _monitor(self, message: DeviceOperation, now: Instant, *, register: bool) -> list[Effect]:
+    def _monitor(self, message: DeviceOperation, *, register: bool) -> None:
         if message.agent == FENCE_WATCHDOG:
-            return self._look_at_option(message, register=register)
+            self._look_at_option(message, register=register)
+            return
         device = Device(message.device, message.agent, message.parameters)
 
-        def on_end(result: FenceAgentResult, at: Instant) -> list[Effect]:
-            rc = OCF_SUCCESS if result.ok else OCF_ERR_INSTALLED if result.fate == "not installed" else OCF_ERR_GENERIC
-            registering = self._register(message.device, True) if register and result.ok else []
+        def on_end(result: FenceAgentResult) -> None:
+            rc = OK if result.ok else NOT_INSTALLED if result.fate == "not installed" else GENERIC_ERROR
+            if register and result.ok:
+                self._register(message.device, True)
             timed_out = result.fate == "timeout"
-            return [*registering, _done(message, rc, result.reason, timed_out=timed_out, exec_ms=result.exec_ms)]
+            self._answer(message, rc, result.reason, timed_out=timed_out, exec_ms=result.exec_ms)
 
         task = Task(
             kind="monitor", key=message.request_id, device=device, action="monitor", target="",
             timeout_ms=min(max(1, message.timeout_ms), device.timeout_ms("monitor", message.timeout_ms) or 1),
             requester=self._node, on_end=on_end,
         )  # fmt: skip
-        return self._hands().submit(task, now)
+        self._executor.submit(task)
 
-    def _look_at_option(self, message: DeviceOperation, *, register: bool) -> list[Effect]:
+    def _look_at_option(self, message: DeviceOperation, *, register: bool) -> None:
         """The agent only stands for the watchdogs. Whose is in force `ha fencing status` knows."""
         if not self._registry.configuration.options.watchdog_wait_ms:
-            return [_done(message, OCF_ERR_GENERIC, reason="self-fencing is off: set stonith-watchdog-timeout")]
-        return [*(self._register(message.device, True) if register else []), _done(message, OCF_SUCCESS)]
+            self._answer(message, GENERIC_ERROR, reason="self-fencing is off: set stonith-watchdog-timeout")
+            return
+        if register:
+            self._register(message.device, True)
+        self._answer(message, OK)
 
-    def _register(self, device_id: str, registered: bool) -> list[Effect]:
+    def _register(self, device_id: str, registered: bool) -> None:
         if registered == (device_id in self._registered):
-            return []
+            return
         (self._registered.add if registered else self._registered.discard)(device_id)
         record = KeepFenceRecord(name=REGISTERED, data=encode(Registered(sorted(self._registered))))
-        return [Execute("keep registered", record)]
+        self._outbox.emit(Execute("keep registered", record))
 
-
-def _done(request: DeviceOperation, rc: int, reason: str = "", *, timed_out: bool = False, exec_ms: int = 0) -> Effect:
-    answer = DeviceOperationDone(
-        request_id=request.request_id, rc=rc, timed_out=timed_out, exit_reason=reason, exec_ms=exec_ms
-    )
-    return Send(LRMD, answer)
+    def _answer(
+        self, request: DeviceOperation, rc: int, reason: str = "", *, timed_out: bool = False, exec_ms: int = 0
+    ) -> None:
+        answer = DeviceOperationDone(
+            request_id=request.request_id, rc=rc, timed_out=timed_out, exit_reason=reason, exec_ms=exec_ms
+        )
+        self._outbox.send(LRMD, answer)

@@ -14,7 +14,7 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from ha.machine import Arm, Disarm, Effect, Execute, Fence, Instant, Note
+from ha.machine import Execute, Fence, Instant, Outbox
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device import COUNT, Device
 from ha.stonith.model.execution import (
@@ -33,7 +33,7 @@ RETRY_SHARE = 0.3
 MAX_WAITING_TASKS = 100
 """Per device. Beyond, a task fails at once."""
 
-OnEnd = Callable[[FenceAgentResult, Instant], list[Effect]]
+OnEnd = Callable[[FenceAgentResult], None]
 """What is to be told when a task is over. For a fence: before its job is dropped."""
 
 
@@ -67,16 +67,20 @@ class DeviceQueue(Struct):
 
 
 class Executor:
-    def __init__(self, *, node: str, incarnation: str, chance: random.Random, registry: Registry) -> None:
-        self._node = node
-        self._incarnation = incarnation
-        self._chance = chance
+    def __init__(self, outbox: Outbox, registry: Registry) -> None:
+        self._outbox = outbox
+        self._incarnation = ""
+        self._chance = random.Random(0)
         self._registry = registry
         self._queues: dict[str, DeviceQueue] = {}
         self._running: dict[str, Task] = {}  # by job
         self._delays: dict[str, Task] = {}  # by timer
         self._jobs = 0
         self._delay_serial = 0
+
+    def on_started(self, incarnation: str, seed: int) -> None:
+        self._incarnation = incarnation
+        self._chance.seed(seed)
 
     def find(self, key: str) -> Task | None:
         """The task of that key, wherever it is."""
@@ -86,14 +90,16 @@ class Executor:
                     return task
         return None
 
-    def submit(self, task: Task, now: Instant) -> list[Effect]:
+    def submit(self, task: Task) -> None:
         queue = self._queues.setdefault(task.device.id, DeviceQueue())
         if len(queue.waiting) >= MAX_WAITING_TASKS:
             full = FenceAgentResult(ok=False, fate="error", reason=f"the device has {MAX_WAITING_TASKS} queued actions")
-            return task.on_end(full, now)
+            task.on_end(full)
+            return
         if task.kind != "fence":
             queue.waiting.append(task)
-            return self._pump(queue, now)
+            self._pump(queue)
+            return
         task.tries_left = task.device.tries(task.action)
         delay_ms = self._delay_ms(task)
         if delay_ms > 0:
@@ -102,14 +108,16 @@ class Executor:
             self._delays[timer] = task
             queue.delayed.append(task)
             text = f"{task.action} of {task.target} by {task.device.id} is delayed by {delay_ms} ms as configured"
-            return [Arm(timer, now + delay_ms), Note("info", text)]
-        return self._submit_fence(queue, task, now)
+            self._outbox.arm_in(timer, delay_ms)
+            self._outbox.log("info", text)
+            return
+        self._submit_fence(queue, task)
 
-    def delay_over(self, timer: str, now: Instant) -> list[Effect]:
+    def delay_over(self, timer: str) -> None:
         task = self._delays.pop(timer)  # never disarmed
         queue = self._queues[task.device.id]
         queue.delayed.remove(task)
-        return self._submit_fence(queue, task, now)
+        self._submit_fence(queue, task)
 
     def _delay_ms(self, task: Task) -> int:
         """A base, and up to the maximum by chance, so that halves of a split do not shoot each other at once."""
@@ -118,30 +126,27 @@ class Executor:
         base = task.device.delay_base_ms(task.target)
         return base + self._chance.randint(0, max(0, task.device.delay_max_ms - base))
 
-    def _submit_fence(self, queue: DeviceQueue, task: Task, now: Instant) -> list[Effect]:
-        effects: list[Effect] = []
+    def _submit_fence(self, queue: DeviceQueue, task: Task) -> None:
         behind = next((i for i, waiting in enumerate(queue.waiting) if waiting.kind != "fence"), len(queue.waiting))
         queue.waiting.insert(behind, task)
         for running in queue.running:
             if running.kind != "fence" and not running.preempted:
                 running.preempted = True
-                effects.append(Execute(f"kill {running.job}", KillFenceAgent(job=running.job)))
-        return effects + self._pump(queue, now)
+                self._outbox.emit(Execute(f"kill {running.job}", KillFenceAgent(job=running.job)))
+        self._pump(queue)
 
     # Begin and end ---------------------------------------------------------------------------------------------------
 
-    def _pump(self, queue: DeviceQueue, now: Instant) -> list[Effect]:
-        effects: list[Effect] = []
+    def _pump(self, queue: DeviceQueue) -> None:
         while queue.waiting and self._may_begin(queue):
             task = queue.waiting.pop(0)
             needless = task.why_not()
             if needless:
-                effects += task.on_end(FenceAgentResult(ok=False, fate="error", reason=needless), now)
+                task.on_end(FenceAgentResult(ok=False, fate="error", reason=needless))
                 continue
-            task.begun_ms = now
+            task.begun_ms = self._outbox.now
             queue.running.append(task)
-            effects += self._call(task, now)
-        return effects
+            self._call(task)
 
     def _may_begin(self, queue: DeviceQueue) -> bool:
         text = queue.waiting[0].device.parameters.get("pcmk_action_limit", "1")
@@ -150,14 +155,14 @@ class Executor:
         limit = int(text) if COUNT.fullmatch(text) else 1
         return len(queue.running) < max(1, limit)
 
-    def _call(self, task: Task, now: Instant) -> list[Effect]:
+    def _call(self, task: Task) -> None:
         self._jobs += 1
         task.job = f"{self._incarnation}.{self._jobs}"
         task.tries_left -= 1
         task.preempted = False
         self._running[task.job] = task
         device = task.device
-        left_ms = max(1, task.deadline_ms - now)
+        left_ms = max(1, task.deadline_ms - self._outbox.now)
         ticket = Ticket(
             kind=task.kind, key=task.key, device=device.id, action=task.action, target=task.target,
             requester=task.requester,
@@ -173,44 +178,49 @@ class Executor:
             ticket=encode(ticket),
         )
         effect = Fence if task.kind == "fence" else Execute
-        return [Arm(f"guard {task.job}", now + left_ms + GUARD_MARGIN_MS), effect(f"run {task.job}", request)]
+        self._outbox.arm_in(f"guard {task.job}", left_ms + GUARD_MARGIN_MS)
+        self._outbox.emit(effect(f"run {task.job}", request))
 
-    def adopt(self, job: str, task: Task, now: Instant) -> list[Effect]:
+    def adopt(self, job: str, task: Task) -> None:
         """Await a fence that an earlier incarnation began."""
         task.job = job
-        task.begun_ms = now
+        task.begun_ms = self._outbox.now
         task.tries_left = 0
         self._queues.setdefault(task.device.id, DeviceQueue()).running.append(task)
         self._running[job] = task
-        guard = Arm(f"guard {job}", now + task.timeout_ms + GUARD_MARGIN_MS)
-        return [guard, Fence(f"run {job}", AwaitFenceAgent(job=job))]
+        self._outbox.arm_in(f"guard {job}", task.timeout_ms + GUARD_MARGIN_MS)
+        self._outbox.emit(Fence(f"run {job}", AwaitFenceAgent(job=job)))
 
-    def overdue(self, job: str) -> list[Effect]:
+    def overdue(self, job: str) -> None:
         task = self._running.get(job)
         if task is None:
-            return []  # the timer had run out when it was disarmed
+            return  # the timer had run out when it was disarmed
         text = f"{task.action} by {task.device.id}: killing its runner, which does not respond"
-        return [Note("error", text), Execute(f"kill {job}", KillFenceAgent(job=job))]
+        self._outbox.log("error", text)
+        self._outbox.emit(Execute(f"kill {job}", KillFenceAgent(job=job)))
 
-    def ended(self, job: str, result: FenceAgentResult, now: Instant) -> list[Effect]:
+    def ended(self, job: str, result: FenceAgentResult) -> None:
         task = self._running.pop(job)
         queue = self._queues[task.device.id]
-        effects: list[Effect] = [Disarm(f"guard {job}")]
-        if self._should_retry(task, result, now):
+        self._outbox.disarm(f"guard {job}")
+        if self._should_retry(task, result):
             text = f"{task.action} of {task.target} by {task.device.id} failed ({result.reason}); retrying"
-            effects += [Note("warning", text), Execute(f"drop {job}", DropFenceJob(job=job))]
-            return effects + self._call(task, now)
+            self._outbox.log("warning", text)
+            self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
+            self._call(task)
+            return
         queue.running.remove(task)
         if task.preempted:
             queue.waiting.append(task)
-            effects.append(Execute(f"drop {job}", DropFenceJob(job=job)))
+            self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
         elif task.kind == "fence":
-            effects += task.on_end(result, now)  # which records the outcome, and drops the job
+            task.on_end(result)  # which records the outcome, and drops the job
         else:
-            effects += [Execute(f"drop {job}", DropFenceJob(job=job)), *task.on_end(result, now)]
-        return effects + self._pump(queue, now)
+            self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
+            task.on_end(result)
+        self._pump(queue)
 
-    def _should_retry(self, task: Task, result: FenceAgentResult, now: Instant) -> bool:
+    def _should_retry(self, task: Task, result: FenceAgentResult) -> bool:
         if task.kind != "fence" or result.ok or task.tries_left <= 0 or result.fate not in ("done", "error"):
             return False
-        return task.deadline_ms - now > RETRY_SHARE * task.timeout_ms
+        return task.deadline_ms - self._outbox.now > RETRY_SHARE * task.timeout_ms

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.machine import Effect, Note, Persist
+from ha.machine import Outbox, Persist
 from ha.stonith.model.records import HISTORY, History, RecordError, decode, encode
 from ha.stonith.msg import FenceEvent
 
@@ -12,38 +12,39 @@ MAX_EVENTS = 500
 
 
 class FenceLog:
-    def __init__(self) -> None:
+    def __init__(self, outbox: Outbox) -> None:
+        self._outbox = outbox
         self._events: list[FenceEvent] = []
 
-    def restore(self, data: bytes | None) -> list[Effect]:
+    def restore(self, data: bytes | None) -> None:
         if data is None:
-            return []
+            return
         try:
             self._events = decode(data, History).events[-MAX_EVENTS:]
         except RecordError as error:
-            return [Note("error", f"cannot read the fencing history; starting a new one: {error}")]
-        return []
+            self._outbox.log("error", f"cannot read the fencing history; starting a new one: {error}")
+            return
 
-    def add(self, event: FenceEvent) -> list[Effect]:
+    def add(self, event: FenceEvent) -> None:
         assert event.state != "pending"
         self._events = [*self._events[1 - MAX_EVENTS :], event]
         assert len(self._events) <= MAX_EVENTS
-        return [self._persist()]
+        self._persist()
 
-    def forget(self, target: str) -> list[Effect]:
+    def forget(self, target: str) -> None:
         self._events = [event for event in self._events if target and event.target != target]
-        return [self._persist()]
+        self._persist()
 
-    def merge(self, events: list[FenceEvent]) -> list[Effect]:
+    def merge(self, events: list[FenceEvent]) -> None:
         """What another node knows: events that are not known here are put in their places."""
         missing = [event for event in events if event not in self._events and event.state != "pending"]
         if not missing:
-            return []
+            return
         self._events = sorted([*self._events, *missing], key=lambda event: event.at_s)[-MAX_EVENTS:]
-        return [self._persist()]
+        self._persist()
 
     def of(self, target: str) -> list[FenceEvent]:
         return [event for event in self._events if target in ("", event.target)]
 
-    def _persist(self) -> Persist:
-        return Persist(HISTORY, encode(History(self._events)))
+    def _persist(self) -> None:
+        self._outbox.emit(Persist(HISTORY, encode(History(self._events))))

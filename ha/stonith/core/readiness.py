@@ -27,7 +27,9 @@ def node_fencing(registry: Registry, log: FenceLog, nodes: list[str]) -> list[No
     return found
 
 
-def findings(registry: Registry, drills: DrillMaster, nodes: list[str], unix_s: int) -> Iterator[Finding]:
+def findings(
+    registry: Registry, drills: DrillMaster, members: tuple[str, ...], nodes: list[str], unix_s: int
+) -> Iterator[Finding]:
     """Everything that would hinder a fence, the gravest first."""
     options = registry.configuration.options
     if not options.enabled:
@@ -42,15 +44,15 @@ def findings(registry: Registry, drills: DrillMaster, nodes: list[str], unix_s: 
         yield Finding("no fence device is configured", "pcs stonith create, or crm configure primitive ... stonith:")
         return
     for node in nodes:
-        yield from _node_findings(registry, node, drills.members)
+        yield from _node_findings(registry, node, members)
         yield from _sbd_findings(registry, node)
-        is_unarmed = node in drills.members and not registry.watchdogs.wait_ms(node)
+        is_unarmed = node in members and not registry.watchdogs.wait_ms(node)
         if options.watchdog_wait_ms and is_unarmed and not sbd_devices_for(registry, node):  # else sbd owns it
             yield Finding(f"{node} does not fence itself, though stonith-watchdog-timeout is set",
                           f"watchdog_device and watchdog_timeout_ms in apphbd.cf on {node}; its log says what is amiss",
                           node=node, device=registry.configuration.watchdog.id)  # fmt: skip
     for device_id in registry.configuration.devices:
-        yield from _device_findings(registry, drills, device_id, unix_s)
+        yield from _device_findings(registry, drills, members, device_id, unix_s)
 
 
 def _node_findings(registry: Registry, node: str, members: tuple[str, ...]) -> Iterator[Finding]:
@@ -82,7 +84,9 @@ def _sbd_findings(registry: Registry, node: str) -> Iterator[Finding]:
             yield Finding(what, advice, node=node, device=device.id, sbd=state)
 
 
-def _device_findings(registry: Registry, drills: DrillMaster, device_id: str, unix_s: int) -> Iterator[Finding]:
+def _device_findings(
+    registry: Registry, drills: DrillMaster, members: tuple[str, ...], device_id: str, unix_s: int
+) -> Iterator[Finding]:
     options = registry.configuration.options
     device = registry.configuration.devices[device_id]
     number = definition(device)
@@ -98,12 +102,12 @@ def _device_findings(registry: Registry, drills: DrillMaster, device_id: str, un
     if not options.drill_interval_ms:
         yield Finding(f"{device_id} is never drilled", "set fencing-drill-interval", device=device_id)
         return
-    missing = [m for m in drills.members if device.may_run_on(m) and m not in {drill.node for drill in known}]
+    missing = [m for m in members if device.may_run_on(m) and m not in {drill.node for drill in known}]
     if missing:
         yield Finding(f"{device_id} was not tried yet from {', '.join(missing)}",
                       f"wait for the drill, or: ha fencing drill {device_id}", device=device_id)  # fmt: skip
     limit_s = OVERDUE_INTERVALS * options.drill_interval_ms // 1_000
-    old = [drill.node for drill in known if drill.node in drills.members and unix_s - drill.at_s > limit_s]
+    old = [drill.node for drill in known if drill.node in members and unix_s - drill.at_s > limit_s]
     if old:
         yield Finding(f"{device_id} was last tried from {', '.join(old)} more than {limit_s} s ago",
                       f"ha fencing drill {device_id}", device=device_id)  # fmt: skip

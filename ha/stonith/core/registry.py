@@ -8,7 +8,7 @@ a time; changes meanwhile cause one more.
 from __future__ import annotations
 
 from ha.cib.msg import Answer, Changed, Query
-from ha.machine import Arm, Effect, Execute, Instant, Local, Note, Send
+from ha.machine import Execute, Local, Outbox
 from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.model.change import may_concern
@@ -23,7 +23,8 @@ UNREADABLE = AgentTraits(known=False)
 
 
 class Registry:
-    def __init__(self, watchdogs: Watchdogs, sbd: SbdReports) -> None:
+    def __init__(self, outbox: Outbox, watchdogs: Watchdogs, sbd: SbdReports) -> None:
+        self._outbox = outbox
         self.sbd = sbd
         self.watchdogs = watchdogs
         self.configuration = Configuration()
@@ -40,81 +41,86 @@ class Registry:
 
     # The CIB ---------------------------------------------------------------------------------------------------------
 
-    def changed(self, message: Changed, now: Instant) -> list[Effect]:
+    def changed(self, message: Changed) -> None:
         if message.whole:
-            return self.read(message.whole)
+            self.read(message.whole)
+            return
         if message.sections and set(message.sections) <= {"status", "cib"}:
-            return []  # "cib" are the attributes of the root, such as the version that every change raises
-        return self.query(now) if self._may_concern(message.diff) else []
+            return  # "cib" are the attributes of the root, such as the version that every change raises
+        if self._may_concern(message.diff):
+            self.query()
 
     def _may_concern(self, diff: str) -> bool:
         """Judged by what the diff follows on, if that is known. A missing agent is looked for at any change."""
         is_complete = all(self.traits(device.agent).known for device in self.configuration.devices.values())
         return not self._is_current or not is_complete or may_concern(diff, self.configuration)
 
-    def query(self, now: Instant) -> list[Effect]:
+    def query(self) -> None:
         self._is_current = False
         if self._asked:
             self._stale = True
-            return []
+            return
         self._serial += 1
-        self._asked = f"stonithd-{now}-{self._serial}"
+        self._asked = f"stonithd-{self._outbox.now}-{self._serial}"
         self._stale = False
-        return [
-            Send(CIB, Query(request_id=self._asked, scope="configuration")),
-            Arm("query", now + QUERY_RETRY_MS),
-        ]
+        self._outbox.send(CIB, Query(request_id=self._asked, scope="configuration"))
+        self._outbox.arm_in("query", QUERY_RETRY_MS)
 
-    def answered(self, message: Answer, now: Instant) -> list[Effect]:
+    def answered(self, message: Answer) -> None:
         if message.request_id != self._asked:
-            return []
+            return
         if message.rc != 0:
-            return [Note("warning", f"cannot read the configuration: {message.reason}")]  # the timer asks again
+            self._outbox.log("warning", f"cannot read the configuration: {message.reason}")
+            return  # the timer asks again
         self._asked = ""
-        effects = self.read(message.xml)
-        return effects + (self.query(now) if self._stale else [])
+        self.read(message.xml)
+        if self._stale:
+            self.query()
 
-    def query_overdue(self, now: Instant) -> list[Effect]:
+    def query_overdue(self) -> None:
         if not self._asked:
-            return []
+            return
         self._asked = ""
-        return self.query(now)
+        self.query()
 
-    def read(self, xml: str) -> list[Effect]:
+    def read(self, xml: str) -> None:
         """Take over a configuration; one that cannot be read leaves the devices as they were."""
         try:
             fresh = parse_configuration(xml)
         except ConfigurationError as error:
             self._is_current = False
-            return [Note("error", f"keeping the previous fence devices: {error}")]
+            self._outbox.log("error", f"keeping the previous fence devices: {error}")
+            return
         former, self.configuration, self.known = self.configuration.devices, fresh, True
         self._is_current = True
-        effects: list[Effect] = [Note("warning", complaint) for complaint in fresh.complaints]
+        for complaint in fresh.complaints:
+            self._outbox.log("warning", complaint)
         for device_id in sorted(former.keys() | fresh.devices.keys()):
             if former.get(device_id) != fresh.devices.get(device_id):
                 self.lists.pop(device_id, None)
-                effects.append(Note("info", f"fence device {device_id}: {_change(device_id, former, fresh.devices)}"))
-        return effects + self._read_metadata()
+                self._outbox.log("info", f"fence device {device_id}: {_change(device_id, former, fresh.devices)}")
+        self._read_metadata()
 
     # Agents ----------------------------------------------------------------------------------------------------------
 
-    def _read_metadata(self) -> list[Effect]:
+    def _read_metadata(self) -> None:
         agents = sorted({device.agent for device in self.configuration.devices.values()})
         # One that could not be read may have been installed since.
         wanted = [agent for agent in agents if not self.traits(agent).known and agent not in self._reading]
         self._reading.update(wanted)
-        return [Execute(f"metadata {agent}", ReadFenceMetadata(agent)) for agent in wanted]
+        for agent in wanted:
+            self._outbox.emit(Execute(f"metadata {agent}", ReadFenceMetadata(agent)))
 
-    def metadata_read(self, agent: str, found: FenceMetadata) -> list[Effect]:
+    def metadata_read(self, agent: str, found: FenceMetadata) -> None:
         self._reading.discard(agent)
         if found.reason:
             self._traits[agent] = UNREADABLE
-            return [Note("warning", f"fence agent {agent}: {found.reason}")]
+            self._outbox.log("warning", f"fence agent {agent}: {found.reason}")
+            return
         self._traits[agent] = AgentTraits(
             frozenset(found.parameters), frozenset(found.actions), known=True, unfences=found.unfences,
             on_target=found.on_target,
         )  # fmt: skip
-        return []
 
     @property
     def is_reading(self) -> bool:

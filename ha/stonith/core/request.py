@@ -8,7 +8,7 @@ from typing import Literal
 from msgspec import Struct
 
 from ha.ccm.msg import ViewId
-from ha.machine import Client, Effect, Instant, Local, Reply, Send
+from ha.machine import Client, Instant, Local, Outbox
 from ha.stonith.core.plan import Plan
 from ha.stonith.msg import FenceAction, Fenced, FenceEvent, RunDevice
 
@@ -71,8 +71,11 @@ def is_name(text: str) -> bool:
     return 0 < len(text) <= MAX_NAME_LENGTH and text.isprintable()
 
 
-def answer(asker: Asker, message: Fenced) -> Effect:
-    return Reply(asker, message) if isinstance(asker, Client) else Send(asker, message)
+def answer(outbox: Outbox, asker: Asker, message: Fenced) -> None:
+    if isinstance(asker, Client):
+        outbox.reply(asker, message)
+    else:
+        outbox.send(asker, message)
 
 
 def request_key(asker: Asker, request_id: str) -> str:

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.machine import Arm, Effect, Execute, Instant, Note
+from ha.machine import Execute, Outbox
 from ha.stonith.core.plan import sbd_devices_for
 from ha.stonith.core.registry import Registry
 from ha.stonith.model.device import Device
@@ -15,7 +15,8 @@ NAME = "sbd"
 
 
 class SbdMonitor:
-    def __init__(self, node: str, registry: Registry) -> None:
+    def __init__(self, outbox: Outbox, node: str, registry: Registry) -> None:
+        self._outbox = outbox
         self._node = node
         self._registry = registry
         self._checking: list[Device] = []
@@ -23,21 +24,23 @@ class SbdMonitor:
         self._problem = ""
         """The last one that was logged."""
 
-    def check(self) -> list[Effect]:
+    def check(self) -> None:
         """Start a check. Called by the timer, and when the configuration or the view has changed."""
         if self._checking or not self._registry.known:
-            return []
+            return
         self._checking = sbd_devices(self._registry.configuration)
         if not self._checking:
             self._problem = ""
-            return self._registry.sbd.report_own((), (), False)
+            self._registry.sbd.report_own((), (), False)
+            return
         disks = [disks_of(device) for device in self._checking]
-        return [Execute(NAME, FindSbdWatchers(sum(disks, ()), with_configured=not all(disks)))]
+        self._outbox.emit(Execute(NAME, FindSbdWatchers(sum(disks, ()), with_configured=not all(disks))))
 
-    def on_result(self, result: SbdWatchers | OSError, now: Instant) -> list[Effect]:
+    def on_result(self, result: SbdWatchers | OSError) -> None:
         devices, self._checking = self._checking, []
         if devices != sbd_devices(self._registry.configuration):
-            return self.check()
+            self.check()
+            return
         found = result if isinstance(result, SbdWatchers) else SbdWatchers()
         watched = tuple(device.id for device in devices if found.cover(device))
         unwatched = tuple(device.id for device in devices if device.id not in watched)
@@ -50,11 +53,15 @@ class SbdMonitor:
                 f"no sbd daemon on this node watches the disk of {needed[0].id}{cause}: that device cannot fence this "
                 f"node, and no resources start here; {remedy(needed[0], self._node)}"
             )
-        reported = self._registry.sbd.report_own(watched, unwatched, blocks_starts)
-        return [*self._log(problem), *reported, Arm(NAME, now + INTERVAL_MS)]
+        self._log(problem)
+        self._registry.sbd.report_own(watched, unwatched, blocks_starts)
+        self._outbox.arm_in(NAME, INTERVAL_MS)
 
-    def _log(self, problem: str) -> list[Effect]:
+    def _log(self, problem: str) -> None:
         former, self._problem = self._problem, problem
         if problem == former:
-            return []
-        return [Note("error", problem) if problem else Note("notice", "sbd no longer blocks starts on this node")]
+            return
+        if problem:
+            self._outbox.log("error", problem)
+        else:
+            self._outbox.log("notice", "sbd no longer blocks starts on this node")

@@ -18,31 +18,30 @@ from collections.abc import Iterable
 from msgspec.structs import replace
 
 from ha.ccm.msg import View, ViewId, lives
-from ha.machine import Effect, Everyone, Local, Note, Persist, Remote, Send
+from ha.machine import Outbox, Persist, Remote
+from ha.stonith.core.cluster import CRMD, EVERY_STONITHD
 from ha.stonith.model.device import Device
 from ha.stonith.model.records import SBD, KnownSbdReports, RecordError, decode, encode
 from ha.stonith.model.sbd import uses_sbd
 from ha.stonith.msg import SbdReport, SbdState, SbdStatus, SelfFencers
 
-CRMD = Local("crmd")
-EVERY_STONITHD = Everyone("stonithd")
-
 
 class SbdReports:
-    def __init__(self, node: str) -> None:
+    def __init__(self, outbox: Outbox, node: str) -> None:
+        self._outbox = outbox
         self._node = node
         self._known: dict[str, SbdReport] = {}
         self._members: dict[str, str] = {}  # node -> incarnation
         self._view: ViewId | None = None
 
-    def restore(self, data: bytes | None) -> list[Effect]:
+    def restore(self, data: bytes | None) -> None:
         if data is None:
-            return []
+            return
         try:
             self._known = {report.node: report for report in decode(data, KnownSbdReports).reports}
         except RecordError as error:
-            return [Note("error", f"cannot read which nodes run sbd; waiting for new reports: {error}")]
-        return []
+            self._outbox.log("error", f"cannot read which nodes run sbd; waiting for new reports: {error}")
+            return
 
     def state(self, device: Device, node: str) -> SbdState:
         """Return whether sbd on the node watches the device. A node without any sbd misses newer devices too."""
@@ -59,43 +58,47 @@ class SbdReports:
             return ""
         return f"{target} has reported that no sbd daemon watches the disk, so nothing would reset it"
 
-    def warn_if_unknown(self, device: Device | None, target: str, action: str) -> list[Effect]:
+    def warn_if_unknown(self, device: Device | None, target: str, action: str) -> None:
         if device is None or action == "on" or not uses_sbd(device) or self.state(device, target) != "unknown":
-            return []
+            return
         text = f"{target} has not reported whether sbd runs there; the fence by {device.id} works only if it does"
-        return [Note("warning", text)]
+        self._outbox.log("warning", text)
 
-    def report_own(self, watched: tuple[str, ...], unwatched: tuple[str, ...], blocks_starts: bool) -> list[Effect]:
+    def report_own(self, watched: tuple[str, ...], unwatched: tuple[str, ...], blocks_starts: bool) -> None:
         """Record and send this node's state if it has changed. Before the first view the next check does that."""
         if self._view is None or self._node not in self._members:
-            return []
+            return
         former = self._known.get(self._node) or SbdReport(self._node, self._members[self._node], self._view)
         report = replace(former, watched=watched, unwatched=unwatched, blocks_starts=blocks_starts)
         if report == former:
-            return []
-        return [*self._learn([replace(report, serial=former.serial + 1)]), Send(EVERY_STONITHD, self._message())]
+            return
+        self._learn([replace(report, serial=former.serial + 1)])
+        self._outbox.send(EVERY_STONITHD, self._message())
 
-    def on_view(self, view: View) -> list[Effect]:
+    def on_view(self, view: View) -> None:
         is_new = view.id != self._view
         self._view, self._members = view.id, lives(view.members)
         if not is_new or not self._known:
-            return []
+            return
         # An empty report replaces that of a former incarnation, so that nobody can pass the old one on.
         renewed = [
             replace(report, view=view.id) if report.life == life else SbdReport(node, life, view.id)
             for node, life in self._members.items()
             if (report := self._known.get(node)) is not None and (report.view < view.id or node == self._node)
         ]
-        return [*self._learn(renewed), Send(EVERY_STONITHD, self._message())]
+        self._learn(renewed)
+        self._outbox.send(EVERY_STONITHD, self._message())
 
-    def on_reports(self, sender: str, reports: Iterable[SbdReport]) -> list[Effect]:
-        return self._learn([report for report in reports if self._is_newer(sender, report)])
+    def on_reports(self, sender: str, reports: Iterable[SbdReport]) -> None:
+        self._learn([report for report in reports if self._is_newer(sender, report)])
 
-    def tell_peer(self, node: str) -> list[Effect]:
-        return [Send(Remote(node, "stonithd"), self._message())] if self._known else []
+    def tell_peer(self, node: str) -> None:
+        if self._known:
+            self._outbox.send(Remote(node, "stonithd"), self._message())
 
-    def tell_crmd(self) -> list[Effect]:
-        return [Send(CRMD, SbdStatus(reports=self._sorted()))] if self._known else []
+    def tell_crmd(self) -> None:
+        if self._known:
+            self._outbox.send(CRMD, SbdStatus(reports=self._sorted()))
 
     def _is_newer(self, sender: str, report: SbdReport) -> bool:
         if self._node in (sender, report.node):
@@ -113,9 +116,10 @@ class SbdReports:
     def _sorted(self) -> list[SbdReport]:
         return [self._known[node] for node in sorted(self._known)]
 
-    def _learn(self, reports: list[SbdReport]) -> list[Effect]:
+    def _learn(self, reports: list[SbdReport]) -> None:
         changed = {report.node: report for report in reports if report != self._known.get(report.node)}
         if not changed:
-            return []
+            return
         self._known.update(changed)
-        return [Persist(SBD, encode(KnownSbdReports(self._sorted()))), *self.tell_crmd()]
+        self._outbox.emit(Persist(SBD, encode(KnownSbdReports(self._sorted()))))
+        self.tell_crmd()

@@ -11,29 +11,29 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ha.ccm.msg import View, ViewId, lives
-from ha.machine import Effect, Everyone, Note, Persist, Remote, Send
+from ha.machine import Outbox, Persist, Remote
+from ha.stonith.core.cluster import EVERY_STONITHD
 from ha.stonith.model.records import WATCHDOGS, KnownWatchdogs, RecordError, decode, encode
 from ha.stonith.msg import SelfFencer, SelfFencers
 
-EVERY_STONITHD = Everyone("stonithd")
-
 
 class Watchdogs:
-    def __init__(self, node: str) -> None:
+    def __init__(self, outbox: Outbox, node: str) -> None:
+        self._outbox = outbox
         self._node = node
         self._known: dict[str, SelfFencer] = {}
         self._members: dict[str, str] = {}  # node -> life
         self._view: ViewId | None = None
         self._own_ms = 0
 
-    def restore(self, data: bytes | None) -> list[Effect]:
+    def restore(self, data: bytes | None) -> None:
         if data is None:
-            return []
+            return
         try:
             self._known = {known.node: known for known in decode(data, KnownWatchdogs).known}
         except RecordError as error:
-            return [Note("error", f"cannot read which nodes fence themselves: {error}")]
-        return []
+            self._outbox.log("error", f"cannot read which nodes fence themselves: {error}")
+            return
 
     # What is known ---------------------------------------------------------------------------------------------------
 
@@ -47,17 +47,17 @@ class Watchdogs:
 
     # Who says so -----------------------------------------------------------------------------------------------------
 
-    def own(self, wait_ms: int) -> list[Effect]:
+    def own(self, wait_ms: int) -> None:
         """The crmd here knows whether this node's watchdog can be counted on."""
         if wait_ms == self._own_ms:
-            return []
+            return
         self._own_ms = wait_ms
         if self._view is None:
-            return []
-        effects = self._learn([SelfFencer(self._node, self._members[self._node], self._view, wait_ms)])
-        return [*effects, Send(EVERY_STONITHD, SelfFencers(known=[self._known[self._node]]))]
+            return
+        self._learn([SelfFencer(self._node, self._members[self._node], self._view, wait_ms)])
+        self._outbox.send(EVERY_STONITHD, SelfFencers(known=[self._known[self._node]]))
 
-    def new_view(self, view: View) -> list[Effect]:
+    def new_view(self, view: View) -> None:
         former, self._members = self._members, lives(view.members)
         is_new, self._view = view.id != self._view, view.id
         news = [
@@ -71,11 +71,11 @@ class Watchdogs:
             replace(each, view=max(view.id, each.view)) for each in self._known.values() if each.node in self._members
         ]
         # A newcomer may have spoken before our ccm did.
-        effects = self._learn([*held, *(each for each in news if not self._has_said(each))])
+        self._learn([*held, *(each for each in news if not self._has_said(each))])
         if not is_new or not self.armed():
-            return effects
+            return
         # Also to the same members: they may have had a view without us since, and take us for a newcomer.
-        return [*effects, Send(EVERY_STONITHD, self.report())]
+        self._outbox.send(EVERY_STONITHD, self.report())
 
     def _has_said(self, newcomer: SelfFencer) -> bool:
         known = self._known.get(newcomer.node)
@@ -87,11 +87,12 @@ class Watchdogs:
         return SelfFencers(known=[each for node, each in sorted(self._known.items())
                                   if node == self._node or node not in self._members])  # fmt: skip
 
-    def heard(self, sender: str, message: SelfFencers) -> list[Effect]:
+    def heard(self, sender: str, message: SelfFencers) -> None:
         """A sender that knows less of somebody is told."""
         stale = [each for each in message.known if each.node not in (sender, self._node) and self._knows_better(each)]
-        corrected = [Send(Remote(sender, "stonithd"), self.report())] if stale else []
-        return [*corrected, *self._learn([each for each in message.known if self._is_news(sender, each)])]
+        if stale:
+            self._outbox.send(Remote(sender, "stonithd"), self.report())
+        self._learn([each for each in message.known if self._is_news(sender, each)])
 
     def _knows_better(self, said: SelfFencer) -> bool:
         known = self._known.get(said.node)
@@ -107,10 +108,10 @@ class Watchdogs:
             return said.view == known.view or said.life == known.life
         return said.view == known.view and said.wait_ms > known.wait_ms
 
-    def _learn(self, news: list[SelfFencer]) -> list[Effect]:
+    def _learn(self, news: list[SelfFencer]) -> None:
         before, was_armed = dict(self._known), self.armed()
         self._known.update({each.node: each for each in news})
         if before == self._known or not (was_armed or self.armed()):
-            return []
+            return
         known = [self._known[node] for node in sorted(self._known)]
-        return [Persist(WATCHDOGS, encode(KnownWatchdogs(known)))]
+        self._outbox.emit(Persist(WATCHDOGS, encode(KnownWatchdogs(known))))

@@ -9,7 +9,7 @@ from lxml import etree
 from ha.cib.model.diff import diff_of
 from ha.cib.model.document import Document
 from ha.cib.msg import Answer, Changed, Version
-from ha.machine import Send
+from ha.machine import Outbox, Send
 from ha.runner.model import End
 from ha.stonith.core.registry import Registry
 from ha.stonith.core.sbd_reports import SbdReports
@@ -224,11 +224,14 @@ def test_ends(end: End, ok: bool, fate: str, reason: str) -> None:
 
 def test_a_change_of_the_status_is_no_reason_to_read_the_configuration() -> None:
     """Every write raises the version on the root, which is told as the section "cib"."""
-    registry = Registry(Watchdogs("n1"), SbdReports("n1"))
+    outbox = Outbox()
+    registry = Registry(outbox, Watchdogs(outbox, "n1"), SbdReports(outbox, "n1"))
     told = Changed(generation=2, version=Version(0, 1, 1), digest="", diff="<diff/>", sections=("status", "cib"))
-    assert registry.changed(told, 0) == []
+    registry.changed(told)
+    assert outbox.take() == []
     told = Changed(generation=3, version=Version(0, 2, 0), digest="", diff="<diff/>", sections=("resources", "cib"))
-    assert registry.changed(told, 0) != []
+    registry.changed(told)
+    assert outbox.take() != []
 
 
 OPTION = '<nvpair id="o" name="maintenance-mode" value="false"/>'
@@ -267,29 +270,37 @@ BEFORE = f"""<cib admin_epoch="0" epoch="1" num_updates="0"><configuration>
     ],
 )
 def test_the_configuration_is_read_again_when_a_change_may_concern_fencing(old: str, new: str, is_read: bool) -> None:
-    registry = Registry(Watchdogs("n1"), SbdReports("n1"))
+    outbox = Outbox()
+    registry = Registry(outbox, Watchdogs(outbox, "n1"), SbdReports(outbox, "n1"))
     registry.read(BEFORE)
+    outbox.take()
     assert old in BEFORE
     patch = diff_of(Document.from_bytes(BEFORE), Document.from_bytes(BEFORE.replace(old, new)))
     assert patch is not None
     diff = etree.tostring(patch, encoding="unicode")
     told = Changed(generation=2, version=Version(0, 1, 1), digest="", diff=diff, sections=("resources", "cib"))
-    assert bool(registry.changed(told, 0)) == is_read
+    registry.changed(told)
+    assert bool(outbox.take()) == is_read
     if is_read:  # what comes until it was read is not judged by what was known before
         told = Changed(generation=3, version=Version(0, 1, 2), digest="", diff="<diff/>", sections=("resources",))
-        registry.changed(told, 0)
+        registry.changed(told)
         answer = Answer(request_id=registry._asked, xml=BEFORE)
-        assert any(isinstance(effect, Send) for effect in registry.answered(answer, 0))
+        outbox.take()
+        registry.answered(answer)
+        assert any(isinstance(effect, Send) for effect in outbox.take())
 
 
 def test_what_is_referred_to_may_stand_anywhere() -> None:
-    registry = Registry(Watchdogs("n1"), SbdReports("n1"))
+    outbox = Outbox()
+    registry = Registry(outbox, Watchdogs(outbox, "n1"), SbdReports(outbox, "n1"))
     registry.read(BEFORE.replace("<operations/>", "").replace(OPTION, '<nvpair id-ref="v"/>'))
+    outbox.take()
     patch = diff_of(Document.from_bytes(BEFORE), Document.from_bytes(BEFORE.replace("Started", "Stopped")))
     assert patch is not None
     diff = etree.tostring(patch, encoding="unicode")
     told = Changed(generation=2, version=Version(0, 1, 1), digest="", diff=diff, sections=("resources", "cib"))
-    assert registry.changed(told, 0) != []
+    registry.changed(told)
+    assert outbox.take() != []
 
 
 @pytest.mark.parametrize("own", [{"plug": "3"}, {"port": "3"}])

@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What stonithd knows about the cluster: the membership, the newest view and the wall clock."""
+
+from __future__ import annotations
+
+from ha.ccm.msg import View, ViewId, lives
+from ha.machine import Everyone, Local, Outbox, Persist
+from ha.stonith.model.records import VIEW, RecordError, decode, encode
+
+CRMD = Local("crmd")
+EVERY_STONITHD = Everyone("stonithd")
+
+
+class Cluster:
+    """The state that all parts of stonithd read. It changes only through the methods below."""
+
+    def __init__(self, outbox: Outbox, node: str) -> None:
+        self._outbox = outbox
+        self.node = node
+        """The name of the local node."""
+        self.members: tuple[str, ...] = ()
+        """The members of the last view that ccm reported."""
+        self.incarnations: dict[str, str] = {}
+        """The latest incarnation of every node that has been a member since this stonithd started."""
+        self.quorate = False
+        self.newest_view: ViewId | None = None
+        """The newest view that ccm or any request has named. Requests from older views are rejected."""
+        self._wall_offset_ms = 0
+
+    @property
+    def unix_ms(self) -> int:
+        """Return the time of the current step as Unix time."""
+        return self._outbox.now + self._wall_offset_ms
+
+    @property
+    def unix_s(self) -> int:
+        return self.unix_ms // 1_000
+
+    def restore(self, data: bytes | None) -> None:
+        """Load the newest view that an earlier stonithd saved, if there is one."""
+        if data is None:
+            return
+        try:
+            self.newest_view = decode(data, ViewId)
+        except RecordError as error:
+            self._outbox.log("error", f"cannot read the saved view; accepting requests of any view: {error}")
+
+    def on_wall_clock(self, offset_ms: int) -> None:
+        self._wall_offset_ms = offset_ms
+
+    def on_view(self, view: View | None) -> None:
+        """Apply a view from ccm. Without a view, quorum is lost and the last members are kept."""
+        self.quorate = view is not None and view.quorate
+        if view is not None:
+            self.learn_view(view.id)
+            self.members = view.names()
+            self.incarnations.update(lives(view.members))
+
+    def learn_view(self, view: ViewId | None) -> None:
+        """Save `view` durably if it is newer than every view seen so far."""
+        if view is not None and (self.newest_view is None or view > self.newest_view):
+            self.newest_view = view
+            self._outbox.emit(Persist(VIEW, encode(view)))
