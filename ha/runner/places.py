@@ -22,6 +22,8 @@ import sys
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from msgspec import Struct
+
 from ha.root import Root, shipped
 
 AGENT_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+@-]{0,127}")
@@ -36,16 +38,13 @@ LSB = "/etc/init.d"
 FENCE = "/usr/sbin"
 
 
-class AgentPlaces:
-    """The search path of each kind of agent. No Struct: crmsh starts `crm_resource` for each agent that it lists."""
+class AgentPlaces(Struct, frozen=True):
+    """The search path of each kind of agent."""
 
-    def __init__(
-        self, ocf: tuple[Path, ...], heartbeat: tuple[Path, ...], lsb: tuple[Path, ...], fence: tuple[Path, ...]
-    ) -> None:
-        self.ocf = ocf
-        self.heartbeat = heartbeat
-        self.lsb = lsb
-        self.fence = fence
+    ocf: tuple[Path, ...]
+    heartbeat: tuple[Path, ...]
+    lsb: tuple[Path, ...]
+    fence: tuple[Path, ...]
 
     @classmethod
     def choose(cls, root: Root, environment: Mapping[str, str] = os.environ) -> AgentPlaces:

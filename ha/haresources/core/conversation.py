@@ -18,14 +18,16 @@ Source: packets between Heartbeat 3.0.6 nodes, and its documentation.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, Literal, TypeAlias
+from collections.abc import Callable, Mapping
+from typing import Literal, TypeAlias
 
+from ha.haresources.core.announce import announce
+from ha.haresources.core.peer import Peer
+from ha.haresources.core.record import Record, RecordFile
+from ha.haresources.core.settings import Settings
+from ha.haresources.core.work import Work
 from ha.haresources.model.hold import ALL, FOREIGN, LOCAL, NOTHING, WORDS, Hold, seen_from_peer, word_of
-from ha.machine import Level
-
-if TYPE_CHECKING:
-    from ha.haresources.core.machine import HaresourcesMachine
+from ha.machine import Outbox
 
 Phase: TypeAlias = Literal[
     "looking",  # at what runs here
@@ -55,47 +57,58 @@ UNCLAIMED = "unclaimed"
 class Conversation:
     """`owned`: the kinds we answer for. `peer_hold`: what the peer holds, in its own words; None: it has not said."""
 
-    def __init__(self, machine: HaresourcesMachine) -> None:
-        self.machine = machine
+    def __init__(self, outbox: Outbox, settings: Settings, work: Work, peer: Peer, record_file: RecordFile) -> None:
+        self._outbox = outbox
+        self._settings = settings
+        self._work = work
+        self._peer = peer
+        self._record_file = record_file
         self.phase: Phase = "looking"
         self.owned: Hold = NOTHING
-        self.peer_hold: Hold | None = None
-        self.peer_stable = False
         self.subject: Hold = NOTHING
         """What the transfer under way is about, in the words of the node that goes standby."""
-        self.peer_is_old = False
-        """It speaks as a Heartbeat 3.0.6."""
-        self.peer_file = ""
-        """The mark of its haresources, until it is heard that of ours before a restart; "" of a Heartbeat 3.0.6."""
-        self.peer_is_starting = False
-        """A Heartbeat 3.0.6 that is not stable starts, or leaves and still releases. Only the first says `starting`."""
         self.lent = False
         """The peer went standby with what is at home on it: that does not go home by itself before it was away."""
 
-    # Speaking --------------------------------------------------------------------------------------------------------
+    def restore(self, record: Record) -> None:
+        self.owned, self.lent = WORDS.get(record.owned, NOTHING), record.lent
+        self._peer.restore(record.peer_file)
 
-    def say(self, kind: str, **fields: str) -> None:
-        self.machine.announce({"t": kind, **fields})
+    def disown_inactive(self) -> None:
+        """Stop holding the kinds of groups of which nothing runs on this node."""
+        self.owned &= self._work.active_kinds()
+
+    def begin(self) -> None:
+        """End the startup check. Groups that could not be stopped count as held."""
+        self.owned |= self._work.active_kinds()
+        self.become("waiting")
+
+    def _persist(self) -> None:
+        waits = self._peer.is_old and self.phase in ("promised", "taking", "giving", "given")
+        transfer = (self.phase, word_of(self.subject)) if waits else ("", "none")
+        settings = self._settings
+        peer_file = self._peer.file_digest or settings.haresources.mark
+        record = Record(settings.boot_id, word_of(self.owned), transfer, self.lent, settings.pair_id, peer_file)
+        self._record_file.save(record)
+
+    # Speaking --------------------------------------------------------------------------------------------------------
 
     def say_held(self, stable: bool, info: str = "") -> None:
         fields = {"rsc_hold": word_of(self.owned), "rtype": "full", "isstable": "1" if stable else "0"}
-        fields["result"] = self.machine.settings.haresources.mark
-        self.say("resource", **fields, **({"info": info} if info else {}))
-
-    def note(self, level: Level, text: str) -> None:
-        self.machine.note(level, text)
+        fields["result"] = self._settings.haresources.mark
+        announce(self._outbox, "resource", **fields, **({"info": info} if info else {}))
 
     def become(self, phase: Phase) -> None:
         if phase != self.phase:
-            self.note("info", f"{self.phase} => {phase}")
+            self._outbox.log("info", f"{self.phase} => {phase}")
             self.phase = phase
 
     def stable(self) -> None:
         """Nothing is under way: say what we hold, and see what is left to do."""
         self.subject = NOTHING
-        self.machine.disarm(TRANSFER)
+        self._outbox.disarm(TRANSFER)
         self.become("stable")
-        self.machine.persist()
+        self._persist()
         self.say_held(stable=True)
         self.consider()
 
@@ -103,9 +116,9 @@ class Conversation:
 
     def meet(self) -> None:
         """The peer is there: it is asked what it holds, and told what we hold."""
-        if self.subject and self.peer_is_old:
+        if self.subject and self._peer.is_old:
             return  # our heartbeat was restarted, and it has not noticed: the transfer goes on
-        self.peer_hold, self.peer_stable, self.peer_is_starting = None, False, False
+        self._peer.on_joined()
         if self.phase in QUIET:
             self._break_off()
             self.become("starting")
@@ -116,24 +129,24 @@ class Conversation:
     def _break_off(self) -> None:
         """What was said of a transfer may be lost, by a restart here or there. `consider` finds what was released."""
         self.subject = NOTHING
-        self.machine.persist()  # nor does a restarted worker go on with it
-        self.machine.disarm(TRANSFER)
-        self.machine.disarm(UNCLAIMED)
+        self._persist()  # nor does a restarted worker go on with it
+        self._outbox.disarm(TRANSFER)
+        self._outbox.disarm(UNCLAIMED)
 
     def _greet(self) -> None:
-        self.say("starting")
+        announce(self._outbox, "starting")
         self.say_held(stable=bool(self.owned))
-        self.machine.arm(ASK_AGAIN, ASK_AGAIN_MS)
+        self._outbox.arm_in(ASK_AGAIN, ASK_AGAIN_MS)
 
     def ask_again(self) -> None:
         """What was said may have been said before the peer's worker was there."""
-        if self.phase == "starting" and self.machine.peer_alive:
+        if self.phase == "starting" and self._peer.alive:
             self._greet()
 
     def peer_gone(self) -> None:
         """It is dead, or has left."""
         self.lent = False
-        self.peer_hold, self.peer_stable = None, False
+        self._peer.forget_report()
         self.subject = NOTHING
         if self.phase in QUIET:
             self._break_off()
@@ -141,21 +154,21 @@ class Conversation:
 
     def _alone(self) -> None:
         """A peer that has left has released everything before; of a lost one that must be found out."""
-        if self._stopped() and not self._files_differ(self.owned):
+        if self._work.has_stopped_group(self.owned) and not self._peer.has_other_file(self.owned):
             self.take(self.owned, "")
         elif self.owned == ALL:
             self.become("stable")
-        elif self.machine.peer_state == "left":
+        elif self._peer.state == "left":
             self.take(ALL, "the other node has left")
         else:
             self.become("waiting")
-            self.machine.lost.soon()
+            self._peer.schedule_recovery()
 
     # Hearing ---------------------------------------------------------------------------------------------------------
 
     def heard(self, fields: Mapping[str, str], old: bool) -> None:
         """`old`: from a Heartbeat 3.0.6."""
-        self.peer_is_old = old
+        self._peer.set_old(old)
         kind = fields.get("t", "")
         if kind == "starting":
             self._peer_starts()
@@ -168,70 +181,59 @@ class Conversation:
 
     def _peer_starts(self) -> None:
         """Or its worker was restarted: what it had agreed to, it has forgotten."""
-        self.peer_stable, self.peer_is_starting = False, True
+        self._peer.on_starting()
         if self.phase in ("asked", "given", "promised"):
-            self.note("notice", "the other node has restarted; aborting the handover of resources")
+            self._outbox.log("notice", "the other node has restarted; aborting the handover of resources")
             self._break_off()
             self.become("stable")
         self.subject = NOTHING
         self.say_held(stable=self.phase == "stable")
 
     def _resource(self, fields: Mapping[str, str]) -> None:
-        """What its scripts say in passing lacks isstable and is not the whole of what the node holds."""
-        hold, stable = WORDS.get(fields.get("rsc_hold", "")), fields.get("isstable")
-        if hold is None or stable not in ("0", "1"):
+        if not self._peer.on_report(fields):
             return
-        self.peer_hold, self.peer_stable = hold, stable == "1"
-        self.peer_file = fields.get("result", "")
-        self.peer_is_starting &= fields.get("info") != "shutdown"
-        if self.phase == "starting" and self.peer_is_old and not self.peer_stable:
-            self.machine.disarm(ASK_AGAIN)
-            self.machine.arm(UNCLAIMED, OLD_PEER_MS)
+        if self.phase == "starting" and self._peer.is_old and not self._peer.stable:
+            self._outbox.disarm(ASK_AGAIN)
+            self._outbox.arm_in(UNCLAIMED, OLD_PEER_MS)
         elif self.phase == "starting":
             self._settle()
-        elif self.phase == "promised" and self.peer_stable and not self.peer_is_old:
-            self.note("warning", "the other node has cancelled its standby request")
+        elif self.phase == "promised" and self._peer.stable and not self._peer.is_old:
+            self._outbox.log("warning", "the other node has cancelled its standby request")
             self.stable()
         elif self.phase == "stable":
             self.consider()
 
     def unclaimed(self) -> None:
         """Neither has become stable: each takes what is at home on it, unless the other claims it or still releases."""
-        if self.phase == "starting" and self.peer_hold is not None and self.peer_is_starting:
+        if self.phase == "starting" and self._peer.hold is not None and self._peer.is_starting:
             self._settle()
 
     def _settle(self) -> None:
         """The peer has said what it holds: what is at home here is ours, unless the peer has it."""
-        self.machine.disarm(ASK_AGAIN)
-        self.machine.disarm(UNCLAIMED)
-        free = LOCAL - seen_from_peer(self.peer_hold or NOTHING)
+        self._outbox.disarm(ASK_AGAIN)
+        self._outbox.disarm(UNCLAIMED)
+        free = LOCAL - seen_from_peer(self._peer.hold or NOTHING)
         self.take(free | self.owned, "both nodes are up")
 
     def consider(self) -> None:
         """After every change of who holds what."""
-        if self.phase != "stable" or self.peer_hold is None or not self.peer_stable or not self.machine.peer_alive:
+        if self.phase != "stable" or self._peer.hold is None or not self._peer.stable or not self._peer.alive:
             return
-        theirs = seen_from_peer(self.peer_hold)
+        theirs = seen_from_peer(self._peer.hold)
         twice = self.owned & theirs
         if "foreign" in twice:
-            self.note("critical", "both nodes hold the groups that prefer the other node; releasing them on this node")
+            self._outbox.log(
+                "critical", "both nodes hold the groups that prefer the other node; releasing them on this node"
+            )
             self.become("giving")
             self.subject = NOTHING
             self.give(FOREIGN)
-        elif self._stopped() and not self._files_differ(self.owned):
+        elif self._work.has_stopped_group(self.owned) and not self._peer.has_other_file(self.owned):
             self.take(self.owned, "")
         elif LOCAL - self.owned - theirs:
             self.take(self.owned | LOCAL, "no node holds the groups that prefer this node")
-        elif "foreign" in self.owned and self.machine.settings.auto_failback and not self.lent:
-            self.machine.arm(FAILBACK, SETTLE_MS)
-
-    def _stopped(self) -> bool:
-        """Something that we answer for does not run, and has not failed."""
-        return any(self.machine.work.states[group.key] == "stopped" for group in self.machine.groups(self.owned))
-
-    def _files_differ(self, kinds: Hold = LOCAL) -> bool:
-        """Then what is `local` here may run there; not when all is ours."""
-        return kinds != ALL and self.peer_file not in ("", self.machine.settings.haresources.mark)
+        elif "foreign" in self.owned and self._settings.auto_failback and not self.lent:
+            self._outbox.arm_in(FAILBACK, SETTLE_MS)
 
     def fail_back(self) -> None:
         if self.phase == "stable" and "foreign" in self.owned and not self.lent:
@@ -241,13 +243,13 @@ class Conversation:
 
     def why_not(self) -> str:
         """Why groups cannot change hands now; "" when they can."""
-        if not self.machine.peer_alive:
+        if not self._peer.alive:
             return "the other node is not up"
         if self.phase != "stable":
             return f"this node is {self.phase}, not stable"
-        if not self.peer_stable:
+        if not self._peer.stable:
             return "the other node is not stable"
-        if self._files_differ():
+        if self._peer.has_other_file():
             return "the haresources file differs between the nodes: make it identical, then reload both"
         return ""
 
@@ -258,8 +260,8 @@ class Conversation:
             return why
         self.subject = what
         self.become("asked")
-        self.say("ask_resources", rsc_hold=word_of(what), info="me")
-        self.machine.arm(TRANSFER, ANSWER_MS)
+        announce(self._outbox, "ask_resources", rsc_hold=word_of(what), info="me")
+        self._outbox.arm_in(TRANSFER, ANSWER_MS)
         return ""
 
     def _ask(self, fields: Mapping[str, str]) -> None:
@@ -269,33 +271,35 @@ class Conversation:
         if info == "me":
             self._asked(what)
         elif info == "other" and self.phase == "asked" and what == self.subject:
-            self.machine.arm(TRANSFER, TRANSFER_MS)
+            self._outbox.arm_in(TRANSFER, TRANSFER_MS)
             self.become("giving")
-            self.machine.persist()
+            self._persist()
             self.give(what)
         elif info == "done" and self.phase == "promised" and what == self.subject:
             self._acquire()
         elif info == "done" and self.phase == "given" and what == self.subject:
-            self.peer_hold = (self.peer_hold or NOTHING) | seen_from_peer(what)  # an old peer says so only after it
+            self._peer.on_acquired(seen_from_peer(what))
             self.stable()
 
     def _asked(self, what: Hold) -> None:
-        if self.phase == "asked" and self.machine.settings.node < self.machine.settings.peer:
+        if self.phase == "asked" and self._settings.node < self._settings.peer:
             return  # both ask at once: the first by name goes on
-        if self.phase not in ("stable", "asked") or not self.machine.peer_alive:
-            self.note("notice", f"rejecting the other node's standby request: this node is {self.phase}")
+        if self.phase not in ("stable", "asked") or not self._peer.alive:
+            self._outbox.log("notice", f"rejecting the other node's standby request: this node is {self.phase}")
             return
         self.subject = what
         self.become("promised")
-        self.machine.persist()  # a restarted worker waits for `done` as well
-        self.say("ask_resources", rsc_hold=word_of(what), info="other")
-        self.machine.arm(TRANSFER, TRANSFER_MS)
+        self._persist()  # a restarted worker waits for `done` as well
+        announce(self._outbox, "ask_resources", rsc_hold=word_of(what), info="other")
+        self._outbox.arm_in(TRANSFER, TRANSFER_MS)
 
     def _acquire(self) -> None:
         """The peer has released, unless it contradicts itself."""
         wanted = seen_from_peer(self.subject)
-        if self.peer_hold is not None and wanted & seen_from_peer(self.peer_hold):
-            self.note("critical", "the other node reports that the handover is complete, but it still holds the groups")
+        if self._peer.hold is not None and wanted & seen_from_peer(self._peer.hold):
+            self._outbox.log(
+                "critical", "the other node reports that the handover is complete, but it still holds the groups"
+            )
             self.stable()
             return
         self.lent |= "foreign" in wanted
@@ -307,16 +311,18 @@ class Conversation:
         if what:
             why = self.go_standby(seen_from_peer(what))
             if why:
-                self.note("notice", f"rejecting the other node's takeover request: {why}")
+                self._outbox.log("notice", f"rejecting the other node's takeover request: {why}")
 
     def overdue(self) -> None:
         """The transfer has taken too long."""
         if self.phase == "asked":
-            self.note("warning", f"cancelling the standby request: the other node did not answer within {ANSWER_MS} ms")
+            self._outbox.log(
+                "warning", f"cancelling the standby request: the other node did not answer within {ANSWER_MS} ms"
+            )
             self.stable()
         elif self.phase in ("given", "promised"):
-            self.note("warning", f"the other node did not complete the handover within {TRANSFER_MS} ms")
-            self.peer_hold, self.peer_stable = None, False  # what it said before its work counts no more
+            self._outbox.log("warning", f"the other node did not complete the handover within {TRANSFER_MS} ms")
+            self._peer.forget_report()  # what it said before its work counts no more
             self.stable()
 
     # Work ------------------------------------------------------------------------------------------------------------
@@ -325,22 +331,23 @@ class Conversation:
         """Start all groups of these kinds that do not run here. Durable first: who is restarted goes on with it."""
         self.become("taking")
         if kinds - self.owned:
-            self.note("notice", f"acquiring {word_of(kinds - self.owned)} resources: {why}")
+            self._outbox.log("notice", f"acquiring {word_of(kinds - self.owned)} resources: {why}")
         self.owned |= kinds
-        self.machine.persist()
-        groups = self.machine.groups(kinds)
-        if self._files_differ(kinds):
-            self.note(
+        self._persist()
+        groups = self._settings.groups(kinds)
+        if self._peer.has_other_file(kinds):
+            self._outbox.log(
                 "critical",
                 "not starting resources: the haresources file differs between the nodes; make it identical, then "
                 "reload both",
             )
-            groups = tuple(self.machine.work.active(groups))
-        self.machine.work.begin(self.machine.work.take(groups), self._taken)
+            groups = tuple(self._work.active(groups))
+        self._work.begin(self._work.take(groups), self._taken)
 
     def resume(self, phase: str, subject: Hold) -> None:
         """Go on with what an earlier life of this worker had agreed on with a Heartbeat 3.0.6."""
-        self.subject, self.peer_is_old = subject, True
+        self.subject = subject
+        self._peer.set_old(True)
         if phase == "taking":
             self.take(self.owned, "")
             return
@@ -349,37 +356,39 @@ class Conversation:
             self.give(subject)
             return
         self.become("given" if phase == "given" else "promised")
-        self.machine.arm(TRANSFER, TRANSFER_MS)
+        self._outbox.arm_in(TRANSFER, TRANSFER_MS)
 
     def _taken(self) -> None:
         if self.phase != "taking":
             return  # it leaves now
-        if any(state == "failed" for state in self.machine.work.states.values()):
-            self.machine.arm(FAILED, FAILED_GROUP_MS)
-        if not self.machine.peer_alive:
+        if any(state == "failed" for state in self._work.states.values()):
+            self._outbox.arm_in(FAILED, FAILED_GROUP_MS)
+        if not self._peer.alive:
             self.subject = NOTHING
             self._alone()
             return
         subject = self.subject
         self.stable()
         if subject:
-            self.say("ask_resources", rsc_hold=word_of(subject), info="done")
+            announce(self._outbox, "ask_resources", rsc_hold=word_of(subject), info="done")
 
     def group_failed(self) -> None:
         """Some time after a start that failed: let the other node try, or try again here."""
         for kind in (LOCAL, FOREIGN):
-            failed = [g for g in self.machine.groups(kind) if self.machine.work.states[g.key] == "failed"]
+            failed = [g for g in self._settings.groups(kind) if self._work.states[g.key] == "failed"]
             if failed and kind <= self.owned:
-                self.machine.arm(FAILED, FAILED_GROUP_MS)  # the other kind may have failed too
+                self._outbox.arm_in(FAILED, FAILED_GROUP_MS)  # the other kind may have failed too
                 why = self.go_standby(kind)
                 if why and self.phase in ("stable", "waiting"):
-                    self.note("warning", f"group {failed[0].key} failed to start; retrying on this node, because {why}")
+                    self._outbox.log(
+                        "warning", f"group {failed[0].key} failed to start; retrying on this node, because {why}"
+                    )
                     self.take(self.owned, "")
                 return
 
     def give(self, kinds: Hold) -> None:
         """Release all groups of these kinds that may be active here."""
-        self.machine.work.begin(self.machine.work.release(self.machine.groups(kinds)), lambda: self._given(kinds))
+        self._work.begin(self._work.release(self._settings.groups(kinds)), lambda: self._given(kinds))
 
     def _given(self, kinds: Hold) -> None:
         if self.phase == "taking":
@@ -387,33 +396,33 @@ class Conversation:
         stuck = self._disown(kinds)
         if self.phase != "giving":
             return  # it leaves now
-        if not self.machine.peer_alive:
+        if not self._peer.alive:
             self.subject = NOTHING
             self._alone()
         elif stuck or not self.subject:
             self.stable()
         else:
             self.become("given")
-            self.machine.persist()  # a restarted worker waits for `done` as well
+            self._persist()  # a restarted worker waits for `done` as well
             self.say_held(stable=False, info="standby")
-            self.say("ask_resources", rsc_hold=word_of(self.subject), info="done")
+            announce(self._outbox, "ask_resources", rsc_hold=word_of(self.subject), info="done")
 
     def _disown(self, kinds: Hold) -> bool:
         """Answer no longer for what was released. True when some of it could not be."""
-        stuck = frozenset(kind for kind in kinds if self.machine.work.active(self.machine.groups(frozenset({kind}))))
+        stuck = kinds & self._work.active_kinds()
         self.owned -= kinds - stuck
-        self.machine.persist()
+        self._persist()
         return bool(stuck)
 
-    def leave(self) -> None:
+    def leave(self, on_left: Callable[[], None]) -> None:
         """Release everything, after what is under way."""
         self.become("leaving")
-        self.machine.work.begin(self.machine.work.release(self.machine.groups(ALL)), self._left)
+        self._work.begin(self._work.release(self._settings.groups(ALL)), lambda: self._left(on_left))
 
-    def _left(self) -> None:
+    def _left(self, on_left: Callable[[], None]) -> None:
         stuck = self._disown(ALL)
         self.become("left")
         if not stuck:
             self.say_held(stable=False, info="shutdown")
-            self.say("shutdone", st="dead")
-        self.machine.has_left()
+            announce(self._outbox, "shutdone", st="dead")
+        on_left()

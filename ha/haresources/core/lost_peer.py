@@ -9,26 +9,24 @@ Heartbeat 3.0.6 does at once: two copies are possible then, and the log says so.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from ha.haresources.core.announce import announce
+from ha.haresources.core.conversation import Conversation
+from ha.haresources.core.peer import FENCE_AGAIN, Peer
+from ha.haresources.core.settings import Settings
 from ha.haresources.model.execution import FenceEnd, FencePeer
 from ha.haresources.model.hold import ALL
-from ha.machine import Fence
-
-if TYPE_CHECKING:
-    from ha.haresources.core.machine import HaresourcesMachine
+from ha.machine import Fence, Outbox
 
 RETRY_MS = 10_000
-SOON_MS = 200
-"""A Heartbeat 3.0.6 that was started anew is dead for a moment."""
-RACE_MS = 500
-"""Head start of the first by name: two nodes that lose each other shall not both be shot."""
-GRACE, FENCE_AGAIN = "grace", "fence-again"
+GRACE = "grace"
 
 
 class LostPeer:
-    def __init__(self, machine: HaresourcesMachine) -> None:
-        self.machine = machine
+    def __init__(self, outbox: Outbox, settings: Settings, peer: Peer, conversation: Conversation) -> None:
+        self._outbox = outbox
+        self._settings = settings
+        self._peer = peer
+        self._conversation = conversation
         self.fencing = False
         self.attempts = 0
         self.waits = False
@@ -39,33 +37,30 @@ class LostPeer:
     def returned(self) -> None:
         self.waits = False
         for timer in (GRACE, FENCE_AGAIN):
-            self.machine.disarm(timer)
-
-    def soon(self) -> None:
-        settings = self.machine.settings
-        race_ms = RACE_MS if settings.devices and settings.node > settings.peer else 0
-        self.machine.arm(FENCE_AGAIN, SOON_MS + race_ms)
+            self._outbox.disarm(timer)
 
     def consider(self) -> None:
         """The peer is dead, or was never heard."""
-        machine, settings = self.machine, self.machine.settings
-        if machine.conversation.owned == ALL or machine.peer_state != "dead" or self.fencing or not machine.looked:
+        settings = self._settings
+        if self._conversation.owned == ALL or self._peer.state != "dead" or self.fencing:
             return
-        if machine.leave_asked:
+        if self._conversation.phase == "looking":
+            return
+        if self._conversation.phase in ("leaving", "left"):
             return  # nothing will be taken here: the peer may be the only one that still runs something
         if settings.devices:
             self._fence()
         elif settings.unfenced_takeover_ms >= 0:
-            machine.note(
+            self._outbox.log(
                 "critical",
                 f"node {settings.peer} is lost and no fence device is configured for it; starting its groups on "
                 f"this node in {settings.unfenced_takeover_ms} ms, even if they still run there "
                 "(unfenced_takeover)",
             )
-            machine.arm(GRACE, settings.unfenced_takeover_ms)
+            self._outbox.arm_in(GRACE, settings.unfenced_takeover_ms)
         elif not self.waits:
             self.waits = True
-            machine.note(
+            self._outbox.log(
                 "critical",
                 f"cannot take over: node {settings.peer} is lost and no fence device is configured for it, so "
                 "its resources may still be running. Make sure that it is powered off, then run: hb_takeover "
@@ -73,46 +68,45 @@ class LostPeer:
             )
 
     def _fence(self) -> None:
-        devices = self.machine.settings.devices
+        devices = self._settings.devices
         device = devices[self.attempts % len(devices)]
         self.attempts += 1
         self.fencing = True
-        self.target_generation = self.machine.peer_generation
+        self.target_generation = self._peer.generation
         operation = f"fence:{self.attempts}"
-        self.machine.note("warning", f"node {self.machine.settings.peer} is lost; fencing it with {device.plugin}")
-        self.machine.effects.append(Fence(operation, FencePeer(device, self.machine.settings.peer)))
+        self._outbox.log("warning", f"node {self._settings.peer} is lost; fencing it with {device.plugin}")
+        self._outbox.emit(Fence(operation, FencePeer(device, self._settings.peer)))
 
     def fenced(self, operation: str, end: FenceEnd) -> None:
         assert operation == f"fence:{self.attempts}"
         self.fencing = False
-        machine, peer = self.machine, self.machine.settings.peer
+        peer = self._settings.peer
         result = "OK" if end.confirmed else "bad"
-        machine.announce({"t": "stonith", "node": peer, "result": result})
-        if end.confirmed and machine.peer_state == "dead" and machine.peer_generation == self.target_generation:
-            machine.note("notice", f"node {peer} was fenced")
+        announce(self._outbox, "stonith", node=peer, result=result)
+        if end.confirmed and self._peer.state == "dead" and self._peer.generation == self.target_generation:
+            self._outbox.log("notice", f"node {peer} was fenced")
             self._take("it was fenced")
         elif end.confirmed:
-            machine.note("notice", f"node {peer} was fenced, but has rejoined since")
+            self._outbox.log("notice", f"node {peer} was fenced, but has rejoined since")
             self.consider()
         else:
-            machine.note("error", f"cannot fence node {peer}: {end.text}; retrying in {RETRY_MS} ms")
-            machine.arm(FENCE_AGAIN, RETRY_MS)
+            self._outbox.log("error", f"cannot fence node {peer}: {end.text}; retrying in {RETRY_MS} ms")
+            self._outbox.arm_in(FENCE_AGAIN, RETRY_MS)
 
     def confirmed(self) -> str:
         """By an operator. Returns why not, or ""."""
-        machine = self.machine
-        if machine.peer_state != "dead":
-            return f"node {machine.settings.peer} is {machine.peer_state}, not lost"
-        if not machine.looked:
+        if self._peer.state != "dead":
+            return f"node {self._settings.peer} is {self._peer.state}, not lost"
+        if self._conversation.phase == "looking":
             return "this node has just started: try again"
         self.waits = False
         self._take("an operator confirmed that it is down")
         return ""
 
     def grace_is_over(self) -> None:
-        if self.machine.peer_state == "dead":
+        if self._peer.state == "dead":
             self._take("taking over without fencing (unfenced_takeover)")
 
     def _take(self, why: str) -> None:
-        if self.machine.conversation.phase not in ("leaving", "left"):
-            self.machine.conversation.take(ALL, f"node {self.machine.settings.peer} is lost: {why}")
+        if self._conversation.phase not in ("leaving", "left"):
+            self._conversation.take(ALL, f"node {self._settings.peer} is lost: {why}")

@@ -6,60 +6,38 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-import msgspec
-
+from ha.haresources.core.announce import HEARTBEAT, announce
 from ha.haresources.core.conversation import ASK_AGAIN, FAILBACK, FAILED, TRANSFER, UNCLAIMED, Conversation
-from ha.haresources.core.lost_peer import FENCE_AGAIN, GRACE, LostPeer
+from ha.haresources.core.lost_peer import GRACE, LostPeer
+from ha.haresources.core.peer import FENCE_AGAIN, Peer
+from ha.haresources.core.record import RecordFile
 from ha.haresources.core.settings import Settings
 from ha.haresources.core.work import PAUSE, Work
 from ha.haresources.model.execution import FenceEnd, ScriptEnd
-from ha.haresources.model.haresources import Group
-from ha.haresources.model.hold import ALL, NOTHING, WORDS, Hold, Kind, word_of
+from ha.haresources.model.hold import ALL, NOTHING, WORDS, Hold, word_of
 from ha.haresources.msg import Answer, ConfirmDead, GetHolding, GoStandby, GroupLine, Holding, TakeOver
-from ha.heartbeat.msg import Announce, Announced, NodeState, NodeStatus, NothingRuns, ResourcesHeld
+from ha.heartbeat.msg import Announced, NodeStatus, NothingRuns, ResourcesHeld
 from ha.machine import (
-    Arm,
     Client,
     Connected,
-    Disarm,
     Effect,
     Event,
     Finished,
     Fired,
     Instant,
-    Level,
     Local,
     Lost,
     Message,
-    Note,
-    Persist,
+    Outbox,
     Received,
     Remote,
-    Reply,
-    Send,
     Started,
     Stopping,
     Wall,
 )
 from ha.rmd.msg import LeaveCluster, LeftCluster, ResetNode, ResourcesStopped, StopResources
 
-HEARTBEAT, RMD = Local("heartbeat"), Local("rmd")
-RECORD = "holding"
-
-
-class Record(msgspec.Struct, frozen=True):
-    """What survives a restart of the worker: valid in the same boot only. Under another pair of supervisors the other
-    node may have taken over meanwhile: then only what still runs is held."""
-
-    boot_id: str
-    owned: str
-    transfer: tuple[str, str] = ("", "none")
-    """Phase and subject, with a Heartbeat 3.0.6: what it says of what it holds is not true before `done`, and it waits
-    for ours. One of ours is asked again."""
-    lent: bool = False
-    pair_id: str = ""
-    peer_file: str = ""
-    """The mark of the other node's haresources, as far as we know: what is local by it may run there."""
+RMD = Local("rmd")
 
 
 class HaresourcesMachine:
@@ -67,55 +45,44 @@ class HaresourcesMachine:
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
-        self.now: Instant = 0
-        self.effects: list[Effect] = []
-        self.work = Work(settings.haresources, self.effects)
-        self.conversation = Conversation(self)
-        self.lost = LostPeer(self)
-        self.peer_state: NodeState = "init"
-        self.peer_generation = 0
+        self._outbox = outbox = Outbox()
+        self._record_file = RecordFile(outbox)
+        self.work = Work(outbox, settings)
+        self.peer = Peer(outbox, settings)
+        self.conversation = Conversation(outbox, settings, self.work, self.peer, self._record_file)
+        self.lost = LostPeer(outbox, settings, self.peer, self.conversation)
         self.looked = False
         self.leave_asked = False
         self.stop_asked = False
         """rmd is in a hurry, or what is needed to say goodbye was given up."""
         self.reset_asked = False
         self.told = ""
-        self.recorded = b""
         self.under_way: tuple[str, Hold] = ("", NOTHING)
         """A transfer that an earlier life of this worker agreed on with a Heartbeat 3.0.6."""
         self.done: Mapping[str, str] | None = None
         """Its `done`, heard before we had looked: it is not said again."""
         self.same_pair = True
 
-    @property
-    def peer_alive(self) -> bool:
-        return self.peer_state in ("up", "active")
-
     def step(self, event: Event, now: Instant) -> list[Effect]:
-        assert now >= self.now, f"time went back: {self.now} => {now}"
-        self.now = self.work.now = now
-        self.effects.clear()
+        assert now >= self._outbox.now, f"time went back: {self._outbox.now} => {now}"
+        self._outbox.begin(now)
         self._EVENTS[type(event)](self, event)
         self._reset_if_stuck()
         self._tell_heartbeat()
         self._check()
-        return list(self.effects)
+        return self._outbox.take()
 
     def _check(self) -> None:
         """What may be active here is what we answer for."""
         if self.conversation.phase not in ("looking", "left"):
-            assert self._active_kinds() <= self.conversation.owned, (self.conversation.owned, self.work.states)
+            assert self.work.active_kinds() <= self.conversation.owned, (self.conversation.owned, self.work.states)
 
     def _reset_if_stuck(self) -> None:
         """As Heartbeat 3.0.6 does: the other node takes over what it misses, and must not find it running here."""
         stuck = [key for key, state in self.work.states.items() if state == "stuck"]
         if stuck and self.settings.resets and not self.reset_asked:
             self.reset_asked = True
-            self.effects.append(Send(RMD, ResetNode(reason=f"{', '.join(stuck)} cannot be stopped")))
-
-    def _active_kinds(self) -> Hold:
-        kinds: tuple[Kind, ...] = ("local", "foreign")
-        return frozenset(kind for kind in kinds if self.work.active(self.groups(frozenset({kind}))))
+            self._outbox.send(RMD, ResetNode(reason=f"{', '.join(stuck)} cannot be stopped"))
 
     def _tell_heartbeat(self) -> None:
         """For cl_status rscstatus."""
@@ -123,55 +90,14 @@ class HaresourcesMachine:
         hold = "transition" if changing else word_of(self.conversation.owned)
         if hold != self.told:
             self.told = hold
-            self.effects.append(Send(HEARTBEAT, ResourcesHeld(rsc_hold=hold)))
-
-    # What the parts use ----------------------------------------------------------------------------------------------
-
-    def groups(self, kinds: Hold) -> tuple[Group, ...]:
-        """In the file's order."""
-        node = self.settings.node
-        return tuple(
-            group for group in self.settings.haresources.groups
-            if ("local" if group.node == node else "foreign") in kinds
-        )  # fmt: skip
-
-    def note(self, level: Level, text: str) -> None:
-        self.effects.append(Note(level, text))
-
-    def announce(self, fields: dict[str, str]) -> None:
-        self.effects.append(Send(HEARTBEAT, Announce(fields=fields)))
-
-    def arm(self, timer: str, ms: int) -> None:
-        self.effects.append(Arm(timer, self.now + ms))
-
-    def disarm(self, timer: str) -> None:
-        self.effects.append(Disarm(timer))
-
-    def persist(self) -> None:
-        conversation = self.conversation
-        waits = conversation.peer_is_old and conversation.phase in ("promised", "taking", "giving", "given")
-        transfer = (conversation.phase, word_of(conversation.subject)) if waits else ("", "none")
-        settings, owned = self.settings, word_of(conversation.owned)
-        peer_file = conversation.peer_file or settings.haresources.mark
-        record = msgspec.json.encode(
-            Record(settings.boot_id, owned, transfer, conversation.lent, settings.pair_id, peer_file)
-        )
-        if record != self.recorded:
-            self.recorded = record
-            self.effects.append(Persist(RECORD, record))
+            self._outbox.send(HEARTBEAT, ResourcesHeld(rsc_hold=hold))
 
     # Start and end ---------------------------------------------------------------------------------------------------
 
     def _on_started(self, event: Started) -> None:
-        try:
-            record = msgspec.json.decode(event.persisted.get(RECORD, b"null"), type=Record | None)
-        except msgspec.MsgspecError as error:
-            self.note("error", f"discarding the saved state: cannot read {RECORD}: {error}")
-            record = None
+        record = self._record_file.load(event.persisted)
         if record is not None and record.boot_id == self.settings.boot_id:
-            self.conversation.owned = WORDS.get(record.owned, NOTHING)
-            self.conversation.lent = record.lent
-            self.conversation.peer_file = record.peer_file
+            self.conversation.restore(record)
             self.same_pair = record.pair_id == self.settings.pair_id
             self.under_way = record.transfer[0], WORDS.get(record.transfer[1], NOTHING)
         self.work.begin(self.work.look(), self._looked)
@@ -179,33 +105,34 @@ class HaresourcesMachine:
     def _looked(self) -> None:
         """What runs here without being ours may run elsewhere as well: it is stopped before a word is said."""
         if not self.same_pair:
-            self.conversation.owned &= self._active_kinds()
+            self.conversation.disown_inactive()
         owned = self.conversation.owned
-        for group in self.work.active(self.groups(ALL - owned)):
-            self.note("critical", f"group {group.key} is running although this node does not hold it; stopping it")
-        self.work.begin(self.work.release(self.groups(ALL - owned)), self._take_up)
+        for group in self.work.active(self.settings.groups(ALL - owned)):
+            self._outbox.log(
+                "critical", f"group {group.key} is running although this node does not hold it; stopping it"
+            )
+        self.work.begin(self.work.release(self.settings.groups(ALL - owned)), self._take_up)
 
     def _take_up(self) -> None:
         if self.leave_asked:
             self._ready()
             return
         # What does not run at all waits until the other node was heard: haresources may have changed meanwhile.
-        running = self.work.active(self.groups(self.conversation.owned))
+        running = self.work.active(self.settings.groups(self.conversation.owned))
         self.work.begin(self.work.take(running), self._ready)
 
     def _ready(self) -> None:
         self.looked = True
-        self.conversation.owned |= self._active_kinds()  # what could not be stopped is held
-        self.conversation.become("waiting")
+        self.conversation.begin()
         if self.leave_asked:
             self._leave()
-        elif self.under_way[1] and self.peer_state in ("init", "up", "active"):
+        elif self.under_way[1] and self.peer.state in ("init", "up", "active"):
             self.conversation.resume(*self.under_way)
             if self.done is not None:
                 self.conversation.heard(self.done, old=True)
-        elif self.peer_alive:
+        elif self.peer.alive:
             self.conversation.meet()
-        elif self.peer_state != "init":
+        elif self.peer.state != "init":
             self.conversation.peer_gone()
 
     def _on_stopping(self, _event: Stopping) -> None:
@@ -218,31 +145,31 @@ class HaresourcesMachine:
         if self.conversation.phase == "left":
             self._tell_rmd()
         elif self.conversation.phase != "leaving":
-            self.note("notice", "shutting down: releasing all resources first")
-            self.conversation.leave()
+            self._outbox.log("notice", "shutting down: releasing all resources first")
+            self.conversation.leave(self.has_left)
 
     def has_left(self) -> None:
         """Only a node on which nothing runs says goodbye."""
-        if self._active_kinds():
-            self.note(
+        if self.work.active_kinds():
+            self._outbox.log(
                 "critical", "shutting down with resources that failed to stop; the peer will treat this node as failed"
             )
         else:
-            self.effects.append(Send(HEARTBEAT, NothingRuns()))
+            self._outbox.send(HEARTBEAT, NothingRuns())
         self._tell_rmd()
 
     def _tell_rmd(self) -> None:
-        stuck = [group.key for group in self.work.active(self.groups(ALL))]
+        stuck = [group.key for group in self.work.active(self.settings.groups(ALL))]
         if self.stop_asked:
-            self.effects.append(Send(RMD, ResourcesStopped(failed=stuck)))
+            self._outbox.send(RMD, ResourcesStopped(failed=stuck))
         else:
-            self.effects.append(Send(RMD, LeftCluster(nothing_runs=not stuck)))
+            self._outbox.send(RMD, LeftCluster(nothing_runs=not stuck))
 
     # News ------------------------------------------------------------------------------------------------------------
 
     def _on_connected(self, event: Connected) -> None:
         if event.peer == HEARTBEAT:
-            self.effects.append(Send(HEARTBEAT, ResourcesHeld(rsc_hold=self.told or "transition")))
+            self._outbox.send(HEARTBEAT, ResourcesHeld(rsc_hold=self.told or "transition"))
 
     def _on_received(self, event: Received) -> None:
         match event.sender, event.message:
@@ -272,15 +199,14 @@ class HaresourcesMachine:
         """A program at heartbeat's register socket, such as ipfail, wants this node to go standby."""
         what = WORDS.get(fields.get("rsc_hold", ""), NOTHING)
         why = self.conversation.go_standby(what) if what else "the request names no groups"
-        self.note("notice", f"a client requested standby for this node{f'; rejected: {why}' if why else ''}")
+        self._outbox.log("notice", f"a client requested standby for this node{f'; rejected: {why}' if why else ''}")
 
     def _peer(self, status: NodeStatus) -> None:
-        old, self.peer_state = self.peer_state, status.state
-        new_start = status.generation != self.peer_generation
-        self.peer_generation = status.generation
+        old, new_start = self.peer.state, status.generation != self.peer.generation
+        self.peer.on_status(status)
         if not self.looked:
             return
-        if self.peer_alive:
+        if self.peer.alive:
             self.lost.returned()
             if old not in ("up", "active") or new_start:
                 self.conversation.meet()
@@ -310,7 +236,7 @@ class HaresourcesMachine:
 
     def _asked(self, client: Client, message: Message) -> None:
         if isinstance(message, GetHolding):
-            self.effects.append(Reply(client, self._holding()))
+            self._outbox.reply(client, self._holding())
             return
         conversation = self.conversation
         why = f"unsupported request {type(message).__name__}"
@@ -319,20 +245,20 @@ class HaresourcesMachine:
         elif isinstance(message, TakeOver):
             why = conversation.why_not()
             if not why:
-                conversation.say("hb_takeover", rsc_hold=message.what)
+                announce(self._outbox, "hb_takeover", rsc_hold=message.what)
         elif isinstance(message, ConfirmDead):
             known = message.node.lower() == self.settings.peer
             why = self.lost.confirmed() if known else f"{message.node} is not the other node ({self.settings.peer})"
-        self.effects.append(Reply(client, Answer(accepted=not why, text=why)))
+        self._outbox.reply(client, Answer(accepted=not why, text=why))
 
     def _holding(self) -> Holding:
-        peer_hold = self.conversation.peer_hold
-        lines = [GroupLine(key=g.key, home=g.node, state=self.work.states[g.key]) for g in self.groups(ALL)]
+        peer_hold = self.peer.hold
+        lines = [GroupLine(key=g.key, home=g.node, state=self.work.states[g.key]) for g in self.settings.groups(ALL)]
         return Holding(
             hold=self.told or "transition",
             phase=self.conversation.phase,
             peer=self.settings.peer,
-            peer_state=self.peer_state,
+            peer_state=self.peer.state,
             peer_hold="unknown" if peer_hold is None else word_of(peer_hold),
             groups=lines,
             node=self.settings.node,

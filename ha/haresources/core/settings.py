@@ -6,7 +6,8 @@ from __future__ import annotations
 from msgspec import Struct
 
 from ha.haresources.model.execution import FenceDevice
-from ha.haresources.model.haresources import Haresources
+from ha.haresources.model.haresources import Group, Haresources
+from ha.haresources.model.hold import Hold
 
 
 class Settings(Struct, frozen=True):
@@ -24,3 +25,10 @@ class Settings(Struct, frozen=True):
     """rmd resets the machine when it is asked to: then a resource that cannot be stopped is a reason."""
     pair_id: str = ""
     """Changes when rmd and apphbd were both gone."""
+
+    def groups(self, kinds: Hold) -> tuple[Group, ...]:
+        """In the file's order."""
+        return tuple(
+            group for group in self.haresources.groups
+            if ("local" if group.node == self.node else "foreign") in kinds
+        )  # fmt: skip

@@ -13,9 +13,11 @@ from typing import TypeAlias
 
 from msgspec import Struct
 
+from ha.haresources.core.settings import Settings
 from ha.haresources.model.execution import CUT_SHORT, MISSING, RunScript, ScriptEnd, SettleScripts
-from ha.haresources.model.haresources import Group, Haresources, Resource
-from ha.machine import Arm, Effect, Execute, Instant, Note
+from ha.haresources.model.haresources import Group, Resource
+from ha.haresources.model.hold import ALL, Hold
+from ha.machine import Execute, Outbox
 
 STOP_RETRIES = 10  # HA_STOPRETRYMAX of Heartbeat 3.0.6
 STOP_RETRY_MS = 1_000
@@ -36,11 +38,10 @@ Done: TypeAlias = Callable[[], None]
 class Work:
     """`states` by group key: stopped, starting, running, stopping, failed, stuck, or unknown before the first look."""
 
-    def __init__(self, haresources: Haresources, effects: list[Effect]) -> None:
-        self.haresources = haresources
-        self.effects = effects
-        self.now: Instant = 0
-        self.states = {group.key: "unknown" for group in haresources.groups}
+    def __init__(self, outbox: Outbox, settings: Settings) -> None:
+        self._outbox = outbox
+        self._settings = settings
+        self.states = {group.key: "unknown" for group in settings.haresources.groups}
         self.queue: deque[tuple[Piece, Done]] = deque()
         self.current: tuple[Piece, Done] | None = None
         self.serial = 0
@@ -54,6 +55,14 @@ class Work:
     def active(self, groups: Iterable[Group]) -> list[Group]:
         """Those that may be active here."""
         return [group for group in groups if self.states[group.key] not in ("stopped", "failed")]
+
+    def active_kinds(self) -> Hold:
+        """Return the kinds (local, foreign) of which at least one group may be active on this node."""
+        return frozenset(kind for kind in ALL if self.active(self._settings.groups(frozenset({kind}))))
+
+    def has_stopped_group(self, kinds: Hold) -> bool:
+        """Return True if a group of these kinds is stopped without having failed."""
+        return any(self.states[group.key] == "stopped" for group in self._settings.groups(kinds))
 
     # The engine ------------------------------------------------------------------------------------------------------
 
@@ -88,20 +97,17 @@ class Work:
                 self._next()
             return
         if isinstance(step, Pause):
-            self.effects.append(Arm(PAUSE, self.now + step.ms))
+            self._outbox.arm_in(PAUSE, step.ms)
         else:
             self.serial += 1
-            self.effects.append(Execute(f"script:{self.serial}", step))
-
-    def _note(self, level: str, text: str) -> None:
-        self.effects.append(Note(level, text))  # type: ignore[arg-type]
+            self._outbox.emit(Execute(f"script:{self.serial}", step))
 
     # Pieces ----------------------------------------------------------------------------------------------------------
 
     def look(self) -> Piece:
         """What runs here? First what an earlier life of this worker began is waited for."""
         yield SettleScripts()
-        for group in self.haresources.groups:
+        for group in self._settings.haresources.groups:
             running, perhaps = True, False
             for resource in group.resources:
                 end = yield RunScript(resource, "status")
@@ -115,7 +121,7 @@ class Work:
         for group in groups:
             if self.states[group.key] == "running":
                 continue
-            self._note("notice", f"group {group.key}: acquired")
+            self._outbox.log("notice", f"group {group.key}: acquired")
             self._become(group, "starting")
             for resource in group.resources:
                 end = yield RunScript(resource, "status")
@@ -126,7 +132,7 @@ class Work:
                 if end.code == 0:
                     self.seen.add(resource)
                 if end.code != 0:
-                    self._note(
+                    self._outbox.log(
                         "error",
                         f"group {group.key}: start of {resource.text} failed ({_why(end)}); releasing the group",
                     )
@@ -150,15 +156,15 @@ class Work:
                     break
             else:
                 self._become(group, "stopped")
-                self._note("notice", f"group {group.key}: released")
+                self._outbox.log("notice", f"group {group.key}: released")
 
     def _stop(self, group: Group, resource: Resource) -> Piece:
         if self.active(self._others_with(resource, group)):
             return
-        until = self.now + STOP_MS
+        until = self._outbox.now + STOP_MS
         end = yield RunScript(resource, "stop")
         for _ in range(STOP_RETRIES):
-            if end.code == 0 or self.now >= until or (end.code == MISSING and resource not in self.seen):
+            if end.code == 0 or self._outbox.now >= until or (end.code == MISSING and resource not in self.seen):
                 break
             yield Pause(STOP_RETRY_MS)
             end = yield RunScript(resource, "stop")
@@ -169,18 +175,20 @@ class Work:
         status = yield RunScript(resource, "status")
         if end.code == MISSING or status.code == CUT_SHORT or status.running:
             self._become(group, "stuck")
-            self._note(
+            self._outbox.log(
                 "critical",
                 f"group {group.key}: cannot stop {resource.text} ({why}); it and the resources listed before it "
                 "stay on this node. Stop it manually, then restart the haresources worker",
             )
         else:
             text = f"group {group.key}: stop of {resource.text} failed ({why}) although it is not running"
-            self._note("error", f"{text}: fix the script so that stopping a stopped resource succeeds")
+            self._outbox.log("error", f"{text}: fix the script so that stopping a stopped resource succeeds")
 
     def _others_with(self, resource: Resource, group: Group) -> list[Group]:
         """Two groups may share one, such as apache2 or MailTo::root: it runs as long as one of them does."""
-        return [other for other in self.haresources.groups if other is not group and resource in other.resources]
+        return [
+            other for other in self._settings.haresources.groups if other is not group and resource in other.resources
+        ]
 
     def _become(self, group: Group, state: str) -> None:
         self.states[group.key] = state
