@@ -6,7 +6,9 @@ Sources: OCF Resource Agent API 1.1 (document form); LSB 5.0 chapter 22.3 (comme
 
 from __future__ import annotations
 
-from xml.sax.saxutils import escape, quoteattr
+from html import escape
+
+from ha.cib.language.xml_text import quoteattr
 
 LSB_BEGIN = "### BEGIN INIT INFO"
 LSB_END = "### END INIT INFO"
@@ -41,7 +43,7 @@ def lsb_metadata(name: str, script: str) -> str:
     short = header.get("Short-Description", f"init script {name}")
     long = header.get("Description", short)
     wants = "".join(
-        f"<!-- {keyword}: {escape(header[keyword]).replace('--', '- -')} -->"
+        f"<!-- {keyword}: {escape(header[keyword], quote=False).replace('--', '- -')} -->"
         for keyword in ("Provides", "Required-Start", "Required-Stop", "Default-Start", "Default-Stop")
         if keyword in header
     )
@@ -64,7 +66,8 @@ def document(
     return (
         '<?xml version="1.0"?>'
         f'<resource-agent name={quoteattr(name)} version="1.0"><version>1.1</version>'
-        f'<longdesc lang="en">{escape(long)}</longdesc><shortdesc lang="en">{escape(short)}</shortdesc>'
+        f'<longdesc lang="en">{escape(long, quote=False)}</longdesc>'
+        f'<shortdesc lang="en">{escape(short, quote=False)}</shortdesc>'
         f"<parameters>{parameters}</parameters><actions>"
         f'{actions}<action name="meta-data" timeout="5s"/></actions>{wants}</resource-agent>'
     )
