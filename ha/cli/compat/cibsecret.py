@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`cibsecret`: values of parameters that are kept out of the CIB, in files that only root can read.
 
-Commands, messages and exit codes as in Pacemaker 2.1's. Other nodes get the secrets through ssh, by the same command
+Commands and exit codes are those of Pacemaker 2.1. Other nodes get the secrets through ssh, by the same command
 on their side: the cluster's own messages do not carry them.
 """
 
@@ -96,13 +96,13 @@ class Command:
     # Commands --------------------------------------------------------------------------------------------------------
 
     def _set(self) -> None:
-        value = self.options.value if self.options.value is not None else getpass.getpass("Enter value: ")
+        value = self.options.value if self.options.value is not None else getpass.getpass("Secret value: ")
         self._set_to(value)
 
     def _set_to(self, value: str) -> None:
         current = self._in_cib()
         if current not in ("", files.MAGIC, value):
-            raise ClientError(Exit.CONFIGURATION, f"CIB value different for {self._name()}; please delete it first")
+            raise ClientError(Exit.CONFIGURATION, f"{self._name()} has another value in the CIB: delete that first")
         files.write(self.root, self.resource, self.parameter, value)
         self._send([(self.resource, self.parameter, value)])
         self._put_in_cib(files.MAGIC)
@@ -115,23 +115,23 @@ class Command:
 
     def _checked(self) -> str:
         if not self.options.no_cib and self._in_cib() != files.MAGIC:
-            raise ClientError(Exit.CONFIGURATION, f"{self._name()} not set as secret, nothing to check")
+            raise ClientError(Exit.CONFIGURATION, f"{self._name()} is not a secret")
         return files.read(self.root, self.resource, self.parameter)
 
     def _stash(self) -> None:
         self._needs_cib()
         current = self._in_cib()
         if not current:
-            raise ClientError(Exit.NO_SUCH_OBJECT, f"nothing to stash for {self._name()}")
+            raise ClientError(Exit.NO_SUCH_OBJECT, f"{self._name()} has no value in the CIB")
         if current == files.MAGIC:
-            raise ClientError(Exit.EXISTS, f"{self._name()} already set as secret, nothing to stash")
+            raise ClientError(Exit.EXISTS, f"{self._name()} is a secret already")
         self._set_to(current)
 
     def _unstash(self) -> None:
         self._needs_cib()
         value = files.read(self.root, self.resource, self.parameter)
         if self._in_cib() != files.MAGIC:
-            print(f"WARNING: {self._name()} not set as secret, but we have local value so proceeding anyway")
+            print(f"WARNING: the CIB does not mark {self._name()} as a secret; writing this node's value to it")
         # Into the CIB first: should that fail, the value is not lost.
         self._put_in_cib(value)
         self._remove()
@@ -150,11 +150,11 @@ class Command:
     # What they have in common ----------------------------------------------------------------------------------------
 
     def _name(self) -> str:
-        return f"resource {self.resource} parameter {self.parameter}"
+        return f"parameter {self.parameter} of {self.resource}"
 
     def _needs_cib(self) -> None:
         if self.options.no_cib:
-            raise ClientError(Exit.USAGE, f"no access to the CIB with -C, {self.options.command} not supported")
+            raise ClientError(Exit.USAGE, f"{self.options.command} needs the CIB and cannot be used with -C")
 
     def _remove(self) -> None:
         files.remove(self.root, self.resource, self.parameter)
@@ -173,8 +173,8 @@ class Command:
             return
         delivery = secrets.send(self.root, self._cib(), entries, replace_all=everything)
         for node in delivery.offline:
-            print(f'WARNING: node {node} is down; you\'ll need to update it using "{PROGRAM} sync" later')
-        print(f"INFO: syncing to {' '.join(delivery.online)} ..." if delivery.online else "INFO: no other nodes live")
+            print(f"WARNING: node {node} is offline and did not get the secrets. When it is back, run: {PROGRAM} sync")
+        print(f"INFO: other nodes online: {' '.join(delivery.online) or 'none'}")
         for node, reason in delivery.failed.items():
             print(printable(f"WARNING: node {node} did not take the secrets: {reason}"))
         if delivery.failed:

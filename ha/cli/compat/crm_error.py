@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """`crm_error`: what an exit code or an error number of the tools means.
 
-Source: the tables that `crm_error --list` of Pacemaker 2.1.5 prints; errors of the system are the system's own.
+The numbers and symbols are those that `crm_error --list` of Pacemaker 2.1.5 prints. The descriptions of exit codes are
+Pacemaker's too, because clients parse them (ha.client.exit_codes). errno values are described by the system.
 """
 
 from __future__ import annotations
@@ -30,34 +31,41 @@ EXIT_NAMES = {
 """Where the exit code's symbol in C is not ours with CRM_EX_ before it."""
 
 RETURN_CODES = {
-    -1001: ("error", "Error"), -1002: ("unknown_format", "Unknown output format"),
-    -1003: ("bad_nvpair", "Bad name/value pair given"), -1004: ("already", "Already in requested state"),
-    -1005: ("node_unknown", "Node not found"), -1006: ("multiple", "Resource active on multiple nodes"),
-    -1007: ("cib_corrupt", "Could not parse on-disk configuration"),
-    -1008: ("cib_save", "Could not save new configuration to disk"),
-    -1009: ("cib_backup", "Could not archive previous configuration"),
-    -1010: ("cib_modified", "On-disk configuration was manually modified"),
-    -1011: ("diff_resync", "Application of update diff failed, requesting full refresh"),
-    -1012: ("diff_failed", "Application of update diff failed"),
-    -1013: ("old_data", "Update was older than existing configuration"),
-    -1014: ("transform_failed", "Schema transform failed"),
-    -1015: ("schema_unchanged", "Schema is already the latest available"),
-    -1016: ("schema_validation", "Update does not conform to the configured schema"),
-    -1017: ("no_quorum", "Operation requires quorum"),
-    -1018: ("ipc_unauthorized", "IPC server is blocked by unauthorized process"),
-    -1019: ("ipc_unresponsive", "IPC server is unresponsive"),
-    -1020: ("ipc_pid_only", "IPC server process is active but not accepting connections"),
-    -1021: ("op_unsatisfied", "Not applicable under current conditions"),
-    -1022: ("undetermined", "Result undetermined"), -1023: ("before_range", "Result occurs before given range"),
-    -1024: ("within_range", "Result occurs within given range"),
-    -1025: ("after_range", "Result occurs after given range"),
-    -1026: ("no_output", "Output message produced no output"), -1027: ("no_input", "Input file not available"),
-    -1028: ("underflow", "Value too small to be stored in data type"),
-    -1029: ("dot_error", "Error writing dot(1) file"), -1030: ("graph_error", "Error writing graph file"),
-    -1031: ("invalid_transition", "Cluster simulation produced invalid transition"),
-    -1032: ("unpack_error", "Unable to parse CIB XML"),
-    -1033: ("duplicate_id", "Two or more XML elements have the same ID"),
-}  # fmt: skip
+    -1001: ("error", "Error"),
+    -1002: ("unknown_format", "The output format is not supported"),
+    -1003: ("bad_nvpair", "An argument is not of the form NAME=VALUE"),
+    -1004: ("already", "Nothing to do: this is the current state"),
+    -1005: ("node_unknown", "The cluster has no such node"),
+    -1006: ("multiple", "The resource runs on more than one node"),
+    -1007: ("cib_corrupt", "The CIB file is damaged"),
+    -1008: ("cib_save", "The CIB file could not be written"),
+    -1009: ("cib_backup", "No backup of the old CIB file could be made"),
+    -1010: ("cib_modified", "The CIB file was changed outside the cluster"),
+    -1011: ("diff_resync", "A patch did not apply, so the whole CIB is fetched"),
+    -1012: ("diff_failed", "A patch did not apply"),
+    -1013: ("old_data", WORDS[Exit.OLD]),
+    -1014: ("transform_failed", "The CIB could not be converted to another schema"),
+    -1015: ("schema_unchanged", "There is no newer schema"),
+    -1016: ("schema_validation", "Update does not conform to the configured schema"),  # clients match this text
+    -1017: ("no_quorum", "The partition has no quorum"),
+    -1018: ("ipc_unauthorized", "An untrusted process holds the daemon's socket"),
+    -1019: ("ipc_unresponsive", "The daemon does not answer"),
+    -1020: ("ipc_pid_only", "The daemon runs but does not listen"),
+    -1021: ("op_unsatisfied", WORDS[Exit.UNSATISFIED]),
+    -1022: ("undetermined", "The result is not known"),
+    -1023: ("before_range", "The time is before the range"),
+    -1024: ("within_range", "The time is in the range"),
+    -1025: ("after_range", "The time is after the range"),
+    -1026: ("no_output", "There was nothing to print"),
+    -1027: ("no_input", "The input cannot be read"),
+    -1028: ("underflow", "The number is below the supported range"),
+    -1029: ("dot_error", "The Graphviz file could not be written"),
+    -1030: ("graph_error", "The transition graph could not be saved"),
+    -1031: ("invalid_transition", "The simulated transition cannot complete"),
+    -1032: ("unpack_error", "The CIB cannot be interpreted"),
+    -1033: ("duplicate_id", "An id is used more than once"),
+}
+"""Return code -> (symbol without pcmk_rc_, description)."""
 
 LEGACY_CODES = {
     201: ("generic", -1001), 202: ("no_quorum", -1017), 203: ("schema_validation", -1016),

@@ -35,7 +35,6 @@ if TYPE_CHECKING:
     from ha.client.source.cib import CibSource
 
 PROGRAM = "crm_shadow"
-DANGEROUS = "To prevent accidental destruction of the cluster, the --force flag is required in order to proceed."
 
 
 class ShadowError(Exception):
@@ -150,7 +149,7 @@ def create_empty(options: argparse.Namespace) -> int:
     if options.validate_with:
         root.set("validate-with", options.validate_with)
     _write(options.create_empty, etree.tostring(root, encoding="utf-8", xml_declaration=True, pretty_print=True))
-    print(f"Created new {root.get('validate-with')} configuration")
+    print(f"The configuration is empty and uses schema {root.get('validate-with')}")
     return _enter(options.create_empty, options, new=True)
 
 
@@ -182,7 +181,7 @@ def commit(options: argparse.Namespace) -> int:
     if written.outcome != "committed":
         raise ShadowError(
             written.rc or Exit.ERROR,
-            f"Could not commit shadow instance '{options.commit}': it was {written.outcome}: {written.reason}",
+            f"the commit of shadow copy '{options.commit}' was {written.outcome}: {written.reason}",
         )
     return _leave(options.commit)
 
@@ -196,7 +195,7 @@ def delete(options: argparse.Namespace) -> int:
 def _active() -> str:
     name = os.environ.get("CIB_shadow", "")
     if not name:
-        raise ShadowError(Exit.NO_SUCH_OBJECT, "No active shadow configuration defined")
+        raise ShadowError(Exit.NO_SUCH_OBJECT, "no shadow copy is active: set CIB_shadow to its name")
     return name
 
 
@@ -207,7 +206,7 @@ def _file(name: str) -> Path:
 def _require_existing(name: str) -> None:
     """Its content is not read: a damaged copy can still be edited or reset."""
     if not _file(name).exists():
-        raise ShadowError(Exit.NO_SUCH_OBJECT, f"Could not access shadow instance '{name}': {_file(name)} is missing")
+        raise ShadowError(Exit.NO_SUCH_OBJECT, f"there is no shadow copy '{name}': {_file(name)} is missing")
 
 
 def _read(name: str) -> bytes:
@@ -215,7 +214,7 @@ def _read(name: str) -> bytes:
         return read_file(_file(name))
     except SourceError as error:
         code = Exit.NO_SUCH_OBJECT if error.code == Exit.NO_INPUT else error.code
-        raise ShadowError(code, f"Could not access shadow instance '{name}': {error}") from error
+        raise ShadowError(code, f"cannot read shadow copy '{name}': {error}") from error
 
 
 def _write(name: str, data: bytes) -> None:
@@ -234,33 +233,31 @@ def _cluster(options: argparse.Namespace) -> bytes:
 
 def _refuse_existing(name: str, force: bool) -> None:
     if _file(name).exists() and not force:
-        raise ShadowError(Exit.CANNOT_CREATE, f"A shadow instance '{name}' already exists.\n  {DANGEROUS}")
+        raise ShadowError(Exit.CANNOT_CREATE, f"shadow copy '{name}' already exists: add --force to overwrite it")
 
 
 def _require_force(options: argparse.Namespace) -> None:
     if not options.force:
-        raise ShadowError(Exit.USAGE, f"The supplied command is considered dangerous.  {DANGEROUS}")
+        effect = "--commit replaces the cluster's configuration" if options.commit else "--delete cannot be undone"
+        raise ShadowError(Exit.USAGE, f"{effect}: add --force to confirm")
 
 
 def _enter(name: str, options: argparse.Namespace, *, new: bool) -> int:
     """Say how to use the copy; without --batch, at a terminal, start a shell that does."""
-    print("Setting up shadow instance")
+    print(f"Shadow copy '{name}' is ready" if new else f"Switching to shadow copy '{name}'")
     if not options.batch and sys.stdin.isatty():
         shell = os.environ.get("SHELL") or "/bin/sh"
-        print("Type Ctrl-D to leave it", flush=True)
+        print("Commands in this shell work on the copy. Leave it with Ctrl-D.", flush=True)
         done = subprocess.run([shell], env={**os.environ, "CIB_shadow": name}, check=False)
         return done.returncode
-    if new:
-        print("A new shadow instance was created.  To begin using it paste the following into your shell:")
-    else:
-        print("To switch to the named shadow instance, paste the following into your shell:")
+    print("To make the tools work on it, run:")
     print(f"  CIB_shadow={name} ; export CIB_shadow")
     return Exit.OK
 
 
 def _leave(name: str) -> int:
     if os.environ.get("CIB_shadow") in (name, None, ""):
-        print("Please remember to unset the CIB_shadow variable by pasting the following into your shell:")
+        print("To work on the cluster again, run:")
         print("  unset CIB_shadow")
     return Exit.OK
 

@@ -203,7 +203,7 @@ def states(root: etree._Element) -> dict[str, dict[str, str]]:
 def listing(root: etree._Element, options: argparse.Namespace) -> int:
     found = {ticket: state for ticket, state in states(root).items() if _meant(ticket, options)}
     if options.ticket and not found:
-        raise TicketError(Exit.NO_SUCH_OBJECT, f"No such ticket '{options.ticket}'")
+        raise TicketError(Exit.NO_SUCH_OBJECT, f"ticket '{options.ticket}' is not in the CIB")
     for ticket, state in found.items():
         print(ticket if options.command == "raw" else _line(ticket, state, details=options.command == "details"))
     return Exit.OK
@@ -229,8 +229,8 @@ def query_xml(root: etree._Element, options: argparse.Namespace) -> int:
     path = f"status/tickets/ticket_state[@id={_literal(options.ticket)}]" if options.ticket else "status/tickets"
     found = root.find(path)
     if found is None:
-        raise TicketError(Exit.NO_SUCH_OBJECT, "Could not query ticket XML: the ticket has no state in the CIB")
-    print("State XML:\n")
+        raise TicketError(Exit.NO_SUCH_OBJECT, "the CIB has no state for this ticket")
+    print("State XML:\n")  # booth skips exactly two lines before the XML
     print(etree.tostring(found, encoding="unicode", with_tail=False, pretty_print=True), end="")
     return Exit.OK
 
@@ -257,7 +257,7 @@ def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, no
         if name == "granted" and not options.force:
             warning = GRANT_WARNING if is_true(value) else REVOKE_WARNING
             raise TicketError(
-                Exit.NO_PRIVILEGE, "Ticket modification not allowed", warning.format(ticket=options.ticket)
+                Exit.NO_PRIVILEGE, "granting or revoking a ticket needs --force", warning.format(ticket=options.ticket)
             )
         if value is None:
             state.pop(name, None)
@@ -272,16 +272,16 @@ def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, no
 def cleanup(cib: CibSource, root: etree._Element, options: argparse.Namespace) -> int:
     known = states(root)
     if options.ticket not in known and not options.force:
-        raise TicketError(Exit.NO_SUCH_OBJECT, f"No such ticket '{options.ticket}'")
+        raise TicketError(Exit.NO_SUCH_OBJECT, f"ticket '{options.ticket}' is not in the CIB")
     if is_true(known.get(options.ticket, {}).get("granted")) and not options.force:
         raise TicketError(
-            Exit.NO_PRIVILEGE, "Ticket cleanup not allowed",
+            Exit.NO_PRIVILEGE, "the ticket is granted, so its state was not deleted",
             f"Cleaning up '{options.ticket}' can trigger its loss-policy while it is granted: revoke it, or --force",
         )  # fmt: skip
     if root.find(f"status/tickets/ticket_state[@id={_literal(options.ticket)}]") is None:
         return Exit.OK
     _write(cib, "delete", xml=f"<ticket_state id={quoteattr(options.ticket)}/>")
-    print(f"Cleaned up {options.ticket}")
+    print(f"Deleted the state of ticket {options.ticket}")
     return Exit.OK
 
 

@@ -96,7 +96,7 @@ SEQUENCES: dict[str, tuple[Call, ...]] = {
         Call("crm_ticket -t T1 -G granted", 0, "false\n"),
         Call("crm_ticket -t T9 -l", 105, ""),
         Call("crm_ticket -t T9 -q", 105, ""),
-        Call("crm_ticket -t T1 -C", 0, "Cleaned up T1\n"),
+        Call("crm_ticket -t T1 -C", 0),
         Call("crm_ticket -t T1 -q", 105, ""),
         Call("crm_ticket -t T2 -S x", 64, ""),
         Call("crm_ticket -g", 64, ""),

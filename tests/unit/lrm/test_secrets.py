@@ -56,7 +56,7 @@ def test_the_life_of_a_secret(root: Root, short_path: Path, capsys: pytest.Captu
     assert run(root, "set", "db", "passwd", "tiger") == Exit.OK
     assert in_cib("passwd") == secrets.MAGIC
     assert secrets.read(other, "db", "passwd") == "tiger"
-    assert "node n3 is down" in capsys.readouterr().out
+    assert "node n3 is offline" in capsys.readouterr().out
     path = secrets.secrets_dir(root) / "db" / "passwd"
     assert path.read_text() == "tiger\n"
     assert path.stat().st_mode & 0o777 == 0o600
