@@ -20,7 +20,7 @@ from ha.crm.model import FEATURE_SET
 from ha.heartbeat import core as heartbeat_core
 from ha.heartbeat.model import AuthKeys, HaCf, parse, parse_authkeys
 from ha.heartbeat.model.api import ApiHangUp, ApiSend
-from ha.machine import Client, Effect, Event, Instant, Local, Machine, Members, Received, Send
+from ha.machine import Client, Effect, Event, Instant, Local, Machine, Members, Outbox, Received
 from ha.recording import Header, RecordingError
 from ha.sim import rings
 from ha.sim.adapters import cib, lrm, pe, register, stonith
@@ -133,13 +133,17 @@ class Listener:
     """In a cluster of the ground alone it stands for all that is above: it hears of every view and lacks nothing, and
     multicasts what programs tell it."""
 
+    def __init__(self) -> None:
+        self._outbox = Outbox()
+
     def step(self, event: Event, now: Instant) -> list[Effect]:
+        self._outbox.begin(now)
         match event:
             case Received(Local("ccm"), MembershipEvent(view=View(id=view))):
-                return [Send(Local("ccm"), Synchronized(view=view))]
+                self._outbox.send(Local("ccm"), Synchronized(view=view))
             case Received(Client(), message):
-                return [Send(Members("attrd"), message)]
-        return []
+                self._outbox.send(Members("attrd"), message)
+        return self._outbox.take()
 
 
 CLASSIC_API: dict[type, Service] = dict.fromkeys(

@@ -20,7 +20,7 @@ from msgspec import Struct
 
 from ha.logd.model import Collect, Collected
 from ha.logd.msg import EvidencePart, GetEvidence
-from ha.machine import Arm, Client, Effect, Execute, Instant, Message, Remote, Reply, Send
+from ha.machine import Client, Execute, Instant, Message, Outbox, Remote
 
 PART_BYTES = 256 * 1024
 """Other messages pass between two parts."""
@@ -48,7 +48,8 @@ class Archive(Struct):
 
 
 class Evidence:
-    def __init__(self) -> None:
+    def __init__(self, outbox: Outbox) -> None:
+        self._outbox = outbox
         self.asking: dict[tuple[str, str], Client] = {}
         """By the node that is asked, and the request's id."""
         self.archives: dict[str, Archive] = {}
@@ -56,66 +57,68 @@ class Evidence:
 
     # For programs of this node ---------------------------------------------------------------------------------------
 
-    def asked(self, program: Client, request: GetEvidence) -> list[Effect]:
+    def asked(self, program: Client, request: GetEvidence) -> None:
         key = request.node, request.request_id
         self.asking.pop(key, None)
         while len(self.asking) >= MAX_ASKING:
             del self.asking[next(iter(self.asking))]
         self.asking[key] = program
-        return [Send(Remote(request.node, "logd"), request)]
+        self._outbox.send(Remote(request.node, "logd"), request)
 
     def hung_up(self, program: Client) -> None:
         self.asking = {key: who for key, who in self.asking.items() if who != program}
 
     # For other nodes -------------------------------------------------------------------------------------------------
 
-    def heard(self, peer: Remote, message: Message, now: Instant) -> list[Effect]:
+    def heard(self, peer: Remote, message: Message) -> None:
         """From the logd of a node. Nothing else is taken from there: no lines and no orders."""
         if peer.module == "logd" and isinstance(message, GetEvidence):
-            return self._wanted(peer, message, now)
-        program = None
-        if peer.module == "logd" and isinstance(message, EvidencePart) and message.node == peer.node:
+            self._wanted(peer, message)
+        elif peer.module == "logd" and isinstance(message, EvidencePart) and message.node == peer.node:
             program = self.asking.get((peer.node, message.request_id))
-        return [] if program is None else [Reply(program, message)]
+            if program is not None:
+                self._outbox.reply(program, message)
 
-    def _wanted(self, asker: Remote, request: GetEvidence, now: Instant) -> list[Effect]:
+    def _wanted(self, asker: Remote, request: GetEvidence) -> None:
         operation = f"{PREFIX}{asker.node}/{request.request_id}"
         archive = self.archives.get(operation)
         if archive is not None:
-            return [self._answer(archive, request, now)]
+            self._answer(archive, request)
+            return
         if request.offset:
-            return [Send(asker, _refusal(request, "the collected report has expired; try again"))]
+            self._outbox.send(asker, _refusal(request, "the collected report has expired; try again"))
+            return
         if len(self.archives) >= MAX_ARCHIVES:
             self.archives = {name: kept for name, kept in self.archives.items() if not kept.is_handed_over}
         if len(self.archives) >= MAX_ARCHIVES:
-            return [Send(asker, _refusal(request, f"{MAX_ARCHIVES} other requests are pending; try again in a minute"))]
-        self.archives[operation] = Archive(asker, request, now)
-        return [
-            Execute(operation, Collect(max(0, request.seconds), request.logs_only, MAX_ARCHIVE_BYTES)),
-            Send(asker, _part(request, None)),
-            Arm(FORGET, now + KEPT_MS),
-        ]
+            reason = f"{MAX_ARCHIVES} other requests are pending; try again in a minute"
+            self._outbox.send(asker, _refusal(request, reason))
+            return
+        self.archives[operation] = Archive(asker, request, self._outbox.now)
+        self._outbox.emit(Execute(operation, Collect(max(0, request.seconds), request.logs_only, MAX_ARCHIVE_BYTES)))
+        self._outbox.send(asker, _part(request, None))
+        self._outbox.arm_in(FORGET, KEPT_MS)
 
-    def collected(self, operation: str, outcome: Collected, now: Instant) -> list[Effect]:
+    def collected(self, operation: str, outcome: Collected) -> None:
         archive = self.archives[operation]
         archive.outcome = outcome
-        return [self._answer(archive, archive.request, now)]
+        self._answer(archive, archive.request)
 
-    @staticmethod
-    def _answer(archive: Archive, request: GetEvidence, now: Instant) -> Effect:
-        archive.asked_at = now
+    def _answer(self, archive: Archive, request: GetEvidence) -> None:
+        archive.asked_at = self._outbox.now
         part = _part(request, archive.outcome)
         archive.is_handed_over |= bool(part.trouble) or 0 < part.total <= part.offset + len(part.data)
-        return Send(archive.asker, part)
+        self._outbox.send(archive.asker, part)
 
-    def forget(self, now: Instant) -> list[Effect]:
+    def forget(self) -> None:
         """Those that are not being made: that ends by itself."""
         self.archives = {
             operation: archive
             for operation, archive in self.archives.items()
-            if archive.outcome is None or now - archive.asked_at < KEPT_MS
+            if archive.outcome is None or self._outbox.now - archive.asked_at < KEPT_MS
         }
-        return [Arm(FORGET, now + KEPT_MS)] if self.archives else []
+        if self.archives:
+            self._outbox.arm_in(FORGET, KEPT_MS)
 
 
 def _part(request: GetEvidence, outcome: Collected | None) -> EvidencePart:

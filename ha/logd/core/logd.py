@@ -30,10 +30,8 @@ from ha.logd.model import (
 )
 from ha.logd.msg import GetEvidence, GetLevels, Levels, Record, Reopen, SetLevel
 from ha.machine import (
-    Arm,
     Client,
     Connected,
-    Disarm,
     Effect,
     Event,
     Execute,
@@ -43,9 +41,9 @@ from ha.machine import (
     Level,
     Local,
     Lost,
+    Outbox,
     Received,
     Remote,
-    Reply,
     Started,
     Stopping,
     Wall,
@@ -101,62 +99,63 @@ class Logd:
             "syslog": settings.facility,
         }
         self._outlets = {target: Outlet(target) for target, place in wanted.items() if place}
-        self._evidence = Evidence()
+        self._outbox = Outbox()
+        self._evidence = Evidence(self._outbox)
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
-        effects: list[Effect] = []
+        self._outbox.begin(now)
         match event:
             case Received(sender=Remote() as peer, message=message):
-                effects.extend(self._evidence.heard(peer, message, now))
+                self._evidence.heard(peer, message)
             case Received(message=Record() as record):
-                self._take(record, now, effects)
+                self._take(record)
             case Received(sender=Client() as program, message=SetLevel() as order):
-                self._set_level(order, program, now, effects)
-                effects.append(Reply(program, self._state()))
+                self._set_level(order, program)
+                self._outbox.reply(program, self._state())
             case Received(sender=Client() as program, message=GetLevels()):
-                effects.append(Reply(program, self._state()))
+                self._outbox.reply(program, self._state())
             case Received(message=Reopen()):
-                effects.append(Execute("reopen", ReopenFiles()))
+                self._outbox.emit(Execute("reopen", ReopenFiles()))
             case Received(sender=Client() as program, message=GetEvidence() as request):
-                effects.extend(self._evidence.asked(program, request))
+                self._evidence.asked(program, request)
             case Finished(operation, Collected() as outcome):
-                effects.extend(self._evidence.collected(operation, outcome, now))
+                self._evidence.collected(operation, outcome)
             case Fired(timer) if timer == FORGET:
-                effects.extend(self._evidence.forget(now))
+                self._evidence.forget()
             case Received(sender=Local("heartbeat")):
                 pass  # which logd came and went on other nodes: programs repeat what was not answered
             case Finished("reopen"):
                 pass
             case Finished(operation, outcome):
-                self._written(self._outlet(operation), outcome, now, effects)
+                self._written(self._outlet(operation), outcome)
             case Fired(timer):
-                self._push(self._outlet(timer), now, effects)
+                self._push(self._outlet(timer))
             case Wall(offset_ms):
                 self._offset_ms = offset_ms
             case Started():
                 for warning in self._settings.warnings:
-                    self._say("warning", warning, now, effects)
+                    self._say("warning", warning)
             case Received(sender=sender, message=message):
-                self._say("warning", f"ignoring unexpected {type(message).__name__} from {sender}", now, effects)
+                self._say("warning", f"ignoring unexpected {type(message).__name__} from {sender}")
             case Stopping():
-                self._push_all(now, effects)
+                self._push_all()
             case Lost(Client() as program):
                 self._evidence.hung_up(program)
             case Connected() | Lost():
                 pass
-        return effects
+        return self._outbox.take()
 
     # Lines -----------------------------------------------------------------------------------------------------------
 
-    def _take(self, record: Record, now: Instant, effects: list[Effect]) -> None:
+    def _take(self, record: Record) -> None:
         if record.dropped:
             self._count(record.module, record.dropped)
             text = f"{record.dropped} lines of {record.module} were dropped: its queue was full"
-            self._say("warning", text, now, effects)
+            self._say("warning", text)
         if LEVELS.index(record.level) >= LEVELS.index(self._levels.get(record.module, self._level)):
-            self._route(record, now, effects)
+            self._route(record)
 
-    def _route(self, record: Record, now: Instant, effects: list[Effect]) -> None:
+    def _route(self, record: Record) -> None:
         targets: Iterable[Target] = ("debug",) if record.level == "debug" else ("log", "syslog")
         for target in targets:
             outlet = self._outlets.get(target)
@@ -164,7 +163,7 @@ class Logd:
                 self._queue(outlet, self._line(record, target))
                 if record.level in ("error", "critical"):
                     outlet.gathers_until = 0
-                self._push(outlet, now, effects)
+                self._push(outlet)
 
     def _line(self, record: Record, target: Target) -> str:
         if target == "syslog":
@@ -178,56 +177,56 @@ class Logd:
         outlet.queue.append(line)
         outlet.characters += len(line)
 
-    def _push(self, outlet: Outlet, now: Instant, effects: list[Effect]) -> None:
+    def _push(self, outlet: Outlet) -> None:
         if outlet.under_way:
             return
-        if now < outlet.gathers_until and 0 < len(outlet.queue) < MAX_BATCH_LINES:
-            effects.append(Arm(outlet.target, outlet.gathers_until))
+        if self._outbox.now < outlet.gathers_until and 0 < len(outlet.queue) < MAX_BATCH_LINES:
+            self._outbox.arm_at(outlet.target, outlet.gathers_until)
         else:
-            self._write(outlet, now, effects)
+            self._write(outlet)
 
-    def _write(self, outlet: Outlet, now: Instant, effects: list[Effect]) -> None:
-        lines = [*self._confession(outlet, now), *outlet.queue[:MAX_BATCH_LINES]]
+    def _write(self, outlet: Outlet) -> None:
+        lines = [*self._confession(outlet), *outlet.queue[:MAX_BATCH_LINES]]
         if not lines:
             return
         del outlet.queue[:MAX_BATCH_LINES]
         outlet.characters = sum(map(len, outlet.queue))
-        outlet.under_way, outlet.gathers_until = len(lines), now + GATHER_MS
-        effects.append(Disarm(outlet.target))
-        effects.append(Execute(outlet.target, Write(outlet.target, tuple(lines))))
+        outlet.under_way, outlet.gathers_until = len(lines), self._outbox.now + GATHER_MS
+        self._outbox.disarm(outlet.target)
+        self._outbox.emit(Execute(outlet.target, Write(outlet.target, tuple(lines))))
 
-    def _push_all(self, now: Instant, effects: list[Effect]) -> None:
+    def _push_all(self) -> None:
         """Last words: behind the write that is under way, whatever its outcome will be."""
         for outlet in self._outlets.values():
             while outlet.queue:
-                self._write(outlet, now, effects)
+                self._write(outlet)
 
-    def _confession(self, outlet: Outlet, now: Instant) -> list[str]:
+    def _confession(self, outlet: Outlet) -> list[str]:
         """What is missing in the target, said at the place where it is missing."""
         lines = []
         if outlet.lost:
             text = f"{outlet.lost} lines were lost: {outlet.trouble or 'the target could not be written'}"
-            lines.append(self._line(self._own("error", text, now), outlet.target))
+            lines.append(self._line(self._own("error", text), outlet.target))
         if outlet.dropped:
             text = f"{outlet.dropped} lines were dropped: they arrived faster than they could be written"
-            lines.append(self._line(self._own("warning", text, now), outlet.target))
+            lines.append(self._line(self._own("warning", text), outlet.target))
             self._count("logd", outlet.dropped)
             outlet.dropped = 0
         return lines
 
-    def _written(self, outlet: Outlet, outcome: object, now: Instant, effects: list[Effect]) -> None:
+    def _written(self, outlet: Outlet, outcome: object) -> None:
         lines, outlet.under_way = outlet.under_way, 0
         if isinstance(outcome, OSError):
             # The line that told of earlier losses is among the lines, and is told anew.
             outlet.lost += lines - (1 if outlet.lost else 0)
             outlet.trouble = outcome.strerror or type(outcome).__name__
-            effects.append(Arm(outlet.target, now + RETRY_MS))
+            self._outbox.arm_in(outlet.target, RETRY_MS)
             return
         if outlet.lost:
             self._count("logd", outlet.lost)
             outlet.lost = 0
             outlet.trouble = ""
-        self._push(outlet, now, effects)
+        self._push(outlet)
 
     def _outlet(self, name: str) -> Outlet:
         for target, outlet in self._outlets.items():
@@ -237,7 +236,7 @@ class Logd:
 
     # Levels and counts -----------------------------------------------------------------------------------------------
 
-    def _set_level(self, order: SetLevel, program: Client, now: Instant, effects: list[Effect]) -> None:
+    def _set_level(self, order: SetLevel, program: Client) -> None:
         if not order.module:
             former, self._level = self._level, order.level
             self._levels.clear()
@@ -249,7 +248,7 @@ class Logd:
         else:
             return
         who = f"{program.program}, uid {program.uid}"
-        self._say("notice", f"level of {what}: {former} => {order.level} ({who})", now, effects)
+        self._say("notice", f"level of {what}: {former} => {order.level} ({who})")
 
     def _state(self) -> Levels:
         return Levels(levels={"": self._level, **self._levels}, dropped=dict(self._dropped))
@@ -260,10 +259,11 @@ class Logd:
 
     # logd's own words ------------------------------------------------------------------------------------------------
 
-    def _say(self, level: Level, text: str, now: Instant, effects: list[Effect]) -> None:
-        self._route(self._own(level, text, now), now, effects)
+    def _say(self, level: Level, text: str) -> None:
+        self._route(self._own(level, text))
 
-    def _own(self, level: Level, text: str, now: Instant) -> Record:
+    def _own(self, level: Level, text: str) -> Record:
         assert level in SEVERITY, level
+        now = self._outbox.now
         at_ms = now + self._offset_ms
         return Record(at_ms=at_ms, boot_ms=now, module="logd", node=self._node, pid=self._pid, level=level, text=text)

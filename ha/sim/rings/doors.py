@@ -16,7 +16,7 @@ from ha.ccm.msg import (
     Synchronized,
 )
 from ha.heartbeat.msg import Deliver, NothingRuns, Transmit
-from ha.machine import Connected, Effect, Event, Instant, Local, Lost, Note, Received, Remote, Send, Stopping
+from ha.machine import Connected, Effect, Event, Instant, Local, Lost, Outbox, Received, Remote, Stopping
 from ha.sim.rings.channels import Channels
 from ha.sim.rings.membership import Membership, event_of
 
@@ -26,11 +26,13 @@ FIXED_NODES = "on this ground the nodes are those of ha.cf"
 class HeartbeatDoor:
     def __init__(self, node: str, channels: Channels) -> None:
         self._node = node
+        self._outbox = Outbox()
         self._channels = channels
         self._nothing_runs = False
         channels.signed_on[node] = []
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
+        self._outbox.begin(now)
         node, channels = self._node, self._channels
         match event:
             case Connected(Local(module)) if module != "ccm":
@@ -43,39 +45,46 @@ class HeartbeatDoor:
             case Received(Local("crmd"), NothingRuns()):
                 self._nothing_runs = True
             case Received(Remote(module=module), message):
-                return [Send(Local(module), message)] if module in channels.signed_on[node] else []
+                if module in channels.signed_on[node]:
+                    self._outbox.send(Local(module), message)
             case Received(Local(module), message):
                 raise AssertionError(f"{module} tells heartbeat {message}")
             case Stopping() if self._nothing_runs:
                 channels.sight.end(node, channels.sight.life(node), "left")
-        return []
+        return self._outbox.take()
 
 
 class CcmDoor:
     def __init__(self, node: str, membership: Membership) -> None:
         self._node = node
+        self._outbox = Outbox()
         self._membership = membership
         self._view = membership.view_of(node)
         self._linked: list[str] = []
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
+        self._outbox.begin(now)
         match event:
             case Connected(Local(module)) if module != "heartbeat":
                 self._linked.append(module)
-                return [] if self._view is None else [Send(Local(module), event_of(self._view))]
+                if self._view is not None:
+                    self._outbox.send(Local(module), event_of(self._view))
             case Lost(Local(module)) if module in self._linked:
                 self._linked.remove(module)
             case Received(Remote(), MembershipEvent(view=view) as message) if view is not None:
                 self._view = view
                 text = f"ring {view.id.instance} ({', '.join(view.names())}) {'with' if view.quorate else 'WITHOUT'}"
-                return [Note("notice", f"{text} quorum"), *(Send(Local(module), message) for module in self._linked)]
+                self._outbox.log("notice", f"{text} quorum")
+                for module in self._linked:
+                    self._outbox.send(Local(module), message)
             case Received(Remote(module=module), message):
-                return [Send(Local(module), message)] if module in self._linked else []
+                if module in self._linked:
+                    self._outbox.send(Local(module), message)
             case Received(Local(module), message):
-                return self._told(module, message)
-        return []
+                self._told(module, message)
+        return self._outbox.take()
 
-    def _told(self, module: str, message: object) -> list[Effect]:
+    def _told(self, module: str, message: object) -> None:
         node, membership = self._node, self._membership
         match module, message:
             case _, Multicast(to_module=to_module, body=body) if to_module == module:
@@ -87,7 +96,6 @@ class CcmDoor:
                 for target in targets:
                     membership.confirmed_down(node, target)
             case "crmd", ChangeNodes(request_id=request_id):
-                return [Send(Local(module), NodesChanged(request_id=request_id, refused=FIXED_NODES))]
+                self._outbox.send(Local(module), NodesChanged(request_id=request_id, refused=FIXED_NODES))
             case _:
                 raise AssertionError(f"{module} tells ccm {message}")
-        return []
