@@ -20,6 +20,7 @@ from ha.root import Root
 from ha.shell.adapters import Adapter, MediumAdapter
 from ha.shell.beats import PROFILE_BEATS, BeatTimes
 from ha.shell.loop import Loop
+from ha.shell.worker import Worker
 
 __all__ = ["PROFILE_BEATS", "Adapter", "BeatTimes", "Loop", "MediumAdapter", "run_worker"]
 
@@ -37,4 +38,4 @@ def run_worker(
 
     `settings` are what the machine was built from: a recording (HA_RECORD) begins with them, to be replayed by.
     """
-    return Loop(worker, machine, root=root, adapters=adapters, beat=beat or BeatTimes(), settings=settings or {}).run()
+    return Worker(Loop(worker, root), machine, adapters, beat or BeatTimes(), settings or {}).run()

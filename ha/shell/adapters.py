@@ -3,12 +3,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import Protocol, runtime_checkable
 
 from ha.machine import Packet, Wire
-
-if TYPE_CHECKING:
-    from ha.shell.loop import Loop
+from ha.shell.loop import Loop
 
 
 class Adapter(Protocol):

@@ -5,17 +5,14 @@ from __future__ import annotations
 
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from ha import whole_file
 from ha.ipc.limits import MAX_PERSISTED_BYTES
 from ha.ipc.moderation import Trouble
 from ha.machine import Keep, Persist
 from ha.shell import pair_file
+from ha.shell.loop import Loop
 from ha.shell.pair_file import PairFile
-
-if TYPE_CHECKING:
-    from ha.shell.loop import Loop
 
 MAX_PAIR_BYTES = 5 * MAX_PERSISTED_BYTES
 """Two places with room for twice as much."""

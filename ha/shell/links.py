@@ -9,12 +9,11 @@ from __future__ import annotations
 
 import socket
 from collections import deque
-from collections.abc import Callable
-from typing import Protocol
 
 from msgspec import Struct
 
-from ha.ipc import codec, credentials
+from ha.heartbeat.msg import Deliver
+from ha.ipc import codec, credentials, ground
 from ha.ipc.admission import refusal
 from ha.ipc.frames import HEADER, frame
 from ha.ipc.hello import PROTOCOL, Hello, Refused, Welcome
@@ -32,30 +31,14 @@ from ha.ipc.links import DIALS, PROGRAMS_MAY_DIAL, allowed
 from ha.ipc.listener import Listener
 from ha.ipc.moderation import Moderation
 from ha.ipc.stream import MessageStream
-from ha.machine import Client, Instant, Level, Local, Message
-from ha.root import Root
+from ha.machine import Client, Connected, Instant, Level, Local, Lost, Message, Received, Remote
+from ha.shell.loop import Loop
 
 REDIAL_MS = 10
 """A worker that is not there is dialled again this soon: rmd has it back in about that time."""
 
 REDIAL_REFUSED_MS = 1_000
 """One that refused this worker is given time to be replaced by a version that does not."""
-
-
-class Host(Protocol):
-    """What the switchboard needs of the loop."""
-
-    node: str
-
-    def now(self) -> Instant: ...
-    def watch(self, fd: int, on_readable: Callable[[], None]) -> None: ...
-    def watch_writable(self, fd: int, on_writable: Callable[[], None] | None) -> None: ...
-    def unwatch(self, fd: int) -> None: ...
-    def call_at(self, deadline: Instant, call: Callable[[], None]) -> None: ...
-    def note(self, level: Level, text: str) -> None: ...
-    def linked(self, peer: Local) -> None: ...
-    def unlinked(self, peer: Local | Client) -> None: ...
-    def heard(self, peer: Local | Client, message: Message) -> None: ...
 
 
 class Outgoing(Struct):
@@ -69,7 +52,7 @@ class Link(MessageStream):
     """One stream. `peer` is None until the hello is done."""
 
     def __init__(self, board: Switchboard, stream: socket.socket, *, limit: int, max_queued: int) -> None:
-        super().__init__(board.host, stream, limit=limit, max_queued=max_queued)
+        super().__init__(board.loop, stream, limit=limit, max_queued=max_queued)
         self.board = board
         self.peer: Local | Client | None = None
         self.dialled = ""
@@ -97,17 +80,17 @@ class Link(MessageStream):
 class Switchboard:
     """All links of one worker."""
 
-    def __init__(self, worker: str, incarnation: str, root: Root, host: Host) -> None:
-        self.worker = worker
+    def __init__(self, loop: Loop, incarnation: str) -> None:
+        self.worker = loop.worker
         self.incarnation = incarnation
-        self.root = root
-        self.host = host
+        self.root = loop.root
+        self.loop = loop
         self.workers: dict[str, Link] = {}
         self.programs: dict[int, Link] = {}
         self._strangers: dict[Link, Instant] = {}
         """Who has not said Hello yet, in the order in which they came, and until when each is waited for."""
         self._dialling: set[Link] = set()
-        self._waiting: dict[str, Outgoing] = {name: Outgoing(deque()) for name in DIALS.get(worker, ())}
+        self._waiting: dict[str, Outgoing] = {name: Outgoing(deque()) for name in DIALS.get(loop.worker, ())}
         self._sweep_is_due = False
         self._gathering: list[MessageStream] = []
         self._serial = 0
@@ -128,7 +111,7 @@ class Switchboard:
 
     def _listen(self) -> None:
         if self.worker in PROGRAMS_MAY_DIAL or any(self.worker in heard for heard in DIALS.values()):
-            self._listener = Listener(self.root.socket(self.worker), self.host, self._take_in, MAX_LINKS)
+            self._listener = Listener(self.root.socket(self.worker), self.loop, self._take_in, MAX_LINKS)
 
     def _take_in(self, stream: socket.socket) -> None:
         if len(self._strangers) + len(self._dialling) + len(self.programs) + len(self.workers) >= MAX_LINKS:
@@ -136,21 +119,21 @@ class Switchboard:
             stream.close()
             return
         link = Link(self, stream, limit=MAX_HELLO_BYTES, max_queued=MAX_QUEUED_BYTES)
-        until = self.host.now() + HELLO_TIMEOUT_MS
+        until = self.loop.now() + HELLO_TIMEOUT_MS
         self._strangers[link] = until
         # One timer for all: of a flood of strangers nothing is left behind when they have gone.
         if not self._sweep_is_due:
             self._sweep_is_due = True
-            self.host.call_at(until, self._sweep)
+            self.loop.call_at(until, self._sweep)
 
     def _sweep(self) -> None:
         """Show those the door who have said no Hello for too long."""
-        now = self.host.now()
+        now = self.loop.now()
         for link in [link for link, until in self._strangers.items() if until <= now]:
             link.close("the peer did not send Hello")
         self._sweep_is_due = bool(self._strangers)
         if self._strangers:
-            self.host.call_at(next(iter(self._strangers.values())), self._sweep)
+            self.loop.call_at(next(iter(self._strangers.values())), self._sweep)
 
     def _dial(self, name: str) -> None:
         stream = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
@@ -158,7 +141,7 @@ class Switchboard:
             stream.connect(self.root.socket_address(name))
         except (FileNotFoundError, ConnectionRefusedError, BlockingIOError, PermissionError):
             stream.close()
-            self.host.call_at(self.host.now() + REDIAL_MS, lambda: self._dial(name))
+            self.loop.call_at(self.loop.now() + REDIAL_MS, lambda: self._dial(name))
             return
         link = Link(self, stream, limit=MAX_FRAME_BYTES, max_queued=MAX_QUEUED_BYTES)
         link.dialled = name
@@ -169,18 +152,30 @@ class Switchboard:
 
     def arrived(self, link: Link, message: Message) -> None:
         if link.peer is not None:
-            self.host.heard(link.peer, message)
+            self._post_received(link.peer, message)
         elif link.dialled:
             self._welcomed(link, message)
         else:
             self._introduced(link, message)
+
+    def _post_received(self, peer: Local | Client, message: Message) -> None:
+        if isinstance(message, Deliver) and peer in ground.CARRIERS:
+            try:
+                body = codec.decode(message.body)
+            except codec.CodecError as error:
+                sender = f"{message.from_module} on {message.from_node}"
+                self.loop.note("warning", f"dropped a message from {sender}: {error}")
+                return
+            self.loop.post(Received(Remote(message.from_node, message.from_module), body))
+        else:
+            self.loop.post(Received(peer, message))
 
     def _welcomed(self, link: Link, message: Message) -> None:
         if not isinstance(message, Welcome):
             reason = (
                 message.reason if isinstance(message, Refused) else f"expected Welcome, got {type(message).__name__}"
             )
-            self.host.note("error", f"{link.dialled} refused the link from {self.worker}: {reason}")
+            self.loop.note("error", f"{link.dialled} refused the link from {self.worker}: {reason}")
             link.redial_ms = REDIAL_REFUSED_MS
             link.close(reason)
             return
@@ -194,7 +189,7 @@ class Switchboard:
             link.close()
             return
         assert isinstance(message, Hello)
-        link.send(Welcome(protocol=PROTOCOL, name=self.worker, node=self.host.node, incarnation=self.incarnation))
+        link.send(Welcome(protocol=PROTOCOL, name=self.worker, node=self.loop.node, incarnation=self.incarnation))
         if link.closed:
             return  # it hung up without waiting for an answer
         if message.kind == "worker":
@@ -223,7 +218,7 @@ class Switchboard:
         self.workers[name] = link
         self._dropped.discard(name)
         waiting = self._waiting.pop(name, None)
-        self.host.linked(link.peer)
+        self.loop.post(Connected(link.peer))
         if waiting is not None:
             for data in waiting.frames:
                 link.send_frame(data)
@@ -245,25 +240,25 @@ class Switchboard:
             case Local(name):
                 if self.workers.get(name) is link:
                     del self.workers[name]
-                self.host.unlinked(link.peer)
+                self.loop.post(Lost(link.peer))
             case Client(serial=serial):
                 del self.programs[serial]
                 if reason:
                     self.complain(f"link to {link.name} closed: {reason}", "info")
-                self.host.unlinked(link.peer)
+                self.loop.post(Lost(link.peer))
         if link.dialled and self.workers.get(link.dialled) is None:
-            self.host.call_at(self.host.now() + link.redial_ms, lambda: self._dial(link.dialled))
+            self.loop.call_at(self.loop.now() + link.redial_ms, lambda: self._dial(link.dialled))
 
     def complain(self, text: str, level: Level = "warning") -> None:
         """A peer's misbehaviour; of a flood the first few are told, and then how many there were."""
         self.summarize()
-        if self._complaints.admits(self.host.now()):
-            self.host.note(level, text)
+        if self._complaints.admits(self.loop.now()):
+            self.loop.note(level, text)
 
     def summarize(self) -> None:
         """Now and then, so that the last lines of a flood are counted too."""
-        if left_out := self._complaints.summary(self.host.now()):
-            self.host.note("warning", left_out)
+        if left_out := self._complaints.summary(self.loop.now()):
+            self.loop.note("warning", left_out)
 
     # What is sent ----------------------------------------------------------------------------------------------------
 
@@ -279,7 +274,7 @@ class Switchboard:
         if waiting.size + len(data) + HEADER.size > MAX_QUEUED_BYTES:
             if name not in self._dropped:
                 self._dropped.add(name)
-                self.host.note(
+                self.loop.note(
                     "warning", f"dropping messages to {name}: it is down, and {waiting.size} bytes are queued"
                 )
             return

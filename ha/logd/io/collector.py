@@ -6,15 +6,12 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
 from ha import system_calls
 from ha.logd.model import Collect, Collected
-
-if TYPE_CHECKING:
-    from ha.shell import Loop
+from ha.shell import Loop
 
 TIMEOUT_MS = 120_000
 NICENESS = 5

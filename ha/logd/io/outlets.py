@@ -12,13 +12,9 @@ import socket
 import stat
 import threading
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from ha.logd.model import ReopenFiles, Target, Write, Written
-
-if TYPE_CHECKING:
-    from ha.shell import Loop
-
+from ha.shell import Loop
 
 LAST_LINES_S = 1.0
 """How long a stopping logd waits for writes that are under way."""

@@ -6,7 +6,6 @@ from __future__ import annotations
 import os
 import signal
 import socket
-from typing import TYPE_CHECKING
 
 from ha.ipc import codec
 from ha.ipc.credentials import ANCILLARY_BYTES, Peer, sender_of, trusted_as_program
@@ -14,9 +13,7 @@ from ha.ipc.limits import MAX_DATAGRAM_BYTES
 from ha.ipc.listener import MODE, admit
 from ha.logd.msg import RECORDS_SOCKET, Record, Reopen
 from ha.machine import Local, Received
-
-if TYPE_CHECKING:
-    from ha.shell import Loop
+from ha.shell import Loop
 
 MAX_DATAGRAMS_PER_TURN = 256
 """Read in one turn of the loop, so that a flood of lines cannot keep logd from its beat."""

@@ -10,7 +10,7 @@ import socket
 import sys
 
 from ha.rmd.daemon import main_cli
-from ha.shell import loop
+from ha.shell import worker as shell_worker
 from ha.shell.beats import Beater, BeatTimes
 
 PATIENT = BeatTimes(interval_ms=1_000, warntime_ms=7_000, deadline_ms=10_000)
@@ -22,5 +22,5 @@ class PatientBeater(Beater):
 
 
 if __name__ == "__main__":
-    vars(loop)[Beater.__name__] = PatientBeater
+    vars(shell_worker)[Beater.__name__] = PatientBeater
     sys.exit(main_cli())

@@ -1,0 +1,207 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""One worker's loop: wait, gather events, step the machine, carry out its effects, beat.
+
+Rules of this file
+
+* One thread steps the machine. I/O threads only run what Persist and `in_thread` give them.
+* Effects are carried out in order; a Persist holds back all later ones, of later steps too, until it is durable.
+* The beat is sent by the loop itself, between events that have come and after the queue is drained: a wedged machine
+  does not beat. A step that computes on much data does (`long_work`).
+* An unforeseen exception ends the process with a trace: rmd starts it again.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ha.apphbd.io.beats import inherited_line
+from ha.apphbd.io.pulse import inherited_page
+from ha.ipc.moderation import Moderation
+from ha.machine import (
+    Client,
+    Effect,
+    Event,
+    Finished,
+    Fired,
+    Instant,
+    Machine,
+    Note,
+    Received,
+    Started,
+    Stopping,
+    Wall,
+)
+from ha.shell import durable
+from ha.shell.adapters import Adapter
+from ha.shell.beats import Beater, BeatTimes
+from ha.shell.effects import EffectQueue
+from ha.shell.links import Switchboard
+from ha.shell.long_work import WORKERS, LongWork
+from ha.shell.loop import Loop, boot_time_ms
+from ha.shell.recorder import Recorder
+
+SLOW_STEP_MS = 50
+"""A step of the machine that took longer is logged with its event (design section 3)."""
+
+WALL_STEP_MS = 10
+"""The wall clock is told again when it has moved against the boot clock by this much."""
+
+WALL_LOOK_MS = 250
+"""How often that is looked at."""
+
+MAX_LINES_FOR_PROGRAMS = 200
+"""Notes in a period that the steps for programs' messages may lead to, errors apart: no program can flood the log."""
+
+SUMMARY_MS = 2_000
+"""How often the loop looks whether notes were left out that nobody has counted yet."""
+
+LAST_WORDS_MS = 300
+"""How long a stopping worker waits for its last Persist and sends to go out."""
+
+
+class Worker:
+    def __init__(
+        self, loop: Loop, machine: Machine, adapters: Sequence[Adapter], beat: BeatTimes, settings: Mapping[str, Any]
+    ) -> None:
+        self._loop = loop
+        self._machine = machine
+        self._adapters = tuple(adapters)
+        self._incarnation = f"{loop.node}-{os.getpid()}-{boot_time_ms():x}-{os.urandom(2).hex()}"
+        self._beater = Beater(loop.worker, inherited_line(), beat, inherited_page())
+        self._long_work = LongWork(lambda: self._beater.beat_within_step(boot_time_ms()))
+        self._recorder = Recorder.if_wanted(loop.worker, loop.node, settings)
+        self._board = Switchboard(loop, self._incarnation)
+        self._effects = EffectQueue(loop, self._board, self._adapters, self._beater.progress)
+        self._programs_lines = Moderation("results of programs' requests", MAX_LINES_FOR_PROGRAMS)
+        self._wall_ms: int | None = None
+        self._wall_at: Instant = 0
+        self._summary_at: Instant = 0
+        self._stopping = False
+
+    def run(self) -> int:
+        """Until SIGTERM or SIGINT; returns the exit status."""
+        previous = {number: signal.signal(number, self._on_signal) for number in (signal.SIGTERM, signal.SIGINT)}
+        wakeup = signal.set_wakeup_fd(self._loop.wake_fd, warn_on_full_buffer=False)
+        try:
+            self._open()
+            with self._long_work.ticking() if self._loop.worker in WORKERS else contextlib.nullcontext():
+                while not self._stopping:
+                    self._turn()
+            self._say_last_words()
+        finally:
+            signal.set_wakeup_fd(wakeup)
+            for number, handler in previous.items():
+                signal.signal(number, handler)
+        return 0
+
+    def _open(self) -> None:
+        persisted = durable.load(self._loop.root.state(self._loop.worker))
+        for adapter in self._adapters:
+            adapter.open(self._loop)
+        self._loop.events.appendleft(Started(self._incarnation, int.from_bytes(os.urandom(7)), persisted))
+        self._check_wall()
+        self._board.open()
+        # The first beat says that the worker is ready: its sockets stand.
+        self._beater.beat(self._loop.now())
+
+    def _turn(self) -> None:
+        now = self._loop.poll(self._beater.due)
+        if self._loop.events:
+            self._drain()
+            now = self._loop.now()
+        self._board.flush()
+        self._loop.flush_log()
+        self._beat(now)
+        if now >= self._wall_at:
+            self._wall_at = now + WALL_LOOK_MS
+            self._check_wall()
+        if now >= self._summary_at:
+            self._summary_at = now + SUMMARY_MS
+            self._summarize(now)
+            self._board.summarize()
+
+    def _beat(self, now: Instant) -> None:
+        if now >= self._beater.welcome:
+            self._beater.beat(now)
+            self._long_work.on_loop_beat()
+
+    def _drain(self) -> None:
+        """What has come, and what it leads to.
+
+        Between the events that have come the worker beats: much to do is no hang. A machine that keeps itself busy has
+        no such excuse.
+        """
+        come = len(self._loop.events)
+        while self._loop.events:
+            event = self._loop.events.popleft()
+            come -= 1
+            if isinstance(event, Fired):
+                if not self._loop.timers.take_expired(event.timer):
+                    continue  # disarmed or armed anew by an event of this very turn
+                if self._effects.will_change_timer(event.timer):
+                    continue  # the same, but that waits behind a Persist
+            now = self._loop.now()
+            self._beater.progress.deciding(event, len(self._loop.events))
+            effects = self._machine.step(event, now)
+            if self._recorder is not None:
+                self._recorder.step(now, event, effects)
+            ended = self._loop.now()
+            took_ms = ended - now
+            if come > 0:
+                self._beat(ended)
+            if took_ms > SLOW_STEP_MS:
+                self._loop.note("warning", f"slow step: {took_ms} ms for {describe(event)}")
+            if isinstance(event, Received) and isinstance(event.sender, Client):
+                effects = self._moderated(effects, now)
+            self._effects.submit(effects)
+
+    def _moderated(self, effects: list[Effect], now: Instant) -> list[Effect]:
+        """Without the notes that would flood the log."""
+        self._summarize(now)
+        return [
+            effect
+            for effect in effects
+            if not isinstance(effect, Note) or effect.level in {"error", "critical"} or self._programs_lines.admits(now)
+        ]
+
+    def _summarize(self, now: Instant) -> None:
+        if left_out := self._programs_lines.summary(now):
+            self._loop.note("warning", left_out)
+
+    def _say_last_words(self) -> None:
+        self._loop.post(Stopping())
+        self._drain()
+        deadline = self._loop.now() + LAST_WORDS_MS
+        while self._effects.is_writing and self._loop.now() < deadline:
+            self._loop.poll_readers(deadline)
+        for adapter in self._adapters:
+            adapter.close()
+        self._board.close()
+        self._beater.goodbye()
+        self._loop.flush_log()
+        self._loop.threads.close()
+
+    def _on_signal(self, number: int, frame: Any) -> None:
+        self._stopping = True
+
+    def _check_wall(self) -> None:
+        offset = self._loop.wall_offset_ms()
+        if self._wall_ms is None or abs(offset - self._wall_ms) >= WALL_STEP_MS:
+            self._wall_ms = offset
+            self._loop.events.append(Wall(offset))
+
+
+def describe(event: Event) -> str:
+    """An event in a few words, for the log."""
+    match event:
+        case Received(sender, message):
+            return f"{type(message).__name__} from {sender}"
+        case Fired(timer):
+            return f"timer {timer}"
+        case Finished(operation, outcome):
+            return f"{operation} finished with {type(outcome).__name__}"
+    return type(event).__name__
