@@ -71,7 +71,7 @@ def trouble(world: World, chance: Random, *, fencing: bool) -> None:
 
 def all_on(world: World) -> None:
     for node in world.nodes.values():
-        node.crash_after = None
+        node.effects_left = None
         world.power_on(node.name)
 
 

@@ -7,8 +7,6 @@ operations with given results, the policy engine answers from a script. Time adv
 
 from __future__ import annotations
 
-import heapq
-import itertools
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
@@ -19,21 +17,16 @@ from ha.attrd import msg as attrd
 from ha.attrd.model import failure
 from ha.ccm.msg import ChangeNodes, ConfirmedDown, Member, MembershipEvent, NodesChanged, View, ViewId
 from ha.cib import msg as cib
-from ha.crm.core import Crmd, build
+from ha.crm.core import build
 from ha.crm.model import FEATURE_SET
 from ha.heartbeat.msg import ModuleStatus, NothingRuns
 from ha.ipc import codec
 from ha.lrm import msg as lrm
 from ha.machine import (
-    Arm,
     Client,
     Connected,
-    Disarm,
     Effect,
     Event,
-    Fired,
-    Instant,
-    Keep,
     Local,
     Lost,
     Message,
@@ -42,15 +35,14 @@ from ha.machine import (
     Remote,
     Reply,
     Send,
-    Started,
     Wall,
 )
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 from ha.pe.msg import Schedule, Scheduled
 from ha.rmd.msg import LeaveCluster, LeftCluster, StartWorker, StopWorker
 from ha.stonith.msg import Fenced, FenceNode
-from ha.te.core import Engine
 from ha.te.core import build as build_te
+from tests.harness import Simulation, Worker
 
 WALL_MS = 1_700_000_000_000
 NEIGHBOURS = ("rmd", "heartbeat", "ccm", "cib", "stonithd", "lrmd", "attrd")
@@ -60,14 +52,42 @@ EMPTY_CIB = (
 )
 
 
+class Daemon(Worker):
+    """The crmd or the tengine ("te") of a node."""
+
+    CRASHES_BEFORE_EFFECT = True
+
+    def __init__(self, world: World, name: str, module: str) -> None:
+        super().__init__(world, name)
+        self.world = world
+        self.module = module
+
+    def on_crash(self) -> None:
+        """rmd restarts the crmd 20 ms later."""
+        self.world.kill(self.name)
+        self.world.at(20, lambda: self.world.start(self.name))
+
+    def carry_out(self, effect: Effect) -> None:
+        world, node = self.world, self.world.nodes[self.name]
+        match effect:
+            case Note(level, text):
+                node.log.append(f"{world.now:>7} {self.name} {self.module} {level}: {text}")
+            case Reply(_, message):
+                codec.decode(codec.encode(message))
+                world.replies.append(message)
+            case Send(Local(to), message):
+                world._local(node, self.module, to, codec.decode(codec.encode(message)))
+            case Send(Remote(to, "crmd"), message):
+                world._remote(self.name, to, codec.decode(codec.encode(message)))
+            case _:
+                super().carry_out(effect)
+
+
 @dataclass
 class Node:
     name: str
-    crmd: Crmd | None = None
-    te: Engine | None = None
-    incarnations: int = 0
+    daemons: dict[str, Daemon]
     lives: int = 1
-    timers: dict[tuple[str, str], Instant] = field(default_factory=dict)
     generation: int = 0
     subscribed: bool = False
     lrm: dict[str, dict[tuple[str, int], lrm.OperationResult]] = field(default_factory=dict)
@@ -76,25 +96,34 @@ class Node:
     calls: int = 0
     left: bool = False
     nothing_runs: bool = False
-    files: dict[str, bytes] = field(default_factory=dict)
     log: list[str] = field(default_factory=list)
+
+    @property
+    def crmd(self):
+        return self.daemons["crmd"].core
+
+    @property
+    def te(self):
+        return self.daemons["te"].core
+
+    @property
+    def incarnations(self) -> int:
+        return self.daemons["crmd"].starts
 
     def history(self) -> lrm.History:
         return lrm.History(results=[r for t in self.lrm.values() for r in t.values()], running=[*self.running.values()])
 
 
-class World:
+class World(Simulation):
     """`decide(cib)` is the policy engine: a graph for the CIB as text. `outcome(node, order)` is every agent."""
 
     def __init__(self, *names: str, decide: Callable[[etree._Element], str] | None = None) -> None:
-        self.now: Instant = 1_000
+        super().__init__(1_000)
         self.names = names
         self.feature_sets: dict[str, str] = {}
         self.too_old: set[str] = set()
         """Nodes whose pengine does not understand the CIB."""
-        self.nodes = {name: Node(name) for name in names}
-        self.queue: list[tuple[Instant, int, Callable[[], None]]] = []
-        self.order = itertools.count()
+        self.nodes = {name: Node(name, {each: Daemon(self, name, each) for each in ("crmd", "te")}) for name in names}
         self.root = etree.fromstring(EMPTY_CIB)
         self.writer: tuple[ViewId, str] | None = None
         self.done_writes: dict[str, cib.Written] = {}
@@ -127,30 +156,24 @@ class World:
         """The CIB is changed so often that news of it are always under way."""
         self.wall_ms = WALL_MS
         self.recheck_at_s = 0
-        self.crash: tuple[str, int] | None = None
-        self.effects = dict.fromkeys(names, 0)
 
-    # Time ------------------------------------------------------------------------------------------------------------
+    @property
+    def effects(self) -> dict[str, int]:
+        """How many effects the crmd of each node has emitted so far."""
+        return {name: node.daemons["crmd"].effects_seen for name, node in self.nodes.items()}
 
-    def at(self, delay_ms: int, call: Callable[[], None]) -> None:
-        heapq.heappush(self.queue, (self.now + delay_ms, next(self.order), call))
+    def _set_crash(self, crash: tuple[str, int] | None) -> None:
+        for name, node in self.nodes.items():
+            node.daemons["crmd"].crash_at = crash[1] if crash and crash[0] == name else None
 
-    def run(self, ms: int) -> None:
-        end = self.now + ms
-        while self.queue and self.queue[0][0] <= end:
-            when, _, call = heapq.heappop(self.queue)
-            self.now = when
-            call()
-        self.now = end
+    crash = property(fset=_set_crash, doc="(node, n): the crmd of that node crashes before its n-th effect.")
+
+    at = Simulation.after
 
     def run_until(self, condition: Callable[[], bool], limit_ms: int = 600_000) -> int:
-        """Virtual ms it took."""
+        """Run until the condition is true, and return how long that took."""
         begun = self.now
-        while not condition():
-            assert self.queue and self.queue[0][0] <= begun + limit_ms, "it never comes true\n" + self.story()
-            when, _, call = heapq.heappop(self.queue)
-            self.now = when
-            call()
+        assert self.run(limit_ms, condition), "the condition never becomes true\n" + self.story()
         return self.now - begun
 
     # Machines --------------------------------------------------------------------------------------------------------
@@ -158,8 +181,7 @@ class World:
     def start(self, name: str) -> None:
         """A crmd (again); its links come up in some order, then ccm tells the view."""
         node = self.nodes[name]
-        node.incarnations += 1
-        node.crmd = build(
+        core = build(
             node=name,
             nodes=self.names,
             deadtime_ms=1_000,
@@ -167,7 +189,7 @@ class World:
             feature_set=self.feature_sets.get(name, FEATURE_SET),
         )
         node.subscribed = node.left = False
-        self.step(name, "crmd", Started(f"{name}-{node.incarnations}", 1, dict(node.files)))
+        node.daemons["crmd"].spawn(core, seed=1)
         self.step(name, "crmd", Wall(WALL_MS))
         for module in NEIGHBOURS:
             self.step(name, "crmd", Connected(Local(module)))
@@ -182,79 +204,28 @@ class World:
     def kill(self, name: str, module: str = "crmd") -> None:
         node = self.nodes[name]
         if module == "tengine":
-            node.te = None
-            node.timers = {k: v for k, v in node.timers.items() if k[0] != "te"}
+            node.daemons["te"].kill()
             self.step(name, "crmd", Lost(Local("tengine")))
             return
         assert module == "crmd"
-        node.crmd = None
-        node.timers = {k: v for k, v in node.timers.items() if k[0] == "te"}
+        node.daemons["crmd"].kill()
         if node.te is not None:
             self.step(name, "te", Lost(Local("crmd")))
-            node.te = None
+            node.daemons["te"].kill()
         for other in self.names:
             if other != name and (other, name) not in self.cut:
                 self.give(other, "heartbeat", ModuleStatus(node=name, module="crmd", up=False))
 
     def power_off(self, name: str) -> None:
         node = self.nodes[name]
-        node.crmd = node.te = None
-        node.timers, node.lrm, node.by_key, node.running = {}, {}, {}, {}
+        for daemon in node.daemons.values():
+            daemon.kill()
+        node.lrm, node.by_key, node.running = {}, {}, {}
         node.lives += 1
         self.views.pop(name, None)
 
     def step(self, name: str, module: str, event: Event) -> None:
-        node = self.nodes[name]
-        machine = node.crmd if module == "crmd" else node.te
-        if machine is None:
-            return
-        effects = machine.step(event, self.now)
-        self._carry_out(node, module, effects)
-
-    def _carry_out(self, node: Node, module: str, effects: list[Effect]) -> None:
-        for effect in effects:
-            if module == "crmd" and self._crashes(node):
-                return
-            match effect:
-                case Note(level, text):
-                    node.log.append(f"{self.now:>7} {node.name} {module} {level}: {text}")
-                case Keep(file, data):
-                    node.files[file] = data
-                case Arm(timer, deadline):
-                    self._arm(node, module, timer, deadline)
-                case Disarm(timer):
-                    node.timers.pop((module, timer), None)
-                case Reply(_, message):
-                    codec.decode(codec.encode(message))
-                    self.replies.append(message)
-                case Send(Local(to), message):
-                    message = codec.decode(codec.encode(message))
-                    self._local(node, module, to, message)
-                case Send(Remote(to, "crmd"), message):
-                    message = codec.decode(codec.encode(message))
-                    self._remote(node.name, to, message)
-                case _:
-                    raise AssertionError(f"unexpected {effect!r}")
-
-    def _crashes(self, node: Node) -> bool:
-        """Power of the worker fails before its n-th effect: SIGKILL, and rmd starts it again 20 ms later."""
-        self.effects[node.name] += 1
-        if self.crash != (node.name, self.effects[node.name]):
-            return False
-        self.kill(node.name)
-        self.at(20, lambda: self.start(node.name))
-        return True
-
-    def _arm(self, node: Node, module: str, timer: str, deadline: Instant) -> None:
-        node.timers[(module, timer)] = deadline
-        incarnation = node.incarnations
-
-        def fire() -> None:
-            if node.timers.get((module, timer)) == deadline and node.incarnations == incarnation:
-                del node.timers[(module, timer)]
-                self.step(node.name, module, Fired(timer))
-
-        self.at(max(0, deadline - self.now), fire)
+        self.nodes[name].daemons[module].give(event)
 
     def give(self, name: str, module: str, message: Message, delay_ms: int = 0) -> None:
         """A message of a neighbour to a crmd, later."""
@@ -347,13 +318,12 @@ class World:
     def _rmd(self, node: Node, message: Message) -> None:
         if isinstance(message, StartWorker):
             if message.worker == "tengine" and node.te is None:
-                node.te = build_te()
-                self.step(node.name, "te", Started(incarnation="te", seed=1))
+                node.daemons["te"].spawn(build_te(), "te", seed=1)
             if message.worker not in self.mute:
                 self.step(node.name, "crmd", Connected(Local(message.worker)))
         elif isinstance(message, StopWorker):
             if message.worker == "tengine":
-                node.te = None
+                node.daemons["te"].kill()
             self.step(node.name, "crmd", Lost(Local(message.worker)))
         else:
             assert isinstance(message, LeftCluster)

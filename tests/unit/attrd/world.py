@@ -3,15 +3,12 @@
 
 from __future__ import annotations
 
-import heapq
 from collections.abc import Callable
-from dataclasses import dataclass, field
 from functools import partial
 
 from lxml import etree
 
 from ha.attrd.core import build
-from ha.attrd.core.attrd import Attrd
 from ha.attrd.msg import Attributes, QueryAttributes, Updated
 from ha.ccm.msg import MAX_MULTICAST_BYTES, Member, MembershipEvent, View, ViewId
 from ha.cib.language.refusal import Refusal
@@ -21,54 +18,65 @@ from ha.cib.model.query import answer
 from ha.cib.msg import Answer, Query, Write, Written
 from ha.ipc import codec
 from ha.machine import (
-    Arm,
     Client,
     Connected,
-    Disarm,
+    Effect,
     Event,
-    Fired,
     Local,
     Lost,
     Members,
     Message,
     Note,
-    Persist,
     Received,
     Remote,
     Reply,
     Send,
-    Started,
 )
+from tests.harness import Simulation, Worker
 
 CRMD = Local("crmd")
 TOOL = Client("attrd_updater", 1, 0)
 
 
-@dataclass
-class Node:
-    name: str
-    core: Attrd | None = None
-    disk: dict[str, bytes] = field(default_factory=dict)
-    timers: dict[str, int] = field(default_factory=dict)
-    starts: int = 0
-    life: str = ""
-    boots: int = 0
-    answers: list[Message] = field(default_factory=list)
-    notes: list[str] = field(default_factory=list)
+class Node(Worker):
+    """A machine and its attrd."""
+
+    def __init__(self, world: World, name: str) -> None:
+        super().__init__(world, name)
+        self.world = world
+        self.life = ""
+        self.boots = 0
+        self.answers: list[Message] = []
+
+    def carry_out(self, effect: Effect) -> None:
+        world = self.world
+        match effect:
+            case Send(Local("cib"), message):
+                world.after(2, partial(world._at_cib, self.name, self.starts, message))
+            case Send(Local(_), message) | Reply(_, message):
+                self.answers.append(message)
+            case Send(Remote(other, _), message):
+                world.after(1, partial(world._deliver, self.name, other, codec.encode(message)))
+            case Send(Members(_), message):
+                assert len(codec.encode(message)) <= MAX_MULTICAST_BYTES, "ccm would drop it"
+                for other in world.names:
+                    world.after(1, partial(world._deliver, self.name, other, codec.encode(message)))
+            case Note(_, text):
+                self.notes.append(text)
+            case _:
+                super().carry_out(effect)
 
 
-class World:
+class World(Simulation):
     def __init__(self, *names: str, ids: dict[str, str] | None = None) -> None:
-        self.now = 0
+        super().__init__()
         self.names = names
-        self.nodes = {name: Node(name) for name in names}
+        self.nodes = {name: Node(self, name) for name in names}
         self.cib = Document.empty()
         self.writes: list[Write] = []
         self.cib_up = True
         self.refuse: Callable[[Write], Written | None] = lambda write: None
         self.view: View | None = None
-        self._agenda: list[tuple[int, int, Callable[[], None]]] = []
-        self._serial = 0
         self._answered: dict[str, Written] = {}
         status = self.cib.root.find("status")
         assert status is not None
@@ -98,20 +106,15 @@ class World:
         self.tell_view(lost=(name,))
 
     def kill(self, name: str) -> None:
-        self.nodes[name].core = None
-        self.nodes[name].timers.clear()
+        self.nodes[name].kill()
 
     def restart_worker(self, name: str) -> None:
         self.kill(name)
         self._spawn(name)
         self._tell(name)
 
-    def run(self, duration_ms: int = 50) -> None:
-        end = self.now + duration_ms
-        while self._agenda and self._agenda[0][0] <= end:
-            self.now, _, act = heapq.heappop(self._agenda)
-            act()
-        self.now = end
+    def run(self, duration_ms: int = 50, until: Callable[[], bool] = lambda: False) -> bool:
+        return super().run(duration_ms, until)
 
     def say(self, name: str, message: Message, sender: Local | Client = CRMD) -> None:
         self.step(name, Received(sender, message))
@@ -137,17 +140,9 @@ class World:
 
     # Workings --------------------------------------------------------------------------------------------------------
 
-    def _after(self, delay_ms: int, act: Callable[[], None]) -> None:
-        self._serial += 1
-        heapq.heappush(self._agenda, (self.now + delay_ms, self._serial, act))
-
     def _spawn(self, name: str) -> None:
         node = self.nodes[name]
-        node.starts += 1
-        core = build(node=name, boot_id=f"boot-{node.boots}")
-        assert isinstance(core, Attrd)
-        node.core = core
-        self.step(name, Started(f"{name}-{node.starts}", 1, dict(node.disk)))
+        node.spawn(build(node=name, boot_id=f"boot-{node.boots}"), seed=1)
         self.step(name, Connected(Local("heartbeat")))
         if self.cib_up:
             self.step(name, Connected(Local("cib")))
@@ -166,42 +161,10 @@ class World:
             self.step(name, Connected(Local("cib")))
 
     def step(self, name: str, event: Event) -> None:
-        node = self.nodes[name]
-        if node.core is None:
-            return
-        for effect in node.core.step(event, self.now):
-            self._carry_out(node, effect)
-
-    def _carry_out(self, node: Node, effect: object) -> None:
-        match effect:
-            case Persist(name, data):
-                node.disk[name] = data
-            case Send(Local("cib"), message):
-                self._after(2, partial(self._at_cib, node.name, node.starts, message))
-            case Send(Local(_), message) | Reply(_, message):
-                node.answers.append(message)
-            case Send(Remote(other, _), message):
-                self._after(1, partial(self._deliver, node.name, other, codec.encode(message)))
-            case Send(Members(_), message):
-                assert len(codec.encode(message)) <= MAX_MULTICAST_BYTES, "ccm would drop it"
-                for other in self.names:
-                    self._after(1, partial(self._deliver, node.name, other, codec.encode(message)))
-            case Arm(timer, deadline):
-                self._serial += 1
-                node.timers[timer] = self._serial
-                self._after(max(0, deadline - self.now), partial(self._fire, node, timer, self._serial))
-            case Disarm(timer):
-                node.timers.pop(timer, None)
-            case Note(_, text):
-                node.notes.append(text)
+        self.nodes[name].give(event)
 
     def _deliver(self, sender: str, receiver: str, body: bytes) -> None:
         self.step(receiver, Received(Remote(sender, "attrd"), codec.decode(body)))
-
-    def _fire(self, node: Node, timer: str, serial: int) -> None:
-        if node.timers.get(timer) == serial:
-            del node.timers[timer]
-            self.step(node.name, Fired(timer))
 
     def _at_cib(self, name: str, starts: int, message: Message) -> None:
         if not self.cib_up or self.nodes[name].starts != starts:

@@ -140,7 +140,7 @@ def test_a_crash_between_any_two_effects_of_a_change(victim: str, effects: int) 
     world.kill(victim, after_effects=effects)
     world.change("c", "add", "d")
     world.run(SOON_MS)
-    world.nodes[victim].crash_after = None
+    world.nodes[victim].effects_left = None
     assert world.run(SOON_MS, lambda: world.agreement("abc")), world.log[-40:]
     assert changed(world, "c", "add", "d") == ""
     assert world.run(SOON_MS, lambda: world.agreement("abc") and all_count(world, "abc", "abcd")), world.log[-40:]
@@ -188,7 +188,7 @@ def test_a_loss_in_the_middle_of_a_change_costs_no_quorum() -> None:
 
 
 def _kept(world: World, name: str) -> bool:
-    state = decode(world.nodes[name].disk[STATE_NAME])
+    state = decode(world.nodes[name].durable[STATE_NAME])
     return state.change is not None or state.nodes is not None
 
 

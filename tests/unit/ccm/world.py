@@ -8,15 +8,12 @@ Every effect is carried out on its own, so a crash may fall between any two.
 
 from __future__ import annotations
 
-import heapq
-from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import partial
 from random import Random
 from typing import Literal
 
 from ha.ccm.core import build
-from ha.ccm.core.membership import Ccm
 from ha.ccm.model import STATE_NAME, decode
 from ha.ccm.msg import (
     ChangeNodes,
@@ -32,25 +29,22 @@ from ha.ccm.msg import (
 from ha.heartbeat.msg import ModuleStatus, NodeState, NodeStatus, SetNodes
 from ha.ipc import codec
 from ha.machine import (
-    Arm,
     Client,
     Connected,
-    Disarm,
+    Effect,
     Event,
     Everyone,
-    Fired,
     Local,
     Lost,
     Message,
     Note,
-    Persist,
     Received,
     Remote,
     Reply,
     Send,
-    Started,
     Stopping,
 )
+from tests.harness import Simulation, Worker
 
 KEEPALIVE_MS = 25
 DEADTIME_MS = 150
@@ -78,30 +72,56 @@ class Sight:
     since: int = 0
 
 
-@dataclass
-class Node:
-    name: str
-    disk: dict[str, bytes] = field(default_factory=dict)
-    powered: bool = False
-    returned_in: int = 0
-    joined: bool = False  # its heartbeat runs and takes part
-    boots: int = 0
-    generation: int = 0
-    starts: int = 0
-    core: Ccm | None = None
-    timers: dict[str, tuple[int, int]] = field(default_factory=dict)
-    crash_after: int | None = None
-    sights: dict[str, Sight] = field(default_factory=dict)
-    nodes: SetNodes | None = None  # what its heartbeat was told of the nodes, and keeps
-    told: MembershipEvent | None = None  # what its crmd holds true
-    heard: list[MembershipEvent] = field(default_factory=list)
+class Node(Worker):
+    """A machine and its ccm."""
+
+    CRASHES_BEFORE_EFFECT = True
+
+    def __init__(self, world: World, name: str) -> None:
+        super().__init__(world, name)
+        self.world = world
+        self.powered = False
+        self.returned_in = 0
+        self.joined = False  # its heartbeat runs and takes part
+        self.boots = 0
+        self.generation = 0
+        self.sights: dict[str, Sight] = {}
+        self.nodes: SetNodes | None = None  # the node list that its heartbeat has received and stored
+        self.told: MembershipEvent | None = None  # the latest event that its crmd has received
+        self.heard: list[MembershipEvent] = []
+
+    def on_crash(self) -> None:
+        self.world.kill(self.name)
+
+    def carry_out(self, effect: Effect) -> None:
+        world = self.world
+        match effect:
+            case Send(Local("crmd"), MembershipEvent() as event):
+                world._told(self, event)
+            case Send(Local("crmd"), NodesChanged() as answer):
+                world.answers[answer.request_id] = answer
+            case Reply(_, GoingOn() as answer):
+                world.going_on.append(answer)
+            case Send(Local("heartbeat"), SetNodes() as nodes):
+                world.after(0, partial(world._set_nodes, self.name, nodes))
+            case Send(Remote(other, _), message):
+                world._send(self.name, other, message)
+            case Send(Everyone(_), message):
+                for other in world.names:
+                    world._send(self.name, other, message)
+            case Send(Local()) | Reply():
+                pass  # for neighbours that this world does not have
+            case Note(level, text):
+                world.trace(f"{self.name}: {level}: {text}")
+            case _:
+                super().carry_out(effect)
 
     @property
     def boot(self) -> str:
         return f"{self.name}-boot{self.boots}"
 
 
-class World:
+class World(Simulation):
     def __init__(
         self,
         names: str | tuple[str, ...],
@@ -113,12 +133,12 @@ class World:
     ) -> None:
         """`listed`: the nodes of ha.cf, all when it is empty. Any other node has the same ha.cf with `autojoin any`;
         `autojoin`: that is so on all nodes."""
+        super().__init__(between_actions=lambda: self._check_quorum())  # noqa: PLW0108  # a test replaces the method
         self.random = Random(seed)
         self.names = tuple(names)
         self.listed = tuple(listed or names)
         self.autojoin = autojoin
-        self.nodes = {name: Node(name) for name in self.names}
-        self.now = 0
+        self.nodes = {name: Node(self, name) for name in self.names}
         self.delay_ms = delay_ms
         self.cuts: set[tuple[str, str]] = set()
         self.cibs = True
@@ -129,29 +149,10 @@ class World:
         self.lives: dict[str, tuple[str, int]] = {}
         self.answers: dict[str, NodesChanged] = {}
         self.going_on: list[GoingOn] = []
-        self._agenda: list[tuple[int, int, Callable[[], None]]] = []
-        self._serial = 0
+        self._requests = 0
         self.messages = 0
         self._queues: dict[tuple[str, str], list[tuple[int, object]]] = {}
         self._arrival: dict[tuple[str, str], int] = {}
-
-    # Time ------------------------------------------------------------------------------------------------------------
-
-    def after(self, delay_ms: int, act: Callable[[], None]) -> None:
-        self._serial += 1
-        heapq.heappush(self._agenda, (self.now + delay_ms, self._serial, act))
-
-    def run(self, duration_ms: int, until: Callable[[], bool] | None = None) -> bool:
-        """Let time pass. With `until`: stop as soon as it holds; whether it did."""
-        end = self.now + duration_ms
-        while self._agenda and self._agenda[0][0] <= end:
-            if until is not None and until():
-                return True
-            self.now, _, act = heapq.heappop(self._agenda)
-            act()
-            self._check_quorum()
-        self.now = end
-        return until is not None and until()
 
     def trace(self, text: str) -> None:
         self.log.append(f"{self.now:6} {text}")
@@ -180,8 +181,7 @@ class World:
             return
         self.trace(f"{name}: power off")
         node.powered = node.joined = False
-        node.core = None
-        node.timers.clear()
+        node.kill()
         node.told = None
         self._forget(name)
         for other in self.names:
@@ -208,12 +208,11 @@ class World:
         if node.core is None:
             return
         if after_effects:
-            node.crash_after = after_effects
+            node.effects_left = after_effects
             return
         self.trace(f"{name}: ccm killed")
-        node.core = None
-        node.crash_after = None
-        node.timers.clear()
+        node.kill()
+        node.effects_left = None
         self._forget(name)
         self._module_status(name, up=False)
         boots, generation = node.boots, node.generation
@@ -277,8 +276,8 @@ class World:
 
     def change(self, by: str, change: Literal["add", "delete"], node: str, votes: int = 1) -> str:
         """The crmd of `by` asks its ccm. Returns the request's id, by which `answers` will have the answer."""
-        self._serial += 1
-        request = f"r{self._serial}"
+        self._requests += 1
+        request = f"r{self._requests}"
         self.trace(f"{by}: {change} {node} is asked for")
         if self.nodes[by].core is not None:
             self._step(by, Received(CRMD, ChangeNodes(request_id=request, node=node, change=change, votes=votes)))
@@ -408,7 +407,6 @@ class World:
 
     def _spawn(self, name: str) -> None:
         node = self.nodes[name]
-        node.starts += 1
         core = build(
             node=name,
             nodes=self.listed,
@@ -417,9 +415,7 @@ class World:
             deadtime_ms=DEADTIME_MS,
             initdead_ms=INITDEAD_MS,
         )
-        assert isinstance(core, Ccm)
-        node.core = core
-        self._step(name, Started(f"{name}-{node.starts}", node.starts, dict(node.disk)))
+        node.spawn(core)
         if node.core is core and node.joined:
             self._meet_heartbeat(name)
         if node.core is core:
@@ -445,49 +441,8 @@ class World:
                 self._tell_status(name, other)
 
     def _step(self, name: str, event: Event) -> None:
-        node = self.nodes[name]
-        core = node.core
-        assert core is not None
-        effects = core.step(event, self.now)
-        for effect in effects:
-            if node.crash_after is not None:
-                node.crash_after -= 1
-                if node.crash_after <= 0:
-                    node.crash_after = None
-                    self.kill(name)
-                    return
-            self._carry_out(node, effect)
-
-    def _carry_out(self, node: Node, effect: object) -> None:
-        match effect:
-            case Persist(name, data):
-                node.disk[name] = data
-            case Send(Local("crmd"), MembershipEvent() as event):
-                self._told(node, event)
-            case Send(Local("crmd"), NodesChanged() as answer):
-                self.answers[answer.request_id] = answer
-            case Reply(_, GoingOn() as answer):
-                self.going_on.append(answer)
-            case Send(Local("heartbeat"), SetNodes() as nodes):
-                self.after(0, partial(self._set_nodes, node.name, nodes))
-            case Send(Remote(other, _), message):
-                self._send(node.name, other, message)
-            case Send(Everyone(_), message):
-                for other in self.names:
-                    self._send(node.name, other, message)
-            case Arm(timer, deadline):
-                serial = self._serial
-                node.timers[timer] = (deadline, serial)
-                self.after(max(0, deadline - self.now), lambda: self._fire(node, timer, serial))
-            case Disarm(timer):
-                node.timers.pop(timer, None)
-            case Note(level, text):
-                self.trace(f"{node.name}: {level}: {text}")
-
-    def _fire(self, node: Node, timer: str, serial: int) -> None:
-        if node.core is not None and node.timers.get(timer, (0, -1))[1] == serial:
-            del node.timers[timer]
-            self._step(node.name, Fired(timer))
+        assert self.nodes[name].core is not None
+        self.nodes[name].give(event)
 
     # Messages --------------------------------------------------------------------------------------------------------
 
@@ -571,7 +526,7 @@ class World:
     def _check_promises(self, node: Node, view: View) -> None:
         """Before anyone is told, every member that still lives that life has promised durably."""
         for member in view.members:
-            data = self.nodes[member.node].disk.get(STATE_NAME)
+            data = self.nodes[member.node].durable.get(STATE_NAME)
             kept = decode(data) if data is not None else None
             if kept is not None and kept.life == member.life and kept.promised < view.id.instance:
                 self.fail(f"{node.name} was told {describe(view)}, to which {member.node} has not agreed durably")

@@ -286,8 +286,8 @@ class DiskNode(Node):
         self.record = record
         self.asked: dict[str, tuple[str, str]] = {}
 
-    def _carry_out(self, effect: Effect) -> None:
-        super()._carry_out(effect)
+    def carry_out(self, effect: Effect) -> None:
+        super().carry_out(effect)
         if isinstance(effect, Reply) and isinstance(effect.message, Written) and self.record is not None:
             is_committed = effect.message.outcome == "committed"
             assert is_committed or "disk of n1 cannot be written" in effect.message.reason, effect.message

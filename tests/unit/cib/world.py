@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from ha.ccm.msg import Member, MembershipEvent, Synchronized, View, ViewId
-from ha.cib.core import Cib, build
+from ha.cib.core import build
 from ha.cib.language.parse import parse
 from ha.cib.model.acl import User
 from ha.cib.model.store import AppendRecords, CheckpointCib, FindUser, KeepDropped, LoadCib, LoadedCib, PublishCib
@@ -19,14 +19,11 @@ from ha.cib.model.version import version_of
 from ha.cib.msg import Changed, Follow, Lead, Leading, Subscribe, Version, Write, Written
 from ha.ipc import codec
 from ha.machine import (
-    Arm,
     Client,
-    Disarm,
     Effect,
     Event,
     Execute,
     Finished,
-    Fired,
     Local,
     Message,
     Note,
@@ -34,8 +31,8 @@ from ha.machine import (
     Remote,
     Reply,
     Send,
-    Started,
 )
+from tests.harness import Simulation, Worker
 
 CLIENT = Client("cibadmin", 1, 0)
 
@@ -60,43 +57,31 @@ class Disk:
         self.generation, self.shown, self.term, self.requests = 0, b"", 0, b""
 
 
-class Node:
+class Node(Worker):
     """One cib worker; `core` is None while it is down."""
 
     def __init__(self, name: str, world: World) -> None:
-        self.name = name
+        super().__init__(world, name)
         self.world = world
         self.disk = Disk()
-        self.core: Cib | None = None
-        self.timers: dict[str, int] = {}
         self.operations: deque[Execute] = deque()
         self.to_crmd: list[Message] = []
         self.replies: list[Message] = []
         self.synchronized: list[ViewId] = []
-        self.notes: list[str] = []
 
     def start(self) -> None:
-        self.core = build(node=self.name)
-        self.timers.clear()
         self.operations.clear()
-        self.step(Started(f"{self.name}-{self.world.now}", 1))
+        self.spawn(build(node=self.name), f"{self.name}-{self.world.now}", seed=1)
         self.receive(Local("crmd"), self.world.subscribe)
 
-    def kill(self) -> None:
-        """SIGKILL: an operation under way may have been done, or not (here: not)."""
-        self.core = None
-
     def receive(self, sender: Local | Client | Remote, message: Message) -> None:
-        self.step(Received(sender, codec.decode(codec.encode(message))))
+        self.give(Received(sender, codec.decode(codec.encode(message))))
 
     def step(self, event: Event) -> None:
-        if self.core is None:
-            return
-        for effect in self.core.step(event, self.world.now):
-            self._carry_out(effect)
+        super().step(event)
         self.world.check(self)
 
-    def _carry_out(self, effect: Effect) -> None:
+    def carry_out(self, effect: Effect) -> None:
         match effect:
             case Send(Remote(node, "cib"), message):
                 self.world.links[self.name, node].append(message)
@@ -111,14 +96,10 @@ class Node:
                 self.replies.append(message)
             case Execute():
                 self.operations.append(effect)
-            case Arm(timer, deadline):
-                self.timers[timer] = deadline
-            case Disarm(timer):
-                self.timers.pop(timer, None)
             case Note(_, text):
                 self.notes.append(text)
             case _:
-                raise AssertionError(effect)
+                super().carry_out(effect)
 
     def _judge_shown(self, message: Message) -> None:
         """What is acknowledged is shown in shared memory, unless that is full or this node has not caught up yet and
@@ -132,7 +113,7 @@ class Node:
         """The oldest operation ends."""
         effect = self.operations.popleft()
         outcome = self._serve(effect.request)
-        self.step(Finished(effect.operation, outcome))
+        self.give(Finished(effect.operation, outcome))
 
     def _serve(self, request: object) -> object:
         disk = self.disk
@@ -170,12 +151,12 @@ class Node:
         return found[-1] if found else None
 
 
-class World:
+class World(Simulation):
     """`links` are ordered and lose nothing unless an end is down or `cut`."""
 
     def __init__(self, *names: str, make: Callable[[str, World], Node] = Node) -> None:
+        super().__init__(1000, between_actions=self._drain)
         self.subscribe = Subscribe()
-        self.now = 1000
         self.instance = 0
         self.seen: dict[Version, tuple[str, str]] = {}
         self.nodes = {name: make(name, self) for name in names}
@@ -260,20 +241,11 @@ class World:
 
     def settle(self, seconds: int = 3) -> None:
         """Until nothing happens any more, with timers firing for so long."""
-        end = self.now + seconds * 1000
-        while True:
-            choices = self.choices()
-            if choices:
-                self.happen(choices[0])
-                continue
-            due = [(d, n, t) for n, node in self.nodes.items() if node.core for t, d in node.timers.items()]
-            if not due or min(due)[0] > end:
-                self.now = end
-                return
-            deadline, name, timer = min(due)
-            self.now = max(self.now, deadline)
-            del self.nodes[name].timers[timer]
-            self.nodes[name].step(Fired(timer))
+        self.run(seconds * 1000)
+
+    def _drain(self) -> None:
+        while choices := self.choices():
+            self.happen(choices[0])
 
     # Writing ---------------------------------------------------------------------------------------------------------
 

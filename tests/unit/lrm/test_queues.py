@@ -393,7 +393,6 @@ def test_a_silent_runner_is_killed_after_the_timeout() -> None:
     assert world.results() == []
     world.advance(2)
     world.advance(0)
-    world.happen()
     assert told(world) == ["web start 1 timeout"]
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -40,25 +41,20 @@ from ha.lrm.model.execution import (
 )
 from ha.lrm.msg import Message, OperationResult, Resource, RunOperation
 from ha.machine import (
-    Arm,
     Connected,
-    Disarm,
     Effect,
-    Event,
     Execute,
     Finished,
-    Fired,
     Local,
-    Note,
-    Persist,
     Received,
     Reply,
     Send,
-    Started,
     Wall,
 )
 from ha.machine import Message as AnyMessage
 from ha.runner.model import Adopted, AdoptedJob
+from tests.harness import Killed as Killed
+from tests.harness import Simulation, Worker
 
 CRMD = Local("crmd")
 WALL_OFFSET_MS = 1_700_000_000_000
@@ -88,25 +84,18 @@ class Behaviour:
     result: AgentResult = field(default_factory=lambda: AgentResult(rc=0))
 
 
-class Killed(Exception):
-    """The machine was killed after the effect that was asked for."""
-
-
 @dataclass
-class World:
+class World(Worker):
     behave: Callable[[RunAgent], Behaviour] = lambda request: Behaviour()
     processors: int = 2
-    now: int = 1_000
     sent: list[AnyMessage] = field(default_factory=list)
     to_stonithd: list[AnyMessage] = field(default_factory=list)
     to_rmd: list[AnyMessage] = field(default_factory=list)
     stop_order: StopOrder | None = None
     replies: list[AnyMessage] = field(default_factory=list)
-    notes: list[Note] = field(default_factory=list)
     runs: list[Run] = field(default_factory=list)
     jobs: dict[str, SpoolJob] = field(default_factory=dict)
     records: dict[str, bytes] = field(default_factory=dict)
-    durable: dict[str, bytes] = field(default_factory=dict)
     kept: list[str] = field(default_factory=list)
     metadata: dict[str, MetadataRead] = field(default_factory=dict)
     metadata_reads: int = 0
@@ -116,45 +105,30 @@ class World:
     """How many processes a resource has left; none by default."""
     unkillable: int = 0
     evidence: list[str] = field(default_factory=list)
-    effects_left: int | None = None
-    """Kill the machine after so many more effects."""
     forks_lag: bool = False
     """Runners begin only when time goes on, so that a kill meanwhile leaves their jobs to be revoked."""
 
     def __post_init__(self) -> None:
-        self.lives = 0
+        super().__init__(Simulation(1_000, between_actions=self.fork_all), "n1")
         self.start()
+
+    @property
+    def now(self) -> int:
+        return self.simulation.now
 
     # Life ------------------------------------------------------------------------------------------------------------
 
     def start(self) -> None:
-        self.lives += 1
-        self.machine = build(node="n1", processors=self.processors)
-        self.timers: dict[str, int] = {}
         self.awaited: dict[str, str] = {}  # job -> operation of Finished
         self.forks: list[tuple[str, RunAgent]] = []
         self.watched: dict[str, int] = {}  # operation -> pid
-        self.events: list[Event] = []
-        self.give(Started(incarnation=f"life{self.lives}", seed=self.lives, persisted=dict(self.durable)))
+        self.spawn(build(node="n1", processors=self.processors), f"life{self.starts + 1}")
         self.give(Wall(WALL_OFFSET_MS))
 
     def restart(self) -> None:
         """As after SIGKILL: what was not begun is not begun; agents run on."""
         self.effects_left = None
         self.start()
-
-    def give(self, event: Event) -> None:
-        self.events.append(event)
-        while self.events:
-            for effect in self.machine.step(self.events.pop(0), self.now):
-                self.carry_out(effect)
-                self.maybe_die()
-
-    def maybe_die(self) -> None:
-        if self.effects_left is not None:
-            self.effects_left -= 1
-            if self.effects_left <= 0:
-                raise Killed
 
     def crmd_says(self, *messages: Message) -> None:
         for message in messages:
@@ -169,27 +143,12 @@ class World:
     # Time ------------------------------------------------------------------------------------------------------------
 
     def advance(self, duration_ms: int) -> None:
-        until = self.now + duration_ms
-        while True:
-            self.fork_all()
-            moments = [*self.timers.values(), *(run.end_ms for run in self.running() if run.end_ms is not None)]
-            due = [moment for moment in moments if moment <= until]
-            if not due:
-                break
-            self.now = max(self.now, min(due))
-            self.happen()
-        self.now = until
+        self.simulation.run(duration_ms)
 
-    def happen(self) -> None:
-        """All that is due now: ends of agents that are awaited, then timers."""
-        for job in list(self.awaited):
-            spooled = self.jobs[job]
-            if spooled.run is not None and spooled.run.end_ms is not None and spooled.run.end_ms <= self.now:
-                self.finish_job(job)
-        for timer, deadline in sorted(self.timers.items(), key=lambda item: (item[1], item[0])):
-            if deadline <= self.now and self.timers.get(timer) == deadline:
-                del self.timers[timer]
-                self.give(Fired(timer))
+    def expect_end(self, run: Run) -> None:
+        """Schedule the result of an agent that does not hang."""
+        if run.end_ms is not None:
+            self.schedule(run.end_ms, partial(self.finish_job, run.job), first=True)
 
     def running(self) -> list[Run]:
         """Agents whose end somebody still awaits."""
@@ -212,18 +171,10 @@ class World:
                 self.to_rmd.append(message)
             case Reply(_, message):
                 self.replies.append(message)
-            case Arm(timer, deadline):
-                self.timers[timer] = deadline
-            case Disarm(timer):
-                self.timers.pop(timer, None)
-            case Persist(name, data):
-                self.durable[name] = data
-            case Note():
-                self.notes.append(effect)
             case Execute(operation, request):
                 self.execute(operation, request)
             case _:
-                raise AssertionError(f"the LRM has no use for {effect}")
+                super().carry_out(effect)
 
     def execute(self, operation: str, request: object) -> None:
         match request:
@@ -235,56 +186,59 @@ class World:
                 if not self.forks_lag:
                     self.fork_all()
             case ReadStopOrder():
-                self.events.append(Finished(operation, self.stop_order or FileNotFoundError("no CIB")))
+                self.give(Finished(operation, self.stop_order or FileNotFoundError("no CIB")))
             case AwaitAgent(job=job):
                 self.awaited[job] = operation
                 run = self.jobs[job].run
                 if run is None:
                     del self.awaited[job]
-                    self.events.append(Finished(operation, AgentResult(rc=1, status="cancelled", revoked=True)))
+                    self.give(Finished(operation, AgentResult(rc=1, status="cancelled", revoked=True)))
                 elif run.end_ms is not None and run.end_ms <= self.now:
                     del self.awaited[job]
-                    self.events.append(Finished(operation, run.result))
+                    self.give(Finished(operation, run.result))
+                else:
+                    self.expect_end(run)
             case KillAgent(job=job):
                 self.fork_all()  # it is killed as soon as it is there
                 run = self.jobs[job].run
                 if run is not None and (run.end_ms is None or run.end_ms > self.now):
                     run.end_ms, run.result = self.now, AgentResult(rc=1, status="error", exit_reason="killed")
-                self.events.append(Finished(operation, Done()))
+                    self.expect_end(run)
+                self.give(Finished(operation, Done()))
             case DropJob(job=job):
                 self.drop(job)
-                self.events.append(Finished(operation, Done()))
+                self.give(Finished(operation, Done()))
             case KeepRecord():
                 self.keep(request)
-                self.events.append(Finished(operation, Done()))
+                self.give(Finished(operation, Done()))
             case AdoptAgents():
                 jobs = tuple(AdoptedJob(job=job, ticket=spooled.ticket) for job, spooled in sorted(self.jobs.items()))
-                self.events.append(Finished(operation, Adopted(records=dict(self.records), jobs=jobs)))
+                self.give(Finished(operation, Adopted(records=dict(self.records), jobs=jobs)))
             case ReadMetadata():
                 self.metadata_reads += 1
                 read = self.metadata[request.agent_type]
                 if request.known and read.checksum == request.known:
                     read = MetadataRead(rc=0, checksum=read.checksum, unchanged=True)
-                self.events.append(Finished(operation, read))
+                self.give(Finished(operation, read))
             case GatherEvidence(resource_id=resource_id, text=text):
                 self.evidence.append(text)
                 members = self.members.get(resource_id, 0)
-                self.events.append(Finished(operation, EvidenceKept(path="/evidence", members=members)))
+                self.give(Finished(operation, EvidenceKept(path="/evidence", members=members)))
             case KillProcesses(resource_id=resource_id):
                 killed = self.members.pop(resource_id, 0) - self.unkillable
-                self.events.append(Finished(operation, ProcessesKilled(killed=killed, left=self.unkillable)))
+                self.give(Finished(operation, ProcessesKilled(killed=killed, left=self.unkillable)))
             case FindProcess():
-                self.events.append(Finished(operation, self.find_process(request.resource.id)))
+                self.give(Finished(operation, self.find_process(request.resource.id)))
             case WatchProcess(pid=pid):
                 if pid in self.processes.values():
                     self.watched[operation] = pid
                 else:
-                    self.events.append(Finished(operation, ProcessEnded()))
+                    self.give(Finished(operation, ProcessEnded()))
             case UnwatchProcess(watch=watch):
                 self.watched.pop(watch, None)
-                self.events.append(Finished(operation, Done()))
+                self.give(Finished(operation, Done()))
             case FindAgents():
-                self.events.append(Finished(operation, AgentsFound(("Dummy",))))
+                self.give(Finished(operation, AgentsFound(("Dummy",))))
             case _:
                 raise AssertionError(request)
 
@@ -311,8 +265,11 @@ class World:
             assert alone, f"{run} begins beside {other}"
         self.runs.append(run)
         self.jobs[job].run = run
+        self.expect_end(run)
 
     def finish_job(self, job: str) -> None:
+        if job not in self.awaited:
+            return
         run = self.jobs[job].run
         assert run is not None
         self.give(Finished(self.awaited.pop(job), run.result))
@@ -329,7 +286,7 @@ class World:
         else:
             self.records[request.name] = request.data
         if request.drop:
-            self.maybe_die()  # between the two halves
+            self.crash_point()  # between the two halves
             self.drop(request.drop)
 
     # What a test looks at --------------------------------------------------------------------------------------------

@@ -443,7 +443,7 @@ def test_a_random_delay_stays_below_its_maximum() -> None:
     moments = set()
     for seed in range(8):
         world = World(primitive("power", pcmk_host_list="n3", pcmk_delay_max="4s"))
-        world.nodes["n1"].lives = seed * 100
+        world.nodes["n1"].starts = seed * 100
         world.nodes["n1"].start()
         world.nodes["n1"].fences("n3")
         world.advance(5_000)

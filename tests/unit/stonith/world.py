@@ -5,32 +5,25 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 
 from ha.ccm.msg import EventName, Member, MembershipEvent, View, ViewId
 from ha.cib.msg import Answer, Changed, Query, Subscribe, Version
 from ha.heartbeat.msg import ModuleStatus
 from ha.machine import (
-    Arm,
     Client,
     Connected,
-    Disarm,
     Effect,
-    Event,
     Everyone,
     Execute,
     Fence,
     Finished,
-    Fired,
     Local,
-    Machine,
     Message,
-    Note,
-    Persist,
     Received,
     Remote,
     Reply,
     Send,
-    Started,
     Wall,
 )
 from ha.runner.model import Adopted, AdoptedJob
@@ -49,6 +42,8 @@ from ha.stonith.model.execution import (
 )
 from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers
 from ha.stonith.msg import DeviceOperation, DeviceOperationDone, Fenced, FenceNode
+from tests.harness import Killed as Killed
+from tests.harness import Simulation, Worker
 
 CRMD, LRMD = Local("crmd"), Local("lrmd")
 WALL_OFFSET_MS = 1_700_000_000_000
@@ -84,58 +79,25 @@ FAILS = Behaviour(result=FenceAgentResult(ok=False, rc=1, reason="failed (exit c
 HANGS = Behaviour(duration_ms=None)
 
 
-class Killed(Exception):
-    """The machine was killed after the effect that was asked for."""
-
-
-class Node:
+class Node(Worker):
     def __init__(self, world: World, name: str) -> None:
+        super().__init__(world, name)
         self.world = world
-        self.name = name
-        self.durable: dict[str, bytes] = {}
         self.records: dict[str, bytes] = {}
         self.jobs: dict[str, tuple[bytes, Call]] = {}
         self.told: list[Message] = []
         self.replies: list[Message] = []
         self.lrmd: list[DeviceOperationDone] = []
-        self.notes: list[Note] = []
         self.sbd_disks: frozenset[str] = frozenset()
-        self.lives = 0
-        self.up = True
-        self.effects_left: int | None = None
         self.start()
 
     def start(self) -> None:
-        self.lives += 1
         self.effects_left = None
-        self.machine: Machine = build(node=self.name)
-        self.timers: dict[str, int] = {}
         self.awaited: dict[str, str] = {}
-        self.events: list[Event] = []
-        self.busy = False
-        self.give(Started(f"{self.name}.{self.lives}", seed=self.lives, persisted=dict(self.durable)))
+        self.spawn(build(node=self.name), f"{self.name}.{self.starts + 1}")
         self.give(Wall(WALL_OFFSET_MS))
         self.give(Connected(Local("cib")))
         self.give(Received(Local("ccm"), self.world.membership()))
-
-    def give(self, event: Event) -> None:
-        self.events.append(event)
-        if self.busy:
-            return
-        self.busy = True
-        try:
-            while self.events:
-                for effect in self.machine.step(self.events.pop(0), self.world.now):
-                    self.carry_out(effect)
-                    self.maybe_die()
-        finally:
-            self.busy = False
-
-    def maybe_die(self) -> None:
-        if self.effects_left is not None:
-            self.effects_left -= 1
-            if self.effects_left <= 0:
-                raise Killed
 
     def fences(self, target: str, action: str = "reboot", key: str = "f1", **more: object) -> None:
         more.setdefault("timeout_ms", 60_000)
@@ -164,24 +126,16 @@ class Node:
             case Send(Local("lrmd"), DeviceOperationDone() as message):
                 self.lrmd.append(message)
             case Send(Local("cib"), Subscribe()):
-                self.events.append(Received(Local("cib"), self.world.changed(whole=True)))
+                self.give(Received(Local("cib"), self.world.changed(whole=True)))
             case Send(Local("cib"), Query() as query):
                 answer = Answer(request_id=query.request_id, xml=self.world.configuration)
-                self.events.append(Received(Local("cib"), answer))
+                self.give(Received(Local("cib"), answer))
             case Send(Remote(node, "stonithd"), message):
                 self.world.mail.append((self.name, node, message))
             case Send(Everyone("stonithd"), message):
                 self.world.mail += [(self.name, node, message) for node in self.world.names]
             case Reply(_, message):
                 self.replies.append(message)
-            case Arm(timer, deadline):
-                self.timers[timer] = deadline
-            case Disarm(timer):
-                self.timers.pop(timer, None)
-            case Persist(name, data):
-                self.durable[name] = data
-            case Note():
-                self.notes.append(effect)
             case Fence(operation, request):
                 acts = isinstance(request, RunFenceAgent) and request.action not in ("list", "monitor", "status")
                 assert acts or isinstance(request, AwaitFenceAgent)
@@ -190,7 +144,7 @@ class Node:
                 assert not isinstance(request, RunFenceAgent) or request.action in ("list", "monitor", "status")
                 self.execute(operation, request)
             case _:
-                raise AssertionError(effect)
+                super().carry_out(effect)
 
     def execute(self, operation: str, request: object) -> None:
         match request:
@@ -205,30 +159,33 @@ class Node:
                 self.world.calls.append(call)
                 self.jobs[request.job] = (request.ticket, call)
                 self.awaited[request.job] = operation
+                self.expect_end(request.job)
             case AwaitFenceAgent(job=job):
                 self.awaited[job] = operation
+                self.expect_end(job)
             case KillFenceAgent(job=job):
                 call = self.jobs[job][1]
                 call.end_ms = self.world.now
                 call.result = FenceAgentResult(ok=False, rc=1, fate="error", reason="killed")
-                self.events.append(Finished(operation, FenceDone()))
+                self.expect_end(job)
+                self.give(Finished(operation, FenceDone()))
             case DropFenceJob(job=job):
                 del self.jobs[job]
-                self.events.append(Finished(operation, FenceDone()))
+                self.give(Finished(operation, FenceDone()))
             case KeepFenceRecord():
                 self.records[request.name] = request.data
                 if request.drop:
-                    self.maybe_die()  # between the two halves
+                    self.crash_point()  # between the two halves
                     del self.jobs[request.drop]
-                self.events.append(Finished(operation, FenceDone()))
+                self.give(Finished(operation, FenceDone()))
             case AdoptFenceAgents():
                 jobs = tuple(AdoptedJob(job=job, ticket=ticket) for job, (ticket, _) in sorted(self.jobs.items()))
-                self.events.append(Finished(operation, Adopted(records=dict(self.records), jobs=jobs)))
+                self.give(Finished(operation, Adopted(records=dict(self.records), jobs=jobs)))
             case FindSbdWatchers():
-                self.events.append(Finished(operation, SbdWatchers(self.sbd_disks)))
+                self.give(Finished(operation, SbdWatchers(self.sbd_disks)))
             case ReadFenceMetadata():
                 if self.world.answers_metadata:
-                    self.events.append(Finished(operation, self.world.metadata))
+                    self.give(Finished(operation, self.world.metadata))
             case _:
                 raise AssertionError(request)
 
@@ -237,22 +194,17 @@ class Node:
         calls = [call for _, call in self.jobs.values()]
         return [call for call in calls if call.end_ms is None or call.end_ms <= self.world.now]
 
-    def due_ms(self) -> list[int]:
-        ends = [self.jobs[job][1].end_ms for job in self.awaited]
-        return [*self.timers.values(), *(end for end in ends if end is not None)]
+    def expect_end(self, job: str) -> None:
+        call = self.jobs[job][1]
+        if call.end_ms is not None:
+            self.schedule(call.end_ms, partial(self.finish_job, call), first=True)
 
-    def happen(self) -> None:
-        for job in list(self.awaited):
-            call = self.jobs[job][1]
-            if job in self.awaited and call.end_ms is not None and call.end_ms <= self.world.now:
-                self.give(Finished(self.awaited.pop(job), call.result))
-        for timer, deadline in sorted(self.timers.items(), key=lambda item: (item[1], item[0])):
-            if deadline <= self.world.now and self.timers.get(timer) == deadline:
-                del self.timers[timer]
-                self.give(Fired(timer))
+    def finish_job(self, call: Call) -> None:
+        if call.job in self.awaited:
+            self.give(Finished(self.awaited.pop(call.job), call.result))
 
 
-class World:
+class World(Simulation):
     """Nodes n1 ... with one configuration, all in one view unless told otherwise."""
 
     def __init__(
@@ -264,7 +216,7 @@ class World:
         topology: str = "",
         **options: str,
     ) -> None:
-        self.now = 1_000
+        super().__init__(1_000, between_actions=self._settle_when_idle)
         self.behave = behave
         self.metadata = METADATA
         self.answers_metadata = True
@@ -337,6 +289,11 @@ class World:
             if up and not self.lost_mail(sender, to, message):
                 self.nodes[to].give(Received(Remote(sender, "stonithd"), message))
 
+    def _settle_when_idle(self) -> None:
+        """Messages arrive after the timers that expire in the same millisecond."""
+        if not self.is_action_due():
+            self.settle()
+
     def restart(self, name: str) -> None:
         """Its stonithd was replaced, and signs on again."""
         self.nodes[name].start()
@@ -346,17 +303,7 @@ class World:
         self.settle()
 
     def advance(self, duration_ms: int) -> None:
-        until = self.now + duration_ms
-        while True:
-            self.settle()
-            due = [moment for node in self.nodes.values() if node.up for moment in node.due_ms() if moment <= until]
-            if not due:
-                break
-            self.now = max(self.now, min(due))
-            for node in self.nodes.values():
-                if node.up:
-                    node.happen()
-        self.now = until
+        self.run(duration_ms)
 
     def called(self) -> list[str]:
         return [str(call) for call in self.calls if call.request.action not in ("list", "monitor", "status")]
