@@ -10,9 +10,7 @@ from ha.cib.language.history import NOT_INSTALLED
 from ha.cib.language.values import integer, is_true
 from ha.pe.core.configuration.resources import is_disabled
 from ha.pe.core.reading import read
-from ha.pe.model.cluster import Cluster, FailedOperation
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, FailedOperation, Node, Resource
 from ha.pe.model.roles import Role
 
 RC_WORDS = {

@@ -18,10 +18,9 @@ from ha.pe.core.constraints.section import read_constraints
 from ha.pe.core.placement.assignment import assign_all
 from ha.pe.core.placement.node_scores import add_node_score, ban_node
 from ha.pe.core.status.failcounts import clear_fail_count, fail_count, has_fail_counts, threshold_reached
-from ha.pe.model.action import ORDERED, Action
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Discovery, Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.action import ORDERED, actions_on_node
+from ha.pe.model.cluster import Action, Cluster, Node, Resource
+from ha.pe.model.enums import Discovery
 
 
 def decide(cluster: Cluster) -> None:
@@ -105,7 +104,7 @@ def _apply_failure_threshold(resource: Resource, node: Node) -> None:
         for child in resource.children:
             _apply_failure_threshold(child, node)
         return
-    if resource.actions_exactly(resource.key("clear_failcount"), node):
+    if actions_on_node(resource, resource.key("clear_failcount"), node):
         return
     banned = threshold_reached(resource, node)
     if banned is not None:

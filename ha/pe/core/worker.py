@@ -14,7 +14,6 @@ from __future__ import annotations
 
 from ha.cib.msg import CibCopy, CibGone, ReadCib
 from ha.machine import (
-    Arm,
     Connected,
     Effect,
     Event,
@@ -25,9 +24,8 @@ from ha.machine import (
     Local,
     Lost,
     Machine,
-    Note,
+    Outbox,
     Received,
-    Send,
 )
 from ha.pe.model.requests import Decide, Decided, LookAhead, LookedAhead
 from ha.pe.msg import Schedule, Scheduled
@@ -48,69 +46,75 @@ class PolicyEngine:
         self.looks_ahead = False
         self.decided_s = 0
         self.operations = 0
+        self._outbox = Outbox()
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
+        self._outbox.begin(now)
         if isinstance(event, Received):
-            return self._received(event)
-        if isinstance(event, Finished):
-            return self._looked_ahead(event.outcome) if self.looks_ahead else self._finished(event, now)
-        if isinstance(event, Fired) and self.current is None:
-            return self._look_ahead()
-        if isinstance(event, Connected | Lost):
-            # A crmd that was away repeats what it still wants to know.
+            self._on_message(event)
+        elif isinstance(event, Finished) and self.looks_ahead:
+            self._on_looked_ahead(event.outcome)
+        elif isinstance(event, Finished):
+            self._on_finished(event.outcome)
+        elif isinstance(event, Fired) and self.current is None:
+            self._look_ahead()
+        elif isinstance(event, Connected | Lost):
+            # After reconnecting, the crmd repeats any request that it still needs.
             self.waiting = None
-        return []
+        return self._outbox.take()
 
-    def _received(self, event: Received) -> list[Effect]:
+    def _on_message(self, event: Received) -> None:
         message = event.message
         if event.sender != CRMD or not isinstance(message, Schedule):
-            return [Note("warning", f"ignoring unexpected message {type(message).__name__} from {event.sender}")]
-        if self.current is not None or self.looks_ahead:
+            self._outbox.log("warning", f"ignoring unexpected message {type(message).__name__} from {event.sender}")
+        elif self.current is not None or self.looks_ahead:
             self.waiting = message
-            return []
-        return self._begin(message)
+        else:
+            self._start_request(message)
 
-    def _begin(self, request: Schedule) -> list[Effect]:
+    def _start_request(self, request: Schedule) -> None:
         assert self.current is None
         self.current = request
-        return [self._execute("read", ReadCib(generation=request.generation))]
+        self._execute("read", ReadCib(generation=request.generation))
 
-    def _execute(self, what: str, request: object) -> Effect:
+    def _execute(self, label: str, request: object) -> None:
         self.operations += 1
-        return Execute(f"{what}-{self.operations}", request)
+        self._outbox.emit(Execute(f"{label}-{self.operations}", request))
 
-    def _finished(self, event: Finished, now: Instant) -> list[Effect]:
+    def _on_finished(self, outcome: object) -> None:
         request = self.current
         assert request is not None
-        outcome = event.outcome
         if self.waiting is not None:
             newer, self.waiting, self.current = self.waiting, None, None
             if not isinstance(outcome, Decided) or newer.generation != request.generation:
-                return self._begin(newer)
-            request = newer  # repeated because it took so long: begun anew, it would take as long again
+                self._start_request(newer)
+                return
+            request = newer  # a retry of a slow request: starting again would be just as slow
         if isinstance(outcome, CibCopy):
-            return [self._execute("decide", Decide(outcome.xml, request.now_s, outcome.generation))]
+            self._execute("decide", Decide(outcome.xml, request.now_s, outcome.generation))
+            return
         self.current = None
         self.decided_s = request.now_s
-        ahead = isinstance(outcome, Decided) and outcome.can_look_ahead
-        return [*self._answer(request, outcome), *([Arm("quiet", now + QUIET_MS)] if ahead else [])]
+        self._send_result(request, outcome)
+        if isinstance(outcome, Decided) and outcome.can_look_ahead:
+            self._outbox.arm_in("quiet", QUIET_MS)
 
-    def _look_ahead(self) -> list[Effect]:
+    def _look_ahead(self) -> None:
         self.looks_ahead = True
-        return [self._execute("look-ahead", LookAhead(self.decided_s))]
+        self._execute("look-ahead", LookAhead(self.decided_s))
 
-    def _looked_ahead(self, outcome: object) -> list[Effect]:
+    def _on_looked_ahead(self, outcome: object) -> None:
         assert isinstance(outcome, LookedAhead)
         self.looks_ahead = False
-        notes: list[Effect] = (
-            [Note("error", f"internal error in the incremental scheduler: {outcome.fault}")] if outcome.fault else []
-        )
+        if outcome.fault:
+            self._outbox.log("error", f"internal error in the incremental scheduler: {outcome.fault}")
         if self.waiting is not None:
             newer, self.waiting = self.waiting, None
-            return [*notes, *self._begin(newer)]
-        return [*notes, *(self._look_ahead() if outcome.more else [])]
+            self._start_request(newer)
+        elif outcome.more:
+            self._look_ahead()
 
-    def _answer(self, request: Schedule, outcome: object) -> list[Effect]:
+    def _send_result(self, request: Schedule, outcome: object) -> None:
         if isinstance(outcome, Decided):
             result = outcome
         elif isinstance(outcome, CibGone):
@@ -130,15 +134,14 @@ class PolicyEngine:
             fencings=result.fencings,
             is_too_new=result.is_too_new,
         )
-        notes: list[Effect] = [Note("error", f"the scheduler failed: {result.error}")] if result.error else []
+        if result.error:
+            self._outbox.log("error", f"the scheduler failed: {result.error}")
         if result.fault:
-            notes.append(
-                Note(
-                    "error",
-                    f"scheduled the whole cluster after an internal error in the incremental scheduler: {result.fault}",
-                )
+            self._outbox.log(
+                "error",
+                f"scheduled the whole cluster after an internal error in the incremental scheduler: {result.fault}",
             )
-        return [*notes, Send(CRMD, scheduled)]
+        self._outbox.send(CRMD, scheduled)
 
 
 def build() -> Machine:

@@ -16,9 +16,9 @@ from ha.pe.core.placement.node_scores import NODE_STATE, SYMMETRIC_DEFAULT
 from ha.pe.core.status.failcounts import fail_count
 from ha.pe.explain.trial import GROUP_MEMBERS, Judgement, homes, present, reaches, subject
 from ha.pe.model.action import OPTIONAL, PSEUDO, RUNNABLE
-from ha.pe.model.node import Node, available
+from ha.pe.model.cluster import Node, Resource
+from ha.pe.model.node import available
 from ha.pe.model.reasons import Term, counting
-from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import primitives, reason_of
 

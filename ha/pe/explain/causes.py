@@ -18,10 +18,10 @@ from ha.cib.language.scores import INFINITY
 from ha.pe.core.placement.node_scores import NODE_STATE
 from ha.pe.explain.account import cause_in_words, constraint_named
 from ha.pe.explain.trial import GROUP_MEMBERS, Judgement, family, reaches
-from ha.pe.model.action import ASYMMETRIC, MIN_RUNNABLE, RUNNABLE, UNRUNNABLE_FIRST_BLOCKS, Action
-from ha.pe.model.node import Node, available
+from ha.pe.model.action import ASYMMETRIC, MIN_RUNNABLE, RUNNABLE, UNRUNNABLE_FIRST_BLOCKS, newest_action
+from ha.pe.model.cluster import Action, Node, Resource
+from ha.pe.model.node import available
 from ha.pe.model.reasons import counting
-from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import agent_name, is_in_maintenance, is_there, primitives, reason_of
 
@@ -89,7 +89,7 @@ def _causes(judged: Judgement, part: Resource) -> Iterator[Cause | Resource]:
     yield from general
     if general:
         return
-    start = part.first_action("start")
+    start = newest_action(part, "start")
     if part.assigned is not None and start is not None and not start.has(RUNNABLE):
         yield from _blockers(start)
         yield from _clones_before(part)

@@ -22,8 +22,7 @@ from ha.cib.language.values import is_true
 from ha.cib.language.xml_text import quoteattr
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.explain.trial import Judgement, family, subject
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Node, Resource
 from ha.pe.simulate.edited_cib import EditedCib
 from ha.pe.view import primitives
 

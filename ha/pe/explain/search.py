@@ -15,9 +15,7 @@ from ha.cib.language.scores import INFINITY
 from ha.pe.core.engine import schedule
 from ha.pe.explain.changes import Candidates, Change, Number
 from ha.pe.explain.trial import Judgement, homes, reaches, subject
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Node, Resource
 
 LIMIT_S = 20.0
 """How long to look for changes for one node; large clusters take seconds for every trial."""

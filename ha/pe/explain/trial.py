@@ -9,11 +9,9 @@ from typing import NamedTuple
 from lxml.etree import _Element as Element
 
 from ha.pe.core.engine import schedule
-from ha.pe.model.action import OPTIONAL, RUNNABLE
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
+from ha.pe.model.action import OPTIONAL, RUNNABLE, newest_action
+from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.reasons import Reasons, counting
-from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
 from ha.pe.view import primitives
 
@@ -44,9 +42,9 @@ def _primitive_reaches(resource: Resource, node: Node) -> bool:
     place = resource.assigned
     if place is None or place.node is not node or resource.next_role is Role.STOPPED:
         return False
-    start = resource.first_action("start", place)
+    start = newest_action(resource, "start", place)
     if node in resource.active:
-        stop = resource.first_action("stop", place)
+        stop = newest_action(resource, "stop", place)
         is_stopping = stop is not None and stop.has(RUNNABLE) and not stop.has(OPTIONAL)
         if not is_stopping:
             return True

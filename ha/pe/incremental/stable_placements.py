@@ -13,9 +13,8 @@ from collections.abc import Iterator
 from ha.pe.core.configuration.operations import is_probe
 from ha.pe.core.configuration.resources import target_role
 from ha.pe.core.constraints.colocation import UNAME
-from ha.pe.model.constraint import Colocation
-from ha.pe.model.node import Candidate, Discovery, Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Candidate, Colocation, Node, Resource
+from ha.pe.model.enums import Discovery
 from ha.pe.model.roles import Role
 
 

@@ -7,14 +7,10 @@ An ordering between two actions carries flags, and the outcome follows from them
 from __future__ import annotations
 
 from enum import IntEnum
-from typing import TYPE_CHECKING
 
-from ha.cib.language.digits import number
-from ha.cib.language.element import Element
-
-if TYPE_CHECKING:
-    from ha.pe.model.node import Node
-    from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Action as Action
+from ha.pe.model.cluster import Place, Resource
+from ha.pe.model.cluster import Relation as Relation
 
 # What an action is (Action.flags) --------------------------------------------------------------------------------
 
@@ -63,14 +59,6 @@ GUEST_ALLOWED = 1 << 19
 THEN_CANCELS_FIRST = 1 << 20
 
 
-class Requires(IntEnum):
-    """What must hold before an action may be done."""
-
-    NOTHING = 0
-    QUORUM = 1
-    FENCING = 2
-
-
 class OnFail(IntEnum):
     """Reactions to a failure, from mild to harsh; of several failures the harshest reaction counts."""
 
@@ -86,103 +74,6 @@ class OnFail(IntEnum):
     FENCE_NODE = 9
 
 
-class Relation:
-    """One end of an ordering between two actions, as the other end sees it."""
-
-    __slots__ = ("action", "flags", "graphed")
-
-    def __init__(self, action: Action, flags: int) -> None:
-        self.action = action
-        self.flags = flags
-        self.graphed = False
-
-
-class Action:
-    """Something that may have to be done: an operation of a resource on a node, a fencing, a shutdown, a mark.
-
-    `uuid` is the operation key (RESOURCE_TASK_INTERVAL), `meta` and `extra` become the attributes in the graph.
-    `before` are the inputs, `after` those that wait for this one, both in order of creation.
-    """
-
-    __slots__ = (
-        "after", "after_flags", "before", "cancel_task", "cause", "config", "extra", "flags", "id", "meta", "needs",
-        "node", "priority", "reason", "required_runnable_before", "resource", "runnable_before", "task", "uuid",
-    )  # fmt: skip
-
-    def __init__(self, id: int, uuid: str, task: str, resource: Resource | None, node: Node | None) -> None:
-        self.id = id
-        self.uuid = uuid
-        self.task = task
-        self.resource = resource
-        self.node = node
-        self.cancel_task: str | None = None
-        self.reason: str | None = None
-        self.cause: str | None = None
-        self.config: Element | None = None
-        self.flags = 0
-        self.priority = 0
-        self.needs = Requires.NOTHING
-        self.meta: dict[str, str] = {}
-        self.extra: dict[str, str] = {}
-        self.before: list[Relation] = []
-        self.after: list[Relation] = []
-        self.after_flags: dict[int, list[int]] = {}
-        self.runnable_before = 0
-        self.required_runnable_before = 0
-
-    def has(self, flags: int) -> bool:
-        """Whether all of `flags` are set."""
-        return self.flags & flags == flags
-
-    def set(self, flags: int) -> None:
-        if ~self.flags & flags:
-            self.flags |= flags
-            if self.resource is not None:
-                self.resource.actions_changed()
-
-    def clear(self, flags: int) -> None:
-        if self.flags & flags:
-            self.flags &= ~flags
-            if self.resource is not None:
-                self.resource.actions_changed()
-
-    def give_reason(self, reason: str | None, overwrite: bool = False) -> None:
-        if self.reason is None or overwrite:
-            self.reason = reason
-
-    @property
-    def interval_ms(self) -> int:
-        text = self.meta.get("interval")
-        return number(text) if text and text.isdecimal() else 0
-
-    def __repr__(self) -> str:
-        return f"Action({self.uuid}@{self.node.name if self.node else None})"
-
-
-class Ordering:
-    """An ordering constraint, before it is tied to actions. Either end is an action, or a resource and a key."""
-
-    __slots__ = ("first_action", "first_key", "first_resource", "flags", "then_action", "then_key", "then_resource")
-
-    def __init__(
-        self,
-        first_resource: Resource | None,
-        first_key: str | None,
-        first_action: Action | None,
-        then_resource: Resource | None,
-        then_key: str | None,
-        then_action: Action | None,
-        flags: int,
-    ) -> None:
-        self.first_resource = first_resource
-        self.first_key = first_key
-        self.first_action = first_action
-        self.then_resource = then_resource
-        self.then_key = then_key
-        self.then_action = then_action
-        self.flags = flags
-
-
 TASK_DONE = {
     "stop": "stopped",
     "start": "running",
@@ -195,3 +86,46 @@ TASK_BEGUN = {done: task for task, done in TASK_DONE.items() if task != "notify"
 KNOWN_TASKS = frozenset((*TASK_DONE, *TASK_DONE.values(), "monitor", "do_shutdown", "stonith"))
 UP_TASKS = frozenset(("start", "promote", "migrate_from"))
 DOWN_TASKS = frozenset(("stop", "demote", "migrate_to"))
+
+
+def newest_action(resource: Resource, task: str, place: Place | None = None) -> Action | None:
+    """The newest action with this task, on the place's node if one is given."""
+    candidates = resource.actions_by_task.get(task)
+    if not candidates:
+        return None
+    if place is None:
+        return max(candidates, key=_action_id)
+    node = place.node
+    matching = [action for action in candidates if action.node is node]
+    return max(matching, key=_action_id) if matching else None
+
+
+def newest_action_with_key(resource: Resource, key: str) -> Action | None:
+    candidates = resource.actions_by_key.get(key)
+    return candidates[-1] if candidates else None
+
+
+def actions_with_key(resource: Resource, key: str, place: Place | None) -> list[Action]:
+    """The actions with this key, oldest first; those without a node move to the place's node, if one is given."""
+    candidates = resource.actions_by_key.get(key, [])
+    if place is None:
+        return list(candidates)
+    found = []
+    for action in candidates:
+        if action.node is None:
+            action.node = place.node
+            resource.actions_changed()
+        if action.node is place.node:
+            found.append(action)
+    return found
+
+
+def actions_on_node(resource: Resource, key: str, place: Place | None) -> list[Action]:
+    """The actions with this key that are on this very node, oldest first."""
+    if place is None:
+        return []
+    return [action for action in resource.actions_by_key.get(key, ()) if action.node is place.node]
+
+
+def _action_id(action: Action) -> int:
+    return action.id

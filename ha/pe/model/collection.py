@@ -6,9 +6,7 @@ from __future__ import annotations
 from abc import abstractmethod
 
 from ha.cib.language.element import Element
-from ha.pe.model.action import Action
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.resource import Place, Resource
+from ha.pe.model.cluster import Action, Cluster, Place, Resource
 
 
 class Collection(Resource):
@@ -35,3 +33,19 @@ class Collection(Resource):
     @abstractmethod
     def _sum_up_flags(self, action: Action, node: Place | None) -> int:
         """The flags of the collection's action, on one node or anywhere; what the members rule out is taken from it."""
+
+
+class CloneBase(Collection):
+    """The state of a clone that `core.instances.promotion` works on. `core.kinds.clone.Clone` adds the behaviour."""
+
+    is_clone = True
+    has_instances = True
+    __slots__ = ("ordered", "promoted_max", "promoted_node_max", "promotion_done", "promotion_scores_added")
+
+    ordered: bool
+    promoted_max: int
+    promoted_node_max: int
+    promotion_done: bool
+    """The instances have been sorted by promotion score."""
+    promotion_scores_added: bool
+    """The promotion scores have been added to the instances' node scores."""

@@ -3,14 +3,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ha.cib.language.element import Element
 from ha.cib.language.history import ARRIVAL, Execution
-
-if TYPE_CHECKING:
-    from ha.pe.model.node import Node
-    from ha.pe.model.resource import Resource
 
 
 class Recorded:
@@ -58,26 +52,3 @@ class ResourceHistory:
                 self.arrival = recorded
         self.finds_nothing = finds_nothing and self.arrival is None
         self.span: tuple[int, int] | None = None
-
-
-class Entry:
-    """One operation of a resource that is known; exit code and execution are changed to what they amount to."""
-
-    __slots__ = (
-        "element", "execution", "exit_code", "expected_exit_code", "id", "interval_ms", "key", "masks_failure", "node",
-        "owner", "resource", "task",
-    )  # fmt: skip
-
-    def __init__(self, resource: Resource, node: Node, recorded: Recorded, execution: Execution) -> None:
-        self.resource = resource
-        self.node = node
-        self.execution = execution
-        self.element = recorded.element
-        self.id = recorded.id
-        self.owner = recorded.owner
-        self.key = recorded.key
-        self.task = recorded.task
-        self.interval_ms = recorded.interval_ms
-        self.expected_exit_code = recorded.expected_exit_code
-        self.exit_code = recorded.exit_code
-        self.masks_failure = recorded.masks_failure and not resource.is_bundled

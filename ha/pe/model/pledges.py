@@ -10,6 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
+import msgspec
+
 from ha.cib.language.element import Element, children
 from ha.cib.language.values import integer, is_true
 
@@ -19,29 +21,15 @@ POLICIES = ("stop", "freeze", "ignore")
 """Each leaves more running than the one before. The other values of no-quorum-policy count as the first."""
 
 
-class Pledge:
+class Pledge(msgspec.Struct, frozen=True):
     """To stop all but the `unmanaged` primitives, as far as the `policy` has it, unless in `maintenance`. That may
     take `stops_ms`. `with_fencing`: it counts only once fencing is disabled."""
 
-    # No NamedTuple: commands that start often do without `typing`.
-    __slots__ = ("maintenance", "policy", "stops_ms", "unmanaged", "with_fencing")
-
-    def __init__(
-        self,
-        policy: str = POLICIES[0],
-        maintenance: bool = False,
-        unmanaged: frozenset[str] = frozenset(),
-        stops_ms: int = 0,
-        with_fencing: bool = False,
-    ) -> None:
-        self.policy, self.maintenance, self.unmanaged = policy, maintenance, unmanaged
-        self.stops_ms, self.with_fencing = stops_ms, with_fencing
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, Pledge) and all(getattr(self, n) == getattr(other, n) for n in self.__slots__)
-
-    def __hash__(self) -> int:
-        return hash((self.policy, self.unmanaged))
+    policy: str = POLICIES[0]
+    maintenance: bool = False
+    unmanaged: frozenset[str] = frozenset()
+    stops_ms: int = 0
+    with_fencing: bool = False
 
     @property
     def binds(self) -> bool:

@@ -6,10 +6,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from ha.cib.language import scores
-from ha.pe.model.action import Action
-from ha.pe.model.node import Node
+from ha.pe.model.cluster import Action, Node, Resource
 from ha.pe.model.reporter import Reporter
-from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
 
 

@@ -3,13 +3,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from ha.pe.model.action import Action
-    from ha.pe.model.node import Node
-    from ha.pe.model.resource import Resource
-    from ha.pe.model.roles import Role
+from ha.pe.model.cluster import Action, Node, Resource
+from ha.pe.model.roles import Role
 
 
 class Reporter:

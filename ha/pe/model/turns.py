@@ -7,11 +7,16 @@ resources are looked at, `others` tells what the turns of the rest came to.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Sequence
+from typing import Protocol
 
-if TYPE_CHECKING:
-    from ha.pe.model.node import Node
+
+class CountedNode(Protocol):
+    """A node, with the number of resources that have been assigned to it."""
+
+    id: str
+    assigned_count: int
+
 
 Given = list[tuple[str, int]]
 """Node ids, with how many resources more (or less) each has after a turn."""
@@ -31,20 +36,20 @@ class Turns:
         self._others = sorted(((rank, given) for rank, given in others if given), reverse=True)
         self._ranks = ranks
 
-    def begin(self, id: str, nodes: list[Node]) -> None:
+    def begin(self, id: str, nodes: Sequence[CountedNode]) -> None:
         if self._others:
             self._let_others(self._ranks[id], nodes)
         self._before = [node.assigned_count for node in nodes]
 
-    def end(self, id: str, nodes: list[Node]) -> None:
+    def end(self, id: str, nodes: Sequence[CountedNode]) -> None:
         changes = [(node.id, node.assigned_count - count) for node, count in zip(nodes, self._before, strict=True)]
         self.given[id] = [change for change in changes if change[1]]
 
-    def finish(self, nodes: list[Node]) -> None:
+    def finish(self, nodes: Sequence[CountedNode]) -> None:
         """All had their turn."""
         self._let_others(len(self._ranks), nodes)
 
-    def _let_others(self, rank: int, nodes: list[Node]) -> None:
+    def _let_others(self, rank: int, nodes: Sequence[CountedNode]) -> None:
         """Those before `rank` have their turn."""
         by_id = {node.id: node for node in nodes}
         while self._others and self._others[-1][0] < rank:

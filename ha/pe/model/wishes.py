@@ -4,20 +4,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from typing import Generic, TypeVar
 
 from ha.cib.language import scores
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY
-from ha.pe.model.node import Candidate, CandidateTable, available
 
-if TYPE_CHECKING:
-    from ha.pe.model.resource import Resource
+R = TypeVar("R")
+
 
 Wishes = dict[str | None, int]
 """The best score among usable nodes by their value of an attribute (in lower case); a missing value is refused."""
 
 
-class WishesOfAll:
+class WishesOfAll(Generic[R]):
     """The wishes of a resource and all that follows it, by node name, added up.
 
     They may take the place of adding each to a table in turn where the order of the additions cannot matter: finite
@@ -31,29 +30,24 @@ class WishesOfAll:
         self._total = own
         self._least = dict(own)
         self._reach = _reach(own.values())
-        self.parts_of: list[Resource] = []
+        self.parts_of: list[R] = []
 
-    def add(self, other: WishesOfAll) -> None:
+    def add(self, other: WishesOfAll[R]) -> None:
         for name, score in self._total.items():
             self._total[name] = scores.add(score, other._total.get(name, MINUS_INFINITY))
             self._least[name] = min(self._least[name], other._least.get(name, MINUS_INFINITY))
         self._reach += other._reach
 
-    def added_to(self, table: CandidateTable) -> CandidateTable | None:
-        """A new table; None where the order of the additions might matter."""
-        if self._reach + _reach(entry.score for entry in table.values()) >= INFINITY:
-            return None
-        if not any(self._least.get(_name(entry), -1) >= 0 and available(entry, True) for entry in table.values()):
-            return None
-        result: CandidateTable = {}
-        for id, entry in table.items():
-            score = scores.add(entry.score, self._total.get(_name(entry), MINUS_INFINITY))
-            result[id] = Candidate(entry.node, score, entry.discovery, entry.count)
-        return result
+    def can_add_to(self, table_scores: Iterable[int]) -> bool:
+        """Return True if adding the sum to these scores cannot reach an infinity through finite terms."""
+        return self._reach + _reach(table_scores) < INFINITY
 
+    def allows(self, node_name: str) -> bool:
+        """Return True if no resource in the sum has a negative score on the node."""
+        return self._least.get(node_name, -1) >= 0
 
-def _name(entry: Candidate) -> str:
-    return entry.node.attributes["#uname"].lower()
+    def score_on(self, node_name: str) -> int:
+        return self._total.get(node_name, MINUS_INFINITY)
 
 
 def _reach(found: Iterable[int]) -> int:

@@ -6,10 +6,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ha.pe.core.kinds.bundle import Bundle
-from ha.pe.model.action import OPTIONAL, RUNNABLE, Action
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.action import OPTIONAL, RUNNABLE, actions_with_key
+from ha.pe.model.cluster import Action, Cluster, Node, Resource
 from ha.pe.model.roles import Role
 from ha.pe.simulate.item import Item
 
@@ -161,7 +159,7 @@ class _Change:
 
     def _action(self, task: str, node: Node | None) -> Action | None:
         """The first such action, on the node if one is given."""
-        found = self.resource.actions_with_key(self.resource.key(task), node)
+        found = actions_with_key(self.resource, self.resource.key(task), node)
         return found[0] if found else None
 
     @property
@@ -202,7 +200,7 @@ class _Change:
 
     def _stops(self) -> Iterator[Item]:
         for node in self.resource.active:
-            found = self.resource.actions_with_key(self.resource.key("stop"), node)
+            found = actions_with_key(self.resource, self.resource.key("stop"), node)
             stop = found[0] if found else None
             source = stop if stop is not None and stop.reason is not None else self.start
             yield self.item("Stop", self.resource, node, None, stop, source)

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from ha.pe.core.engine import schedule
 from ha.pe.core.graph.completion import Synapse, completable
-from ha.pe.model.action import FIRST_IMPLIES_THEN, ORDERED, PSEUDO, RUNNABLE, Action, Relation
-from ha.pe.model.resource import Resource
+from ha.pe.model.action import FIRST_IMPLIES_THEN, ORDERED, PSEUDO, RUNNABLE
+from ha.pe.model.cluster import Action, Relation, Resource
 from tests.unit.pe.small_cib import NOW, cib, primitive
 
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 
 from ha.pe.core.engine import schedule
-from ha.pe.model.action import OPTIONAL
+from ha.pe.model.action import OPTIONAL, actions_with_key
 from tests.unit.pe.small_cib import DUMMY, NOW, absent, cib, operation, plan, primitive, running
 
 FENCING = {"stonith-enabled": "true"}
@@ -262,7 +262,7 @@ def test_members_that_migrate_are_no_migration_of_their_group() -> None:
     )
     found = schedule(text, NOW).cluster.find("G")
     assert found is not None
-    (migration,) = found.actions_with_key("G_migrate_from_0", None)
+    (migration,) = actions_with_key(found, "G_migrate_from_0", None)
     assert found.action_flags(migration, None) & OPTIONAL
 
 

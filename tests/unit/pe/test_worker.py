@@ -16,8 +16,8 @@ from ha.pe.io import decisions, saved_inputs
 from ha.pe.io.decisions import decide
 from ha.pe.io.kept_cib import KeptCib
 from ha.pe.io.saved_inputs import SavedInputs, newest_first
+from ha.pe.model.cluster import Resource
 from ha.pe.model.requests import Decide, Decided, LookAhead, LookedAhead
-from ha.pe.model.resource import Resource
 from ha.pe.msg import Schedule, Scheduled
 from tests.unit.pe.small_cib import NOW, cib, primitive
 

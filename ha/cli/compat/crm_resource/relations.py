@@ -10,8 +10,7 @@ from ha.cli.compat.crm_resource.session import Session
 from ha.cli.render.people import echo
 from ha.client.exit_codes import Exit
 from ha.pe.core.constraints.section import read_constraints
-from ha.pe.model.constraint import Colocation
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Colocation, Resource
 from ha.pe.model.roles import Role
 
 

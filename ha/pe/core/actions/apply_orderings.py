@@ -17,12 +17,9 @@ from ha.pe.model.action import (
     MIGRATION_ABORT,
     NONE,
     RUNNABLE,
-    Action,
-    Ordering,
-    Relation,
+    actions_with_key,
 )
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Action, Cluster, Ordering, Relation, Resource
 from ha.pe.model.roles import Role
 
 
@@ -47,13 +44,13 @@ def apply_orderings(cluster: Cluster) -> None:
 
 
 def _actions_for_key(resource: Resource, key: str) -> list[Action]:
-    found = resource.actions_with_key(key, None)
+    found = actions_with_key(resource, key, None)
     if not found:
         # The key may be written with the id of another instance.
         parts = split_key(key)
         if parts is not None and parts[0] != resource.id:
             _, task, interval = parts
-            found = resource.actions_with_key(f"{resource.id}_{task}_{interval}", None)
+            found = actions_with_key(resource, f"{resource.id}_{task}_{interval}", None)
     return found
 
 

@@ -6,16 +6,8 @@ from __future__ import annotations
 from ha.cib.language.values import ms_to_s
 from ha.pe.core.actions.orders import cluster_action, new_ordering, order_actions
 from ha.pe.core.configuration.digests import Match, compare_fence_device
-from ha.pe.model.action import (
-    FIRST_IMPLIES_SAME_NODE_THEN,
-    IF_ON_SAME_NODE,
-    OPTIONAL,
-    ORDERED,
-    Action,
-)
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.action import FIRST_IMPLIES_SAME_NODE_THEN, IF_ON_SAME_NODE, OPTIONAL, ORDERED
+from ha.pe.model.cluster import Action, Cluster, Node, Resource
 
 
 def can_fence(cluster: Cluster, node: Node | None, guests: tuple[Node, ...] = ()) -> bool:

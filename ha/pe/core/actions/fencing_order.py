@@ -13,12 +13,11 @@ from ha.pe.model.action import (
     PSEUDO,
     RUNNABLE,
     UNRUNNABLE_FIRST_BLOCKS,
-    Action,
-    Requires,
+    actions_with_key,
+    newest_action,
 )
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Action, Cluster, Node, Resource
+from ha.pe.model.enums import Requires
 
 
 def order_resources_after(cluster: Cluster, fencing: Action) -> None:
@@ -62,9 +61,9 @@ def _order_starts_after(resource: Resource, fencing: Action) -> None:
 def _order_stops_after(resource: Resource, fencing: Action) -> None:
     target = fencing.node
     assert target is not None
-    stops = resource.actions_with_key(resource.key("stop"), target)
+    stops = actions_with_key(resource, resource.key("stop"), target)
     implicit = resource.needs_fencing or target.is_guest
-    parent_stop = resource.top.first_action("stop") if stops and implicit else None
+    parent_stop = newest_action(resource.top, "stop") if stops and implicit else None
     for stop in stops:
         # The fencing is the stop.
         stop.set(PSEUDO | RUNNABLE)
@@ -74,7 +73,7 @@ def _order_stops_after(resource: Resource, fencing: Action) -> None:
             order_actions(fencing, parent_stop, GUEST_ALLOWED)
         if resource.notify:
             order_notifications_after_fencing(stop, resource, fencing)
-    for demote in resource.actions_with_key(resource.key("demote"), target):
+    for demote in actions_with_key(resource, resource.key("demote"), target):
         node = demote.node
         assert node is not None
         if not node.online or node.unclean or resource.failed:
@@ -90,8 +89,8 @@ def fence_guest(cluster: Cluster, node: Node) -> None:
     stop: Action | None = None
     operation = "off"
     if container is not None:
-        stop = container.first_action("stop")
-        if container.first_action("start") is not None:
+        stop = newest_action(container, "stop")
+        if newest_action(container, "start") is not None:
             operation = "reboot"
     fencing = fence_action(cluster, node, operation, False, "guest is unclean")
     fencing.set(PSEUDO | RUNNABLE)
@@ -102,5 +101,5 @@ def fence_guest(cluster: Cluster, node: Node) -> None:
     elif stop is not None:
         order_actions(stop, fencing, implies)
     else:
-        order_actions(node.remote.first_action("stop"), fencing, ORDERED)
+        order_actions(newest_action(node.remote, "stop"), fencing, ORDERED)
     order_resources_after(cluster, fencing)

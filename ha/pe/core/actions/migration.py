@@ -5,17 +5,8 @@ from __future__ import annotations
 
 from ha.pe.core.actions.operations import make_action, start_action, stop_action
 from ha.pe.core.actions.orders import order_tasks
-from ha.pe.model.action import (
-    FIRST_ELSE_THEN,
-    MIGRATABLE,
-    MIGRATION_ABORT,
-    ORDERED,
-    PSEUDO,
-    UNMIGRATABLE_THEN_BLOCKS,
-    Action,
-)
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.action import FIRST_ELSE_THEN, MIGRATABLE, MIGRATION_ABORT, ORDERED, PSEUDO, UNMIGRATABLE_THEN_BLOCKS
+from ha.pe.model.cluster import Action, Node, Resource
 
 
 def can_migrate(resource: Resource, current: Node | None) -> bool:

@@ -14,9 +14,9 @@ from ha.pe.core.configuration.operations import (
     operation_parameters,
     requirement,
 )
-from ha.pe.model.action import ATTRIBUTES_READ, ON_DC, OPTIONAL, PSEUDO, RUNNABLE, Action, Requires
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Place, Resource
+from ha.pe.model.action import ATTRIBUTES_READ, ON_DC, OPTIONAL, PSEUDO, RUNNABLE, actions_with_key
+from ha.pe.model.cluster import Action, Node, Place, Resource
+from ha.pe.model.enums import Requires
 from ha.pe.model.roles import Role
 
 
@@ -27,7 +27,7 @@ def make_action(resource: Resource, key: str, task: str, place: Place | None, op
     anew each time.
     """
     node = None if place is None else place.node
-    known = resource.actions_with_key(key, node)
+    known = actions_with_key(resource, key, node)
     action = known[0] if known else _new_action(resource, key, task, node, optional)
     if action.node is not None and not action.has(PSEUDO) and not resource.managed and "interval" not in action.meta:
         action.set(OPTIONAL)

@@ -4,10 +4,8 @@
 from __future__ import annotations
 
 from ha.cib.language.history import operation_key, split_key
-from ha.pe.model.action import IF_FIRST_UNMIGRATABLE, OPTIONAL, ORDERED, PSEUDO, RUNNABLE, Action, Ordering, Relation
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.action import IF_FIRST_UNMIGRATABLE, OPTIONAL, ORDERED, PSEUDO, RUNNABLE
+from ha.pe.model.cluster import Action, Cluster, Node, Ordering, Relation, Resource
 
 
 def order_actions(first: Action | None, then: Action | None, flags: int) -> bool:

@@ -17,12 +17,9 @@ from ha.pe.model.action import (
     PSEUDO,
     RUNNABLE,
     UNRUNNABLE_FIRST_BLOCKS,
-    Action,
-    Ordering,
-    Relation,
+    actions_with_key,
 )
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Action, Cluster, Ordering, Relation, Resource
 from ha.pe.model.roles import Role
 
 
@@ -64,7 +61,7 @@ def _order_like_stop(ordering: Ordering) -> None:
     if ordering.then_action is not None:
         thens = [ordering.then_action]
     elif ordering.then_resource is not None and ordering.then_key is not None:
-        thens = ordering.then_resource.actions_with_key(ordering.then_key, None)
+        thens = actions_with_key(ordering.then_resource, ordering.then_key, None)
     else:
         return
     for probe in probes:
@@ -102,7 +99,7 @@ def _order_instance_starts(probe: Action, relation: Relation) -> None:
     clone = relation.action.resource
     if (
         clone is None
-        or clone.RANK <= 2
+        or not clone.has_instances
         or probe.has(RUNNABLE)
         or relation.flags & UNRUNNABLE_FIRST_BLOCKS
         or probe.resource.top is not clone
@@ -165,7 +162,7 @@ def _dependents(probed: Resource, after: Action) -> list[Action]:
     outer = after.resource
     interleave = False
     compatible: Resource | None = None
-    if outer is not None and outer.RANK > 2:
+    if outer is not None and outer.has_instances:
         interleave = is_true(outer.meta.get("interleave"))
         if interleave:
             compatible = find_compatible_instance(probed, outer, Role.UNKNOWN, False, None)
@@ -180,8 +177,8 @@ def _dependents(probed: Resource, after: Action) -> list[Action]:
 def _leads_into(
     probed: Resource, outer: Resource | None, inner: Resource | None, interleave: bool, compatible: Resource | None
 ) -> bool:
-    if outer is None or outer.RANK < 2 or probed.parent is outer or inner is None:
+    if outer is None or outer.is_primitive or probed.parent is outer or inner is None:
         return False
-    if inner.RANK > 2 or inner.parent is not outer:
+    if inner.has_instances or inner.parent is not outer:
         return False
-    return not (outer.RANK > 2 and interleave and inner is not compatible)
+    return not (outer.has_instances and interleave and inner is not compatible)

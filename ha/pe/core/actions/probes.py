@@ -8,10 +8,9 @@ from ha.pe.core.actions.fencing import fence_node, order_after_unfencing
 from ha.pe.core.actions.operations import expect_result, make_action
 from ha.pe.core.actions.orders import new_ordering
 from ha.pe.core.actions.remote import is_failed_remote_node
-from ha.pe.model.action import OPTIONAL, ORDERED, RUNNABLE, UNRUNNABLE_FIRST_BLOCKS, Action
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Discovery, Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.action import OPTIONAL, ORDERED, RUNNABLE, UNRUNNABLE_FIRST_BLOCKS
+from ha.pe.model.cluster import Action, Cluster, Node, Resource
+from ha.pe.model.enums import Discovery
 from ha.pe.model.roles import Role
 
 

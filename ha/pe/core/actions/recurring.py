@@ -17,10 +17,10 @@ from ha.pe.model.action import (
     RESCHEDULE,
     RUNNABLE,
     UNRUNNABLE_FIRST_BLOCKS,
-    Action,
+    actions_on_node,
+    actions_with_key,
 )
-from ha.pe.model.node import Candidate, Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Action, Candidate, Node, Resource
 from ha.pe.model.roles import Role, parse_role
 
 _NEVER_RECURRING = frozenset((
@@ -84,7 +84,7 @@ def create_recurring_actions(resource: Resource) -> None:
 def _stays_as_is(resource: Resource, place: Candidate | None, key: str, start: Action) -> bool:
     if place is None or not resource.action_flags(start, None) & OPTIONAL:
         return False
-    known = resource.actions_exactly(key, place)
+    known = actions_on_node(resource, key, place)
     return bool(known) and not any(action.has(RESCHEDULE) for action in known)
 
 
@@ -155,11 +155,11 @@ def _for_inactive(resource: Resource, place: Candidate | None, operation: Recurr
         if place is not None and node is place.node:
             _cancel_where_active(resource, node, operation)
             continue
-        optional = bool(resource.actions_exactly(operation.key, node))
+        optional = bool(actions_on_node(resource, operation.key, node))
         monitor = make_action(resource, operation.key, operation.name, node, optional)
         expect_result(monitor, NOT_RUNNING)
         if resource.managed:
-            for probe in resource.actions_with_key(resource.key("monitor"), node):
+            for probe in actions_with_key(resource, resource.key("monitor"), node):
                 order_actions(probe, monitor, UNRUNNABLE_FIRST_BLOCKS)
         _order_after_stops(resource, node, monitor)
         if not node.online or node.unclean:
@@ -167,7 +167,7 @@ def _for_inactive(resource: Resource, place: Candidate | None, operation: Recurr
 
 
 def _order_after_stops(resource: Resource, node: Node, monitor: Action) -> None:
-    for stop in resource.actions_exactly(resource.key("stop"), node):
+    for stop in actions_on_node(resource, resource.key("stop"), node):
         if not stop.has(OPTIONAL) and not monitor.has(OPTIONAL) and not resource.managed:
             monitor.set(OPTIONAL)
         if not stop.has(RUNNABLE):
@@ -177,7 +177,7 @@ def _order_after_stops(resource: Resource, node: Node, monitor: Action) -> None:
 
 
 def _cancel_where_active(resource: Resource, node: Node, operation: Recurring) -> None:
-    if not resource.actions_exactly(operation.key, node):
+    if not actions_on_node(resource, operation.key, node):
         return
     cancel = cancel_action(resource, operation.name, operation.interval_ms, node)
     if resource.next_role in (Role.STARTED, Role.UNPROMOTED):

@@ -36,11 +36,10 @@ from ha.pe.model.action import (
     THEN_IMPLIES_FIRST_GRAPHED,
     UNMIGRATABLE_THEN_BLOCKS,
     UNRUNNABLE_FIRST_BLOCKS,
-    Action,
-    Relation,
+    newest_action,
+    newest_action_with_key,
 )
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Place, Resource
+from ha.pe.model.cluster import Action, Node, Place, Relation, Resource
 from ha.pe.model.roles import Role
 
 UPDATED_FIRST = 1
@@ -82,9 +81,9 @@ def _completion_key(action: Action, resource: Resource) -> str:
 
 def _end_for_ordering(action: Action) -> Action:
     resource = action.resource
-    if resource is None or resource.RANK < 2:
+    if resource is None or resource.is_primitive:
         return action
-    return resource.first_action_with_key(_completion_key(action, resource)) or action
+    return newest_action_with_key(resource, _completion_key(action, resource)) or action
 
 
 # One action --------------------------------------------------------------------------------------------------------
@@ -363,7 +362,7 @@ def block_colocation_dependents(action: Action) -> None:
     if resource.parent is not None:
         resource = resource.parent
     for child in resource.children:
-        child_action = child.first_action(action.task)
+        child_action = newest_action(child, action.task)
         if child_action is None or child_action.has(RUNNABLE):
             return
     for colocation in with_this_colocations(resource):

@@ -19,11 +19,8 @@ from ha.pe.model.action import (
     PSEUDO,
     THEN_IMPLIES_FIRST,
     UNRUNNABLE_FIRST_BLOCKS,
-    Action,
 )
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Action, Cluster, Node, Resource
 from ha.pe.model.roles import Role
 
 

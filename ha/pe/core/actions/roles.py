@@ -24,9 +24,11 @@ from ha.pe.model.action import (
     PSEUDO,
     RUNNABLE,
     THEN_IMPLIES_FIRST,
+    actions_on_node,
 )
-from ha.pe.model.node import Node
-from ha.pe.model.resource import MultiplyActive, Place, Resource
+from ha.pe.model.cluster import Node, Place, Resource
+from ha.pe.model.enums import MultiplyActive
+from ha.pe.model.resource import active_nodes
 from ha.pe.model.roles import Role
 
 U, X, S, N, P = Role.UNKNOWN, Role.STOPPED, Role.STARTED, Role.UNPROMOTED, Role.PROMOTED
@@ -45,7 +47,7 @@ def create_role_actions(resource: Resource) -> None:
     """Creates a primitive's actions: the restart it may need, the change of role, monitors, migration."""
     if resource.next_role is Role.UNKNOWN:
         set_next_role(resource, X if resource.assigned is None else S, "assignment")
-    current, all_active, clean_active = resource.active_nodes()
+    current, all_active, clean_active = active_nodes(resource)
     for node in reversed(resource.dangling_sources):
         abort_dangling_migration(resource, node)
     target = resource.assigned
@@ -191,13 +193,13 @@ def _start(resource: Resource, place: Place | None, optional: bool) -> None:
 
 
 def _promote(resource: Resource, place: Place | None, optional: bool) -> None:
-    starts = resource.actions_exactly(resource.key("start"), place)
+    starts = actions_on_node(resource, resource.key("start"), place)
     if all(start.has(RUNNABLE) for start in starts):
         promote = promote_action(resource, place, optional)
         if _is_expected(resource, None if place is None else place.node):
             promote.set(PSEUDO)
     else:
-        for promote in resource.actions_exactly(resource.key("promote"), place):
+        for promote in actions_on_node(resource, resource.key("promote"), place):
             promote.clear(RUNNABLE)
 
 

@@ -8,10 +8,8 @@ from ha.cib.language.values import integer, ms_to_s
 from ha.pe.core.actions.operations import clear_resource_history
 from ha.pe.core.actions.orders import cluster_action, new_ordering
 from ha.pe.core.placement.node_scores import add_node_score
-from ha.pe.model.action import OPTIONAL, ORDERED, UNRUNNABLE_FIRST_BLOCKS, Action
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.action import OPTIONAL, ORDERED, UNRUNNABLE_FIRST_BLOCKS
+from ha.pe.model.cluster import Action, Cluster, Node, Resource
 
 
 def shutdown_action(cluster: Cluster, node: Node) -> Action:

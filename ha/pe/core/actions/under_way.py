@@ -8,9 +8,8 @@ which decides nothing until they have ended.
 from __future__ import annotations
 
 from ha.pe.core.actions.operations import demote_action
-from ha.pe.model.action import ALWAYS_IN_GRAPH, MIN_RUNNABLE, PSEUDO, Action
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.action import ALWAYS_IN_GRAPH, MIN_RUNNABLE, PSEUDO, actions_on_node
+from ha.pe.model.cluster import Action, Node, Resource
 from ha.pe.model.roles import Role
 
 _ENDS = {"start": "running", "promote": "promoted", "monitor": "stopped"}
@@ -38,7 +37,7 @@ def await_beginnings(resource: Resource) -> None:
     refreshed = resource.cluster.refreshed.get(resource.xml_id, ()) if resource.cluster.refreshed else ()
     for task, node in (*resource.under_way, *(("monitor", node) for node in refreshed)):
         if task in _ENDS:
-            for action in resource.actions_exactly(resource.key(task), node):
+            for action in actions_on_node(resource, resource.key(task), node):
                 _keep_with_marks(action, resource.outermost, _ENDS[task])
 
 

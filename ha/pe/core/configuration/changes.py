@@ -15,11 +15,10 @@ from ha.pe.core.configuration.digests import Digests, Match, compare_with_histor
 from ha.pe.core.configuration.operations import find_operation
 from ha.pe.core.status.failcounts import clear_fail_count, fail_count
 from ha.pe.core.status.history_facts import histories_of, span_of
-from ha.pe.model.action import FIRST_IMPLIES_THEN, ORDERED, THEN_CANCELS_FIRST
-from ha.pe.model.cluster import Cluster, ParameterCheck
+from ha.pe.model.action import FIRST_IMPLIES_THEN, ORDERED, THEN_CANCELS_FIRST, actions_with_key
+from ha.pe.model.cluster import Cluster, Node, ParameterCheck, Resource
 from ha.pe.model.history import ResourceHistory
-from ha.pe.model.node import Node, available
-from ha.pe.model.resource import Resource
+from ha.pe.model.node import available
 
 
 def handle_changes(cluster: Cluster) -> None:
@@ -72,7 +71,7 @@ def schedule_cleanup(resource: Resource, node: Node, optional: bool) -> None:
     """Makes the node forget a resource, after its stop."""
     if resource.failed or node.unclean or not node.online:
         return
-    is_ordered = bool(resource.actions_with_key(resource.key("delete"), None))
+    is_ordered = bool(actions_with_key(resource, resource.key("delete"), None))
     delete_action(resource, node, optional)
     if is_ordered:
         return  # on another node: what is ordered by task is ordered on all

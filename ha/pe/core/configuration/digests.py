@@ -32,9 +32,7 @@ from ha.pe.core.configuration.operations import (
     operation_parameters,
     parameters,
 )
-from ha.pe.model.cluster import FEATURE_SET
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import FEATURE_SET, Node, Resource
 
 _PRIVATE_BY_DEFAULT = "passwd password user"
 _FENCE_PARAMETERS = frozenset((

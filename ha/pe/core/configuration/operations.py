@@ -5,8 +5,9 @@ from __future__ import annotations
 
 from ha.cib.language.element import Element
 from ha.cib.language.values import INT_MAX, boolean, interval_ms, milliseconds, ms_to_s
-from ha.pe.model.action import OnFail, Requires
-from ha.pe.model.resource import Place, Resource
+from ha.pe.model.action import OnFail
+from ha.pe.model.cluster import Place, Resource
+from ha.pe.model.enums import Requires
 from ha.pe.model.roles import Role
 
 DEFAULT_TIMEOUT_MS = 20_000

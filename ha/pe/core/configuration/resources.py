@@ -9,8 +9,8 @@ from ha.cib.language.scores import INFINITY
 from ha.cib.language.values import boolean, integer, interval_ms, is_true
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.placement.node_scores import SYMMETRIC_DEFAULT, add_score_everywhere
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.resource import MultiplyActive, Resource
+from ha.pe.model.cluster import Cluster, Resource
+from ha.pe.model.enums import MultiplyActive
 from ha.pe.model.roles import Role, parse_role
 
 INSTANCE_NUMBER = "clone"
@@ -58,9 +58,9 @@ def unpack_resource(cluster: Cluster, element: Element, parent: Resource | None)
     role = target_role(resource)
     if role is not None:
         resource.next_role = role
-    cluster.index(resource)
+    cluster.index.add(resource)
     if not resource.unpack():
-        cluster.forget(resource)
+        cluster.index.remove(lambda known: known is resource or known.is_within(resource))
         return None
     if cluster.symmetric:
         add_score_everywhere(resource, 0, SYMMETRIC_DEFAULT)

@@ -10,10 +10,9 @@ from ha.cib.language.element import Element, add, children
 from ha.cib.language.values import integer, interval_ms, is_true
 from ha.pe.core.configuration.resources import contains_remote_connection, unpack_resource
 from ha.pe.core.placement.health import read_health_colours
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node, by_name
+from ha.pe.model.cluster import Cluster, Node, Resource
+from ha.pe.model.node import by_name
 from ha.pe.model.pledges import in_force, pledges_within, policy_within
-from ha.pe.model.resource import Resource
 
 
 def read_configuration(cluster: Cluster) -> None:
@@ -174,8 +173,8 @@ def _read_remote_nodes(cluster: Cluster, resources: Element) -> list[Element]:
             _add_remote_node(cluster, element.get("id"))
             continue
         kind = cluster.kind_of(str(element.tag))
-        if kind is not None and kind.RANK <= 2:
-            for single in [element] if kind.RANK == 1 else children(element, "primitive"):
+        if kind is not None and not kind.has_instances:
+            for single in [element] if kind.is_primitive else children(element, "primitive"):
                 _read_guest(cluster, single, implied)
     return implied
 

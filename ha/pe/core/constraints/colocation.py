@@ -13,9 +13,7 @@ from ha.cib.language.values import boolean
 from ha.pe.core.actions.orders import order_tasks
 from ha.pe.core.constraints.sets import ResourceSet, constrained_resource, has_sets, pair_of_sets, read_sets
 from ha.pe.model.action import IF_REQUIRED_ON_SAME_NODE
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.constraint import Colocation
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Colocation, Resource
 from ha.pe.model.roles import Role, parse_role
 
 UNAME = "#uname"
@@ -25,11 +23,16 @@ UNAME = "#uname"
 # The order in which colocations count ------------------------------------------------------------------------------
 
 
+def _kind_order(resource: Resource) -> tuple[bool, bool, bool]:
+    """Return a sort key that is greatest for bundles, then clones, then groups, and least for primitives."""
+    return resource.is_bundle, resource.is_clone, resource.is_group
+
+
 def _compare(one: Resource, other: Resource) -> int:
     if one.priority != other.priority:
         return -1 if one.priority > other.priority else 1
-    if one.RANK != other.RANK:
-        return -1 if one.RANK > other.RANK else 1
+    if _kind_order(one) != _kind_order(other):
+        return -1 if _kind_order(one) > _kind_order(other) else 1
     if one.is_clone and one.promotable != other.promotable:
         return -1 if one.promotable else 1
     return (one.id > other.id) - (one.id < other.id)

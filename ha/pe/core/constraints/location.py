@@ -12,10 +12,8 @@ from ha.cib.language.values import is_true
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.constraints.sets import constrained_resource, has_sets, is_known, members_of_tag, read_sets
 from ha.pe.core.placement.health import node_health
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.constraint import Location
-from ha.pe.model.node import Candidate, Discovery, Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Candidate, Cluster, Location, Node, Resource
+from ha.pe.model.enums import Discovery
 from ha.pe.model.roles import Role, parse_role
 
 _CLASSES = {

@@ -23,8 +23,7 @@ from ha.pe.model.action import (
     UNRUNNABLE_FIRST_BLOCKS,
     UP_TASKS,
 )
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Resource
 
 _INVERSE = {
     "start": "stop",

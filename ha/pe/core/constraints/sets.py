@@ -7,8 +7,7 @@ from collections.abc import Iterator
 
 from ha.cib.language.element import Element, children
 from ha.cib.language.values import boolean
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Resource
 
 
 class ResourceSet:

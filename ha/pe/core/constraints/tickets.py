@@ -8,9 +8,8 @@ from ha.pe.core.actions.fencing import fence_node
 from ha.pe.core.constraints.colocation import constraint_role
 from ha.pe.core.constraints.sets import constrained_resource, has_sets, is_known, members_of_tag, read_sets
 from ha.pe.core.placement.node_scores import ban_everywhere
-from ha.pe.model.cluster import Cluster
+from ha.pe.model.cluster import Cluster, Resource
 from ha.pe.model.constraint import LossPolicy, TicketDependency
-from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
 from ha.pe.model.ticket import Ticket
 

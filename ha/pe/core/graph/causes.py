@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from ha.pe.model.action import PSEUDO, Action
-from ha.pe.model.resource import Resource
+from ha.pe.model.action import PSEUDO
+from ha.pe.model.cluster import Action, Resource
 from ha.pe.model.roles import Role
 
 _MARKS = (

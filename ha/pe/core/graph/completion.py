@@ -9,8 +9,8 @@ the same is held back: it becomes unrunnable, so that it is reported as blocked.
 
 from __future__ import annotations
 
-from ha.pe.model.action import IF_REQUIRED_ON_SAME_NODE, ORDERED, PSEUDO, RUNNABLE, Action, Relation
-from ha.pe.model.resource import Resource
+from ha.pe.model.action import IF_REQUIRED_ON_SAME_NODE, ORDERED, PSEUDO, RUNNABLE
+from ha.pe.model.cluster import Action, Relation, Resource
 
 
 class Synapse:

@@ -20,10 +20,8 @@ from ha.pe.model.action import (
     RUNNABLE,
     THEN_IMPLIES_FIRST_GRAPHED,
     UNMIGRATABLE_THEN_BLOCKS,
-    Action,
-    Relation,
 )
-from ha.pe.model.node import Node
+from ha.pe.model.cluster import Action, Node, Relation
 
 _MERE_ORDER = THEN_IMPLIES_FIRST_GRAPHED | FIRST_IMPLIES_THEN_GRAPHED | ORDERED
 

@@ -20,10 +20,8 @@ from ha.pe.core.configuration.operations import is_probe, parameters
 from ha.pe.core.graph.completion import Synapse, completable
 from ha.pe.core.graph.inputs import belongs_in_graph, input_belongs
 from ha.pe.core.graph.text import Written, in_order
-from ha.pe.model.action import ADDED_TO_GRAPH, ALWAYS_IN_GRAPH, DEDUPLICATED, PSEUDO, Action, Relation
-from ha.pe.model.cluster import FEATURE_SET, Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.action import ADDED_TO_GRAPH, ALWAYS_IN_GRAPH, DEDUPLICATED, PSEUDO
+from ha.pe.model.cluster import FEATURE_SET, Action, Cluster, Node, Relation, Resource
 
 _ATTRIBUTE_NAME = re.compile(r"[A-Za-z_][-A-Za-z0-9_.]{0,4095}")
 """What every reader of the graph takes; libxml2 refuses names of more than 50,000 letters."""

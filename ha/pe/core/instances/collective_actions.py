@@ -19,9 +19,9 @@ from ha.pe.model.action import (
     RUNNABLE,
     TASK_BEGUN,
     UNRUNNABLE_FIRST_BLOCKS,
-    Action,
+    newest_action,
 )
-from ha.pe.model.resource import Place, Resource
+from ha.pe.model.cluster import Action, Place, Resource
 from ha.pe.model.roles import Role
 
 
@@ -90,7 +90,7 @@ def collective_flags(action: Action, instances: list[Resource], node: Place | No
     flags = OPTIONAL | RUNNABLE | PSEUDO
     any_runnable = False
     for instance in instances:
-        found = instance.first_action(task, node if instance.is_primitive else None)
+        found = newest_action(instance, task, node if instance.is_primitive else None)
         if found is None:
             continue
         instance_flags = instance.action_flags(found, node)
@@ -110,7 +110,7 @@ def collective_flags(action: Action, instances: list[Resource], node: Place | No
 
 def _interleaves(first: Action, then: Action) -> bool:
     one, other = first.resource, then.resource
-    if one is None or other is None or one is other or one.RANK < 3 or other.RANK < 3:
+    if one is None or other is None or one is other or not one.has_instances or not other.has_instances:
         return False
     decides = one if then.uuid.endswith(("_stop_0", "_demote_0")) else other
     return is_true(decides.meta.get("interleave"))
@@ -124,8 +124,8 @@ def _action_of(action: Action, instance: Resource, task: str, node: Place | None
     ):
         inside = instance.resource_in_container()
     if inside is not None:
-        return inside.first_action(task, None)
-    return instance.first_action(task, node)
+        return newest_action(inside, task, None)
+    return newest_action(instance, task, node)
 
 
 def _update_interleaved(first: Action, then: Action, node: Place | None, mask: int, kind: int) -> int:
@@ -163,7 +163,7 @@ def update_ordered_instances(first: Action, then: Action, node: Place | None, fl
         return _update_interleaved(first, then, node, mask, kind)
     changed = update_ordered_actions(first, then, flags, mask, kind)
     for instance in list(then.resource.instances()):
-        found = instance.first_action(then.task, node)
+        found = newest_action(instance, then.task, node)
         if found is None or not instance.action_flags(found, node) & RUNNABLE:
             continue
         result = instance.update_ordered(first, found, node, flags, mask, kind)

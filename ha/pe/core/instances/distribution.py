@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from ha.pe.core.placement.assignment import top_allowed, unassign
 from ha.pe.core.placement.node_scores import ban_everywhere, ban_node
-from ha.pe.model.node import Candidate, CandidateTable, Node, available, copy_table
-from ha.pe.model.resource import Place, Resource
+from ha.pe.model.cluster import Candidate, CandidateTable, Node, Place, Resource
+from ha.pe.model.node import available, copy_table
 
 
 def _ban_full_nodes(instance: Resource, max_per_node: int) -> None:

@@ -7,19 +7,14 @@ confirmed-pre (and between post and confirmed-post) the instances' notify action
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ha.cib.language.history import notify_key
 from ha.cib.language.scores import INFINITY
 from ha.pe.core.actions.operations import make_action, resource_mark
 from ha.pe.core.actions.orders import order_actions
-from ha.pe.model.action import FIRST_IMPLIES_THEN, OPTIONAL, ORDERED, PSEUDO, RUNNABLE, Action
-from ha.pe.model.node import CandidateTable, Node, by_name
-from ha.pe.model.resource import Place, Resource
+from ha.pe.model.action import FIRST_IMPLIES_THEN, OPTIONAL, ORDERED, PSEUDO, RUNNABLE, newest_action
+from ha.pe.model.cluster import Action, CandidateTable, Node, Place, Resource
+from ha.pe.model.node import by_name
 from ha.pe.model.roles import Role
-
-if TYPE_CHECKING:
-    from ha.pe.core.kinds.clone import Clone
 
 _TASKS = ("start", "stop", "promote", "demote")
 _NOTHING = " "
@@ -56,7 +51,7 @@ class CloneNotifications:
 
     __slots__ = ("clone", "demote", "promote", "start", "stop")
 
-    def __init__(self, clone: Clone) -> None:
+    def __init__(self, clone: Resource) -> None:
         self.clone = clone
         self.start: Notification | None = None
         self.stop: Notification | None = None
@@ -296,7 +291,7 @@ def _create_actions(resource: Resource, notification: Notification) -> None:
 
 
 def _tell_where_active(resource: Resource, notification: Notification) -> None:
-    stop = resource.first_action("stop")
+    stop = newest_action(resource, "stop")
     for node in resource.active:
         if stop is not None and stop.has(PSEUDO) and (node.unclean or node.remote_reset):
             continue
@@ -306,9 +301,9 @@ def _tell_where_active(resource: Resource, notification: Notification) -> None:
 
 
 def _tell_where_assigned(resource: Resource, notification: Notification) -> None:
-    start = resource.first_action("start")
+    start = newest_action(resource, "start")
     if start is not None and start.node is not None and start.node.remote is not None:
-        remote_start = start.node.remote.first_action("start")
+        remote_start = newest_action(start.node.remote, "start")
         if remote_start is not None and not remote_start.has(RUNNABLE):
             return
     place = resource.assigned

@@ -11,8 +11,9 @@ from ha.cib.language import scores
 from ha.cib.language.values import integer
 from ha.pe.core.constraints.colocation import has_influence, this_with_colocations, with_this_colocations
 from ha.pe.core.placement.assignment import top_allowed
-from ha.pe.model.node import CandidateTable, Node, available, candidate_of
-from ha.pe.model.resource import Resource, Select
+from ha.pe.model.cluster import CandidateTable, Node, Resource
+from ha.pe.model.node import available, candidate_of
+from ha.pe.model.resource import Select, active_nodes
 from ha.pe.model.table_order import merge_sorted
 
 
@@ -42,8 +43,8 @@ def _by_truth(one: bool, other: bool) -> int:
 
 def compare_instances(one: Resource, other: Resource) -> int:
     """Which of two instances is to be placed first."""
-    node, active, _ = one.active_nodes()
-    other_node, other_active, _ = other.active_nodes()
+    node, active, _ = active_nodes(one)
+    other_node, other_active, _ = active_nodes(other)
     if active and other_active and active != other_active:
         return -1 if active < other_active else 1
     node, may = _allowed_node(one, node)

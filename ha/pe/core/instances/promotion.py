@@ -7,8 +7,6 @@ are about the promoted role join in; then the best instances are promoted.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ha.cib.language import scores
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.pe.core.actions.operations import set_next_role
@@ -27,15 +25,12 @@ from ha.pe.model.action import (
     ORDERED,
     THEN_IMPLIES_FIRST_GRAPHED,
 )
-from ha.pe.model.constraint import Colocation, Location
-from ha.pe.model.node import Candidate, Node, available
-from ha.pe.model.resource import Place, Resource, Select
+from ha.pe.model.cluster import Candidate, Colocation, Location, Node, Place, Resource
+from ha.pe.model.collection import CloneBase
+from ha.pe.model.node import available
+from ha.pe.model.resource import Select
 from ha.pe.model.roles import Role
 from ha.pe.model.table_order import merge_sorted
-
-if TYPE_CHECKING:
-    from ha.pe.core.kinds.clone import Clone
-
 
 # Scores ------------------------------------------------------------------------------------------------------------
 
@@ -99,7 +94,7 @@ def promotion_score(resource: Resource, node: Node) -> tuple[int, bool]:
     return scores.parse_or(text), False
 
 
-def add_promotion_scores(clone: Clone) -> None:
+def add_promotion_scores(clone: CloneBase) -> None:
     """Lets promotion scores draw instances to the nodes that have them."""
     if clone.promotion_scores_added:
         return
@@ -118,7 +113,7 @@ def add_promotion_scores(clone: Clone) -> None:
 # Roles -------------------------------------------------------------------------------------------------------------
 
 
-def assign_roles(clone: Clone) -> None:
+def assign_roles(clone: CloneBase) -> None:
     """Decides which of the placed instances are promoted."""
     for entry in clone.allowed.values():
         entry.count = 0
@@ -140,7 +135,7 @@ def _now_unpromoted(resource: Resource) -> None:
         _now_unpromoted(child)
 
 
-def _set_priority(clone: Clone, instance: Resource) -> None:
+def _set_priority(clone: CloneBase, instance: Resource) -> None:
     if instance.state(True) is Role.STARTED:
         _now_unpromoted(instance)
     place = instance.location(assigned=True)
@@ -179,7 +174,7 @@ def _apply_promoted_locations(instance: Resource, locations: list[Location], pla
                 break
 
 
-def _sort_by_promotion(clone: Clone) -> None:
+def _sort_by_promotion(clone: CloneBase) -> None:
     if clone.promotion_done:
         return
     clone.promotion_done = True
@@ -213,12 +208,12 @@ def _sort_by_promotion(clone: Clone) -> None:
     clone.updating_nodes = False
 
 
-def _entry_of(clone: Clone, instance: Resource) -> Candidate | None:
+def _entry_of(clone: CloneBase, instance: Resource) -> Candidate | None:
     place = instance.location(assigned=True)
     return None if place is None else clone.allowed.get(place.node.id)
 
 
-def _apply_to_clone(clone: Clone, colocation: Colocation) -> None:
+def _apply_to_clone(clone: CloneBase, colocation: Colocation) -> None:
     if colocation.primary_role is not Role.PROMOTED or not has_influence(colocation):
         return
     result = colocation.dependent.add_colocated_node_scores(
@@ -242,7 +237,7 @@ def _compare(one: Resource, other: Resource) -> int:
     return compare_instances(one, other)
 
 
-def _place_to_promote(clone: Clone, resource: Resource) -> Candidate | None:
+def _place_to_promote(clone: CloneBase, resource: Resource) -> Candidate | None:
     """The entry in the clone's table where the instance may be promoted, if it may."""
     for child in resource.children:
         if _place_to_promote(clone, child) is None:
@@ -261,7 +256,7 @@ def _place_to_promote(clone: Clone, resource: Resource) -> Candidate | None:
     return entry
 
 
-def _set_role(clone: Clone, instance: Resource, promoted: int) -> int:
+def _set_role(clone: CloneBase, instance: Resource, promoted: int) -> int:
     """Sets the next role of an instance; 1 if it is promoted, else 0."""
     entry: Candidate | None = None
     if instance.promotion_priority >= 0 and (promoted < clone.promoted_max or not clone.managed):
@@ -296,7 +291,7 @@ def _next_promoted(resource: Resource) -> None:
 # Dependents --------------------------------------------------------------------------------------------------------
 
 
-def update_dependent_with_promotable(clone: Clone, dependent: Resource, colocation: Colocation) -> None:
+def update_dependent_with_promotable(clone: CloneBase, dependent: Resource, colocation: Colocation) -> None:
     """Draws (or binds) a resource without a place to the instances that will have the role it asks for."""
     places: list[Place] = []
     for instance in clone.children:
@@ -316,7 +311,7 @@ def update_dependent_with_promotable(clone: Clone, dependent: Resource, colocati
         intersect_nodes(dependent, colocation, places, True)
 
 
-def update_promotable_dependent(clone: Clone, dependent: Resource, colocation: Colocation) -> int:
+def update_promotable_dependent(clone: CloneBase, dependent: Resource, colocation: Colocation) -> int:
     """Adds to the promotion priority of a placed instance if one with the role it asks for is there."""
     instance = find_compatible_instance(dependent, clone, colocation.primary_role, False, colocation.node_attribute)
     if instance is not None:
@@ -358,7 +353,7 @@ RESTART_ORDER = (
 """The order of the tasks of a promotable clone (or bundle) as a whole."""
 
 
-def order_promotable_instances(clone: Clone) -> None:
+def order_promotable_instances(clone: CloneBase) -> None:
     for first, then in RESTART_ORDER:
         order_tasks(clone, first, clone, then, ORDERED)
     previous: Resource | None = None

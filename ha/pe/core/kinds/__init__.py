@@ -11,7 +11,7 @@ from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.kinds.group import Group
 from ha.pe.core.kinds.master import Master
 from ha.pe.core.kinds.primitive import Primitive
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Resource
 
 KINDS: dict[str, type[Resource]] = {
     "primitive": Primitive,

@@ -10,27 +10,21 @@ from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.pe.core.actions.operations import resource_mark
 from ha.pe.core.actions.orders import new_ordering, order_starts, order_stops, order_tasks
 from ha.pe.core.configuration.bundle_definition import (
-    REMOTE_PORT,
     BundleDefinition,
     add_implied_mounts,
-    address_definition,
     clone_definition,
-    container_definition,
-    host_entry,
-    next_address,
     read_definition,
 )
 from ha.pe.core.configuration.digests import needs_host_address, resource_address
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.configuration.resources import unpack_resource
-from ha.pe.core.configuration.sections import connection_definition, create_node
 from ha.pe.core.constraints import colocation as colocations
 from ha.pe.core.constraints import location as locations
 from ha.pe.core.instances import collective_actions, distribution, order, promotion
+from ha.pe.core.instances.replicas import Replica as Replica
+from ha.pe.core.instances.replicas import assign_replica, create_parts, create_replicas
 from ha.pe.core.kinds.clone import Clone
 from ha.pe.core.placement import assignment, colocation_scores, instance_search
-from ha.pe.core.placement.node_scores import NODE_STATE, ban_node
-from ha.pe.core.status.failcounts import threshold_reached
 from ha.pe.model.action import (
     FIRST_IMPLIES_THEN_GRAPHED,
     GUEST_ALLOWED,
@@ -40,41 +34,25 @@ from ha.pe.model.action import (
     THEN_IMPLIES_FIRST,
     THEN_IMPLIES_FIRST_GRAPHED,
     UNRUNNABLE_FIRST_BLOCKS,
-    Action,
+    actions_on_node,
 )
+from ha.pe.model.cluster import Action, CandidateTable, Colocation, Location, Node, Place, Resource
 from ha.pe.model.collection import Collection
-from ha.pe.model.constraint import Colocation, Location
-from ha.pe.model.node import Candidate, CandidateTable, Discovery, Node
-from ha.pe.model.resource import MAX_REPLICAS, Place, Resource
+from ha.pe.model.resource import MAX_REPLICAS
 from ha.pe.model.roles import Role
 
-_CHILD_SCORE = 500
 _INSIDE_TASKS = frozenset(("notify", "notified", "promote", "promoted", "demote", "demoted"))
 _OUTSIDE_TASKS = frozenset(("stop", "stopped", "start", "running", "monitor", "do_shutdown", "stonith"))
-
-
-class Replica:
-    """One container and what belongs to it; `child` is the instance inside, `node` the node the container is."""
-
-    __slots__ = ("address", "child", "connection", "container", "ip", "node", "number")
-
-    container: Resource
-
-    def __init__(self, number: int, child: Resource | None, address: str | None) -> None:
-        self.number = number
-        self.child = child
-        self.address = address
-        self.ip: Resource | None = None
-        self.connection: Resource | None = None
-        self.node: Node | None = None
 
 
 class Bundle(Collection):
     """`child` is the clone of what runs inside, if anything does."""
 
-    RANK = 4
+    is_bundle = True
+    has_instances = True
     __slots__ = ("child", "definition", "replicas")
 
+    child: Clone | None
     definition: BundleDefinition
 
     # State -----------------------------------------------------------------------------------------------------
@@ -115,7 +93,7 @@ class Bundle(Collection):
     # Reading the configuration ---------------------------------------------------------------------------------
 
     def unpack(self) -> bool:
-        self.child: Clone | None = None
+        self.child = None
         self.replicas: list[Replica] = []
         definition = read_definition(self.xml)
         if definition is None:
@@ -132,101 +110,13 @@ class Bundle(Collection):
                 return False
             self.child = child
             add_implied_mounts(definition)
-        self._create_replicas()
+        self.replicas = create_replicas(self, definition, self.child)
         for replica in self.replicas:
-            if not self._create_parts(replica):
+            if not create_parts(self, definition, replica):
                 return False
         if self.child is not None:
             self.children.append(self.child)
         return True
-
-    def _create_replicas(self) -> None:
-        definition, last = self.definition, None
-        instances: list[Resource | None] = (
-            [None] * definition.replicas if self.child is None else list(self.child.children)
-        )
-        for number, instance in enumerate(instances):
-            address: str | None = None
-            if definition.ip_range_start is not None:
-                address = definition.ip_range_start if last is None else next_address(last)
-                last = address
-                if address is not None:
-                    definition.host_options += host_entry(definition, number, address)
-            self.replicas.append(Replica(number, instance, address))
-            if instance is not None:
-                assert self.child is not None
-                instance.exclusive_discovery = True
-                self.child.notify = self.child.notify or instance.notify
-                target = instance.meta.get("container-attribute-target")
-                if target is not None:
-                    self.meta["container-attribute-target"] = target
-                    self.child.meta["container-attribute-target"] = target
-
-    def _create_parts(self, replica: Replica) -> bool:
-        definition, cluster = self.definition, self.cluster
-        element = container_definition(definition, replica.number, replica.address, replica.child is not None)
-        container = unpack_resource(cluster, element, self)
-        if container is None:
-            return False
-        container.replica_container = True
-        replica.container = container
-        self.children.append(container)
-        if replica.address is not None:
-            replica.ip = unpack_resource(cluster, address_definition(definition, replica.number, replica.address), self)
-            if replica.ip is None:
-                return False
-            self.children.append(replica.ip)
-        if replica.child is not None:
-            if not self._connect(replica, replica.child):
-                return False
-            if replica.address is not None:
-                replica.child.meta["external-ip"] = replica.address
-            container.utilization, replica.child.utilization = replica.child.utilization, container.utilization
-        return True
-
-    def _connect(self, replica: Replica, child: Resource) -> bool:
-        """Creates the node that the container is, and the connection to it."""
-        cluster = self.cluster
-        name = f"{self.definition.prefix}-{replica.number}"
-        if cluster.find(name) is not None:
-            name = f"pcmk-internal-{child.id}-remote-{replica.number}"
-        node = cluster.node(name) or create_node(cluster, name, name, True, MINUS_INFINITY)
-        # Nothing but the replica's own instance may run there.
-        node.score = MINUS_INFINITY
-        node.discovery = Discovery.NEVER
-        for resource in cluster.resources:
-            _disallow(resource, node)
-        replica.node = node
-        child.allowed = {node.id: Candidate(node, _CHILD_SCORE, Discovery.EXCLUSIVE)}
-        cluster.reporter.score(child, node, _CHILD_SCORE, _CHILD_SCORE, f"replica of {self.id}", True)
-        assert child.parent is not None
-        child.parent.allowed[node.id] = Candidate(node, MINUS_INFINITY, Discovery.EXCLUSIVE)
-        cluster.reporter.score(child.parent, node, MINUS_INFINITY, MINUS_INFINITY, NODE_STATE, True)
-        element = connection_definition(
-            cluster,
-            name,
-            container=replica.container.id,
-            migratable=None,
-            managed=None,
-            timeout=None,
-            address=replica.address or "#uname",
-            port=self.definition.control_port or REMOTE_PORT,
-        )
-        connection = unpack_resource(cluster, element, self)
-        if connection is None:
-            return False
-        for entry in connection.allowed.values():
-            if entry.node.is_remote_kind:
-                ban_node(connection, entry, "cannot run on a remote node")
-        node.remote = connection
-        connection.launcher = replica.container
-        connection.remote_nesting_allowed = True
-        node.attributes["#kind"] = "container"
-        replica.connection = connection
-        self.children.append(connection)
-        return True
-
-    child: Clone | None
 
     # Assignment ------------------------------------------------------------------------------------------------
 
@@ -238,7 +128,7 @@ class Bundle(Collection):
         order.sort_instances(containers)
         distribution.assign_instances(self, containers, self.definition.replicas, self.max_per_node())
         for replica in self.replicas:
-            _assign_replica(replica, prefer, stop_if_fail)
+            assign_replica(replica, prefer, stop_if_fail)
         if self.child is not None:
             for entry in self.child.allowed.values():
                 inside = any(replica.node is entry.node for replica in self.replicas)
@@ -257,7 +147,7 @@ class Bundle(Collection):
         if self.unassigned:
             return 0
         mandatory = colocation.score >= INFINITY
-        if colocation.dependent.RANK > 2:
+        if colocation.dependent.has_instances:
             container = self._compatible_container(dependent)
             if container is not None:
                 return dependent.colocate_as_dependent(container, colocation)
@@ -433,7 +323,7 @@ class Bundle(Collection):
                 )
 
     def _order_connection_probe(self, container: Resource, connection: Resource, node: Node) -> bool:
-        probes = connection.actions_exactly(connection.key("monitor"), node)
+        probes = actions_on_node(connection, connection.key("monitor"), node)
         if not probes:
             return False
         new_ordering(
@@ -481,38 +371,3 @@ def _host_of(place: Place | None) -> Place | None:
         assert place.node.remote.launcher is not None
         return place.node.remote.launcher.location(assigned=True)
     return place
-
-
-def _assign_replica(replica: Replica, prefer: Node | None, stop_if_fail: bool) -> None:
-    if replica.ip is not None:
-        replica.ip.assign(prefer, stop_if_fail)
-    host = replica.container.assigned
-    connection = replica.connection
-    if connection is not None:
-        if host is not None and host.node.is_remote_kind:
-            # The container is on a remote node, so the connection goes where that one's is.
-            colocations.new_colocation(
-                "#replica-remote-with-host-remote", None, INFINITY, connection, host.node.remote, influence=True
-            )
-        connection.assign(prefer, stop_if_fail)
-    child = replica.child
-    if child is not None:
-        for entry in child.allowed.values():
-            if entry.node is not replica.node:
-                ban_node(child, entry, "belongs into its container")
-            elif threshold_reached(child, entry.node) is None:
-                entry.score = INFINITY
-                child.cluster.reporter.score(child, entry.node, INFINITY, INFINITY, "belongs into its container", True)
-        assert child.parent is not None
-        child.parent.assigning = True
-        child.assign(replica.node, stop_if_fail)
-        child.parent.assigning = False
-
-
-def _disallow(resource: Resource, node: Node) -> None:
-    entry = resource.allowed.get(node.name)
-    if entry is not None:
-        ban_node(resource, entry, NODE_STATE)
-        entry.discovery = Discovery.NEVER
-    for child in resource.children:
-        _disallow(child, node)

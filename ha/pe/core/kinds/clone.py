@@ -18,28 +18,18 @@ from ha.pe.core.constraints import colocation as colocations
 from ha.pe.core.constraints import location as locations
 from ha.pe.core.instances import collective_actions, distribution, notifications, order, promotion
 from ha.pe.core.placement import assignment, colocation_scores, instance_search
-from ha.pe.model.action import (
-    FIRST_IMPLIES_THEN_GRAPHED,
-    ORDERED,
-    THEN_IMPLIES_FIRST_GRAPHED,
-    UNRUNNABLE_FIRST_BLOCKS,
-    Action,
-)
-from ha.pe.model.collection import Collection
-from ha.pe.model.constraint import Colocation, Location
-from ha.pe.model.node import CandidateTable, Discovery, Node
-from ha.pe.model.resource import MAX_INSTANCES, Place, Resource
+from ha.pe.model.action import FIRST_IMPLIES_THEN_GRAPHED, ORDERED, THEN_IMPLIES_FIRST_GRAPHED, UNRUNNABLE_FIRST_BLOCKS
+from ha.pe.model.cluster import Action, CandidateTable, Colocation, Location, Node, Place, Resource
+from ha.pe.model.collection import CloneBase
+from ha.pe.model.enums import Discovery
+from ha.pe.model.resource import MAX_INSTANCES
 from ha.pe.model.roles import Role
 
 
-class Clone(Collection):
+class Clone(CloneBase):
     """`clone_max` instances, `clone_node_max` per node, of `definition`; of these `promoted_max` get promoted."""
 
-    RANK = 3
-    __slots__ = (
-        "clone_max", "clone_node_max", "definition", "notifications", "ordered", "promoted_max", "promoted_node_max",
-        "promotion_done", "promotion_scores_added", "total",
-    )  # fmt: skip
+    __slots__ = ("clone_max", "clone_node_max", "definition", "notifications", "total")
 
     definition: Element
 
@@ -289,7 +279,7 @@ class Clone(Collection):
 
 
 def _can_be_cloned(kind: type[Resource] | None) -> bool:
-    return kind is not None and kind.RANK <= 2
+    return kind is not None and not kind.has_instances
 
 
 def _probed_on(resource: Resource, node: Node) -> bool:
@@ -301,7 +291,7 @@ def _probed_on(resource: Resource, node: Node) -> bool:
 def _interleaves(colocation: Colocation) -> bool:
     dependent = colocation.dependent
     return (
-        dependent.RANK > 2
+        dependent.has_instances
         and is_true(dependent.meta.get("interleave"))
         and dependent.max_per_node() == colocation.primary.max_per_node()
     )

@@ -30,12 +30,10 @@ from ha.pe.model.action import (
     THEN_IMPLIES_FIRST,
     THEN_IMPLIES_FIRST_GRAPHED,
     UNRUNNABLE_FIRST_BLOCKS,
-    Action,
+    newest_action,
 )
+from ha.pe.model.cluster import Action, Candidate, CandidateTable, Colocation, Location, Node, Place, Resource
 from ha.pe.model.collection import Collection
-from ha.pe.model.constraint import Colocation, Location
-from ha.pe.model.node import Candidate, CandidateTable, Node
-from ha.pe.model.resource import Place, Resource
 from ha.pe.model.roles import Role
 
 _MARKS = ("start", "running", "stop", "stopped")
@@ -45,7 +43,7 @@ _PROMOTION_MARKS = ("demote", "demoted", "promote", "promoted")
 class Group(Collection):
     """`ordered` and `colocated` are true unless the configuration says otherwise."""
 
-    RANK = 2
+    is_group = True
     __slots__ = ("colocated", "ordered")
 
     def is_active(self, all_members: bool) -> bool:
@@ -274,7 +272,7 @@ class Group(Collection):
         # A group has no migration of its own that its members' would add up to.
         task = TASK_BEGUN.get(action.task, action.task) if action.task in KNOWN_TASKS else ""
         for member in self.children:
-            found = member.first_action(task, node)
+            found = newest_action(member, task, node)
             if found is not None:
                 member_flags = member.action_flags(found, node)
                 if flags & OPTIONAL and not member_flags & OPTIONAL:
@@ -294,7 +292,7 @@ class Group(Collection):
             # No member has what says that all are done.
             return changed
         for member in then.resource.children:
-            found = member.first_action(then.task, node)
+            found = newest_action(member, then.task, node)
             if found is not None:
                 changed |= member.update_ordered(first, found, node, flags, mask, kind)
         return changed

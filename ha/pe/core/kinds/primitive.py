@@ -24,11 +24,9 @@ from ha.pe.model.action import (
     THEN_CANCELS_FIRST,
     THEN_IMPLIES_FIRST,
     UNRUNNABLE_FIRST_BLOCKS,
-    Action,
 )
-from ha.pe.model.constraint import Colocation, Location
-from ha.pe.model.node import CandidateTable, Node, any_available, by_name, copy_table
-from ha.pe.model.resource import Place, Resource
+from ha.pe.model.cluster import Action, CandidateTable, Colocation, Location, Node, Place, Resource
+from ha.pe.model.node import any_available, by_name, copy_table
 from ha.pe.model.roles import Role
 
 _UNIQUE_CLASSES = ("ocf", "stonith")
@@ -39,7 +37,7 @@ _NESTED_REMOTE_SCORE = 10_000
 
 
 class Primitive(Resource):
-    RANK = 1
+    is_primitive = True
     __slots__ = ()
 
     def is_active(self, all_members: bool) -> bool:

@@ -10,9 +10,9 @@ from ha.cib.language.scores import MINUS_INFINITY
 from ha.pe.core.actions.operations import set_next_role
 from ha.pe.core.placement.utilization import ban_insufficient_capacity, compare_capacities, consume, release
 from ha.pe.model.action import OPTIONAL, RUNNABLE
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Candidate, CandidateTable, Node, available, candidate_of
-from ha.pe.model.resource import Place, Resource, Select
+from ha.pe.model.cluster import Candidate, CandidateTable, Cluster, Node, Place, Resource
+from ha.pe.model.node import available, candidate_of
+from ha.pe.model.resource import Select
 from ha.pe.model.roles import Role
 from ha.pe.model.table_order import merge_sorted, walked
 

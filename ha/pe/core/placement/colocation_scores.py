@@ -24,11 +24,12 @@ from ha.pe.core.placement.wishes import (
     place_value,
     same_value,
     sum_with_followers,
+    table_with_sum,
     wishes_of,
 )
-from ha.pe.model.constraint import Colocation
-from ha.pe.model.node import CandidateTable, any_available, copy_table
-from ha.pe.model.resource import Place, Resource, Select
+from ha.pe.model.cluster import CandidateTable, Colocation, Place, Resource
+from ha.pe.model.node import any_available, copy_table
+from ha.pe.model.resource import Select
 from ha.pe.model.roles import Role
 
 
@@ -178,7 +179,7 @@ def add_colocated_scores(
     if table is not None and factor == 1.0 and select == Select.ACTIVE:
         assert colocation is not None
         known = sum_with_followers(colocation, source)
-        result = None if known is None else known.added_to(table)
+        result = None if known is None else table_with_sum(table, known)
         if result is not None:
             return result
     source.updating_nodes = True

@@ -4,8 +4,7 @@
 from __future__ import annotations
 
 from ha.cib.language import scores
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
+from ha.pe.model.cluster import Cluster, Node
 
 _COLOURS = ("red", "yellow", "green")
 

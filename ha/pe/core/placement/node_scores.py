@@ -5,8 +5,9 @@ from __future__ import annotations
 
 from ha.cib.language import scores
 from ha.cib.language.scores import MINUS_INFINITY
-from ha.pe.model.node import Candidate, Discovery, candidate_of
-from ha.pe.model.resource import Place, Resource
+from ha.pe.model.cluster import Candidate, Place, Resource
+from ha.pe.model.enums import Discovery
+from ha.pe.model.node import candidate_of
 
 SYMMETRIC_DEFAULT = "symmetric-cluster"
 """The cause of the 0 that every node gets where resources may run anywhere by default."""

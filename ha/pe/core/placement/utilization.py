@@ -6,9 +6,9 @@ from __future__ import annotations
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.pe.core.actions.orders import new_ordering, pseudo_action
 from ha.pe.core.placement.node_scores import add_node_score
-from ha.pe.model.action import IF_ON_SAME_NODE_OR_TARGET, OPTIONAL, Action
-from ha.pe.model.node import Node, available
-from ha.pe.model.resource import Resource
+from ha.pe.model.action import IF_ON_SAME_NODE_OR_TARGET, OPTIONAL
+from ha.pe.model.cluster import Action, Node, Resource
+from ha.pe.model.node import available
 from ha.pe.model.table_order import walked
 
 

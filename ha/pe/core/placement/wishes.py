@@ -7,12 +7,12 @@ the chain has a place yet, each would hear nearly the same, one after another; s
 
 from __future__ import annotations
 
+from ha.cib.language import scores
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 from ha.pe.core.constraints.colocation import UNAME, has_influence, with_this_colocations
 from ha.pe.core.constraints.location import node_attribute
-from ha.pe.model.constraint import Colocation
+from ha.pe.model.cluster import Candidate, CandidateTable, Colocation, Place, Resource
 from ha.pe.model.node import available, copy_table
-from ha.pe.model.resource import Place, Resource
 from ha.pe.model.wishes import Wishes, WishesOfAll
 
 # The values by which places are compared ---------------------------------------------------------------------------
@@ -95,7 +95,7 @@ def _best_scores(resource: Resource, attribute: str) -> Wishes:
 # The wishes of all that follow -------------------------------------------------------------------------------------
 
 
-def sum_with_followers(colocation: Colocation, resource: Resource) -> WishesOfAll | None:
+def sum_with_followers(colocation: Colocation, resource: Resource) -> WishesOfAll[Resource] | None:
     """What the other end of a colocation hears of a resource and all that follows it; None where it must ask each."""
     if colocation.node_attribute != UNAME or has_own_preferences(colocation, resource):
         return None
@@ -105,14 +105,14 @@ def sum_with_followers(colocation: Colocation, resource: Resource) -> WishesOfAl
     return resource.wishes or None
 
 
-def _add_up(resource: Resource) -> WishesOfAll | None:
-    if not resource.unassigned or resource.updating_nodes or resource.outermost.RANK > 2:
+def _add_up(resource: Resource) -> WishesOfAll[Resource] | None:
+    if not resource.unassigned or resource.updating_nodes or resource.outermost.has_instances:
         return None
     if resource.cluster.have_remote_nodes:
         # Their nodes become usable, or cease to be, while places are given.
         return None
     best = _best_scores(resource, UNAME)
-    found = WishesOfAll(best)
+    found: WishesOfAll[Resource] = WishesOfAll(best)
     followers = []
     resource.updating_nodes = True
     for colocation in with_this_colocations(resource):
@@ -131,6 +131,23 @@ def _add_up(resource: Resource) -> WishesOfAll | None:
         return found
     resource.updating_nodes = False
     return None
+
+
+def table_with_sum(table: CandidateTable, total: WishesOfAll[Resource]) -> CandidateTable | None:
+    """Return a copy of `table` with the summed scores added, or None if the order of the additions might matter."""
+    if not total.can_add_to(entry.score for entry in table.values()):
+        return None
+    if not any(total.allows(_node_name(entry)) and available(entry, True) for entry in table.values()):
+        return None
+    result: CandidateTable = {}
+    for id, entry in table.items():
+        score = scores.add(entry.score, total.score_on(_node_name(entry)))
+        result[id] = Candidate(entry.node, score, entry.discovery, entry.count)
+    return result
+
+
+def _node_name(entry: Candidate) -> str:
+    return entry.node.attributes[UNAME].lower()
 
 
 def forget_sums(resource: Resource) -> None:

@@ -9,9 +9,8 @@ from __future__ import annotations
 
 from ha.cib.language.node_names import is_same_node
 from ha.pe.core.status.failcounts import lrm_entries
+from ha.pe.model.cluster import Node, Resource
 from ha.pe.model.history import Recorded
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
 
 
 def read_arrival(resource: Resource, node: Node, last: Recorded) -> bool:

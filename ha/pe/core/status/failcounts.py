@@ -12,9 +12,7 @@ from ha.cib.language.node_names import node_key
 from ha.cib.language.values import integer, interval_ms, ms_to_s
 from ha.pe.core.actions.operations import make_action
 from ha.pe.core.status.history_facts import expected_exit_code, histories_of
-from ha.pe.model.action import Action
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Action, Node, Resource
 
 
 def base_name(id: str) -> str:

@@ -24,11 +24,9 @@ from ha.pe.core.status.history_facts import histories_of, span_of
 from ha.pe.core.status.history_results import Findings, read_operation, set_active
 from ha.pe.core.status.instance_matching import find_anonymous_instance
 from ha.pe.core.status.running import add_running
-from ha.pe.model.action import OPTIONAL, OnFail
-from ha.pe.model.cluster import Cluster
+from ha.pe.model.action import OPTIONAL, OnFail, actions_with_key
+from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.history import ResourceHistory
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role
 
 
@@ -132,14 +130,14 @@ def _find_resource(cluster: Cluster, node: Node, id: str) -> Resource | None:
         if first is not None and not first.unique:
             resource = first
             top = first.top
-    elif resource.RANK > 1:
+    elif not resource.is_primitive:
         return None
     else:
         top = resource.top
     if top is not None and top.is_anonymous_clone:
         resource = find_anonymous_instance(cluster, node, top, base_name(id))
     if resource is not None and id not in (resource.id, resource.history_id):
-        cluster.set_history_id(resource, id)
+        cluster.index.set_history_id(resource, id)
     return resource
 
 
@@ -204,9 +202,9 @@ def _note_probed(resource: Resource, node: Node) -> None:
 
 def _note_inactive(resource: Resource, node: Node) -> None:
     if resource.history_id is not None and ":" in resource.history_id:
-        resource.cluster.set_history_id(resource, None)
+        resource.cluster.index.set_history_id(resource, None)
     elif resource.actions:
-        for stop in resource.actions_with_key(resource.key("stop"), node):
+        for stop in actions_with_key(resource, resource.key("stop"), node):
             stop.set(OPTIONAL)
 
 

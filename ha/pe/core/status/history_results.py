@@ -36,6 +36,7 @@ from ha.pe.core.configuration.operations import (
 )
 from ha.pe.core.placement.node_scores import add_node_score, ban_everywhere, replace_by_ban
 from ha.pe.core.status.failcounts import clear_fail_count, fail_count
+from ha.pe.core.status.history_entry import Entry
 from ha.pe.core.status.history_facts import history_key
 from ha.pe.core.status.migration_history import (
     read_failed_migration_source,
@@ -43,10 +44,8 @@ from ha.pe.core.status.migration_history import (
     read_migration_source,
 )
 from ha.pe.model.action import FIRST_IMPLIES_THEN, OnFail
-from ha.pe.model.cluster import FailedOperation, ParameterCheck
-from ha.pe.model.history import Entry, Recorded
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import FailedOperation, Node, ParameterCheck, Resource
+from ha.pe.model.history import Recorded
 from ha.pe.model.roles import Role
 
 

@@ -4,9 +4,7 @@
 from __future__ import annotations
 
 from ha.pe.core.kinds.clone import Clone
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Cluster, Node, Resource
 
 
 def member_named(instance: Resource, base: str) -> Resource | None:

@@ -16,10 +16,9 @@ from ha.cib.language.values import integer
 from ha.pe.core.placement.node_scores import add_node_score
 from ha.pe.core.status import history_order
 from ha.pe.core.status.failcounts import lrm_entries
+from ha.pe.core.status.history_entry import Entry
 from ha.pe.core.status.running import add_running
-from ha.pe.model.history import Entry
-from ha.pe.model.node import Node
-from ha.pe.model.resource import Resource
+from ha.pe.model.cluster import Node, Resource
 from ha.pe.model.roles import Role
 
 

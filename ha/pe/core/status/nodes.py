@@ -12,8 +12,7 @@ from ha.pe.core.actions.operations import set_next_role, stop_action
 from ha.pe.core.configuration.sections import read_node_attributes
 from ha.pe.core.status.history import read_node_history
 from ha.pe.core.status.shutdown_requests import shutdown_requested
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
+from ha.pe.model.cluster import Cluster, Node
 from ha.pe.model.roles import Role
 from ha.pe.model.ticket import Ticket
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 
 from ha.cib.language.scores import INFINITY
 from ha.pe.core.placement.node_scores import add_node_score, replace_by_ban
-from ha.pe.model.node import Node
-from ha.pe.model.resource import MultiplyActive, Resource
+from ha.pe.model.cluster import Node, Resource
+from ha.pe.model.enums import MultiplyActive
+from ha.pe.model.resource import active_nodes
 from ha.pe.model.roles import Role
 
 
@@ -47,7 +48,7 @@ def _add_priority(resource: Resource, node: Node, failed: bool) -> None:
 def _is_multiply_active(resource: Resource) -> bool:
     if not resource.is_primitive:
         return False
-    _, total, clean = resource.active_nodes()
+    _, total, clean = active_nodes(resource)
     return (total if resource.needs_fencing else clean) > 1
 
 

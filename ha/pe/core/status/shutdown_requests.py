@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.pe.model.node import Node
+from ha.pe.model.cluster import Node
 
 
 def shutdown_requested(node: Node) -> bool:
