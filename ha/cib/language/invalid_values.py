@@ -13,7 +13,7 @@ from typing import NamedTuple
 from ha.cib.language import value_types as types
 from ha.cib.language.attribute_sets import pairs
 from ha.cib.language.daemon_options import BASE, CONTROLLER, SCHEDULER
-from ha.cib.language.element import Element
+from ha.cib.language.element import Element, attribute_values
 from ha.cib.language.options import OPTIONS, OneOf
 from ha.cib.language.references import References
 from ha.cib.language.value_types import ValueType
@@ -88,7 +88,7 @@ class _Checker:
             label = element.get("uname") or element.get("id")
             place = f"{element.tag} {label}" if label else element.tag
             attribute_types = _attribute_types(element)
-            for name, value in element.items():
+            for name, value in attribute_values(element).items():
                 yield from _check(element, place, name, value, attribute_types.get(name))
             yield from self.check_sets(element, place)
 

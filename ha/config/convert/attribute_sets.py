@@ -13,7 +13,6 @@ from __future__ import annotations
 import copy
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from typing import cast
 
 from lxml import etree
 from msgspec import Struct
@@ -40,7 +39,7 @@ class Layer(Struct, frozen=True):
 
 def ranked(parent: etree._Element, tag: str) -> list[etree._Element]:
     """Return the sets of `parent` in the order in which the scheduler reads them."""
-    return cast("list[etree._Element]", ranked_sets(parent, tag, lambda holder: holder, BOOTSTRAP))
+    return ranked_sets(parent, tag, lambda holder: holder, BOOTSTRAP)
 
 
 def add_layers(

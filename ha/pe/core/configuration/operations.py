@@ -3,7 +3,8 @@
 
 from __future__ import annotations
 
-from ha.cib.language.element import Element
+from ha.cib.language.dates import parse_moment
+from ha.cib.language.element import Element, attribute_values
 from ha.cib.language.values import INT_MAX, boolean, interval_ms, milliseconds, ms_to_s
 from ha.pe.model.action import OnFail
 from ha.pe.model.cluster import Place, Resource
@@ -88,7 +89,7 @@ def _read_meta(
     meta: dict[str, str] = {}
     if config is not None:
         cluster.read_attributes(config, "meta_attributes", meta, given)
-        meta.update(config.items())
+        meta.update(attribute_values(config))
     if is_probe(task, interval) and "timeout" not in meta:
         monitor = _most_frequent_monitor(resource)
         timeout = None if monitor is None else monitor.get("timeout")
@@ -121,8 +122,6 @@ def _set_start_delay(resource: Resource, interval: int, meta: dict[str, str]) ->
         return
     if interval == 0 or "interval-origin" not in meta:
         return
-    from ha.cib.language.dates import parse_moment
-
     origin = parse_moment(meta["interval-origin"], resource.cluster.now)
     if origin is None:
         return

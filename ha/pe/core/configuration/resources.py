@@ -3,8 +3,10 @@
 
 from __future__ import annotations
 
+from copy import deepcopy
+
 from ha.cib.language import scores
-from ha.cib.language.element import Element, children
+from ha.cib.language.element import Element, attribute_values, children
 from ha.cib.language.scores import INFINITY
 from ha.cib.language.values import boolean, integer, interval_ms, is_true
 from ha.pe.core.configuration.operations import parameters
@@ -98,8 +100,6 @@ def _with_template(cluster: Cluster, element: Element) -> Element | None:
         template = next((t for t in children(section, "template") if t.get("id") == reference), None)
     if template is None:
         return None
-    from copy import deepcopy  # few clusters have templates
-
     merged = deepcopy(template)
     merged.tag = element.tag
     merged.set("id", element.get("id") or "")
@@ -135,7 +135,7 @@ def _read_meta(resource: Resource) -> None:
     cluster = resource.cluster
     meta = resource.meta
     xml = resource.xml
-    _fill(meta, dict(xml.items()))
+    _fill(meta, attribute_values(xml))
     given = cluster.rule_input()
     given.standard = xml.get("class")
     given.provider = xml.get("provider")

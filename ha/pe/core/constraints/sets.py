@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.cib.language.element import Element, children
+from ha.cib.language.element import Element, attribute_values, children
 from ha.cib.language.values import boolean
 from ha.pe.model.cluster import Cluster, Resource
 
@@ -75,7 +75,7 @@ def read_sets(cluster: Cluster, constraint: Element) -> Iterator[ResourceSet]:
             id = reference.get("id") or ""
             replaced = members_of_tag(cluster, id) if expand else None
             members.extend([id] if replaced is None else replaced)
-        yield ResourceSet(resolved.get("id") or "", members, dict(resolved.items()))
+        yield ResourceSet(resolved.get("id") or "", members, attribute_values(resolved))
 
 
 def has_sets(constraint: Element) -> bool:

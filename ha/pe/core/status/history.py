@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.cib.language.element import Element
+from ha.cib.language.element import Element, attribute_values
 from ha.cib.language.history import JOIN, operation_key
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.cib.language.values import integer, ms_to_s
@@ -143,7 +143,7 @@ def _find_resource(cluster: Cluster, node: Node, id: str) -> Resource | None:
 
 def _removed_resource(cluster: Cluster, entry: Element, id: str) -> Resource | None:
     """A stand-in for a resource that is in the history but no longer in the configuration."""
-    element = entry.makeelement("primitive", {**dict(entry.items()), "id": id})
+    element = entry.makeelement("primitive", {**attribute_values(entry), "id": id})
     resource = unpack_resource(cluster, element, None)
     if resource is None:
         return None

@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from ha.cib.language.element import Element, children
+from ha.cib.language.element import Element, attribute_values, children
 from ha.cib.language.scores import MINUS_INFINITY
 from ha.cib.language.values import boolean, integer, is_true, ms_to_s
 from ha.cib.language.web_tokens import is_token
@@ -49,7 +49,7 @@ def _read_ticket(cluster: Cluster, element: Element) -> None:
     if not id or is_token(id):
         return
     ticket = cluster.tickets.setdefault(id, Ticket(id))
-    ticket.state.update({name: value for name, value in element.items() if name != "id"})
+    ticket.state.update({name: value for name, value in attribute_values(element).items() if name != "id"})
     ticket.granted = is_true(ticket.state.get("granted"))
     ticket.standby = is_true(ticket.state.get("standby"))
     last = integer(ticket.state.get("last-granted"))
