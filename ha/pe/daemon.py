@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The pengine worker: runs on the DC only, started and stopped by rmd at the crmd's request."""
+"""The pengine worker. It runs only on the DC, where rmd starts and stops it at the crmd's request."""
 
 from __future__ import annotations
 
@@ -14,6 +14,6 @@ BEAT = BeatTimes()
 
 
 def main(root: Root) -> int:
-    """Run until rmd ends it. Returns the exit status."""
+    """Run the worker until rmd stops it, and return the exit status."""
     adapters: list[Adapter] = [CibReader(root), DecisionAdapter(SavedInputs(folder_of(root)), root)]
     return run_worker("pengine", build(), root=root, adapters=adapters, beat=BEAT)

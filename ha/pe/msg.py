@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the crmd asks the policy engine. PE speaks to nobody else."""
+"""The messages between the crmd and the pengine, which has no other client."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ import ha.machine
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"pe.{name}"):
-    """Base of PE's messages."""
+    """The base class of the pengine's messages."""
 
 
 class Schedule(Message, frozen=True, kw_only=True):
-    """Decide on the CIB published as `generation` (read from shared memory). `now_s` is Unix time for date rules.
+    """Asks the pengine to schedule the CIB that is published in shared memory as `generation`.
 
-    Answered by Scheduled. A newer request makes an older one, still unanswered, void.
+    `now_s` is the Unix time for date rules. The answer is `Scheduled`. A newer request cancels an unanswered older one.
     """
 
     request_id: int
@@ -22,20 +22,20 @@ class Schedule(Message, frozen=True, kw_only=True):
 
 
 class Scheduled(Message, frozen=True, kw_only=True):
-    """The decision: a transition graph in Pacemaker's XML form, empty of synapses when nothing is to be done.
-
-    `error` is set instead when the CIB cannot be scheduled, or the generation was gone; `is_too_new` when that is
-    because it is of a later release.
-    `saved_as` names the file in which the input was kept for replay; `recheck_at_s` is when time alone changes the
-    decision (0: never). `fencings` has the cause for each node that is to be fenced.
-    """
+    """The pengine's answer to `Schedule`: a transition graph or an error."""
 
     request_id: int
     generation: int
     graph: str = ""
+    """The transition graph in Pacemaker's XML format. It has no synapses if there is nothing to do."""
     error: str = ""
+    """Why there is no graph: the CIB cannot be scheduled, or its generation is no longer available."""
     saved_as: str = ""
+    """The path of the file in which the input was saved for replay."""
     recheck_at_s: int = 0
+    """The Unix time at which to run the scheduler again even if the CIB is unchanged. 0 means never."""
     took_ms: int = 0
     fencings: dict[str, str] = {}
+    """The reason for each node that is to be fenced, by node name."""
     is_too_new: bool = False
+    """The CIB was refused because a later release wrote it."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The cluster as the policy engine reads it from a CIB: nodes, resources, where they run, what failed."""
+"""Helpers for displaying the cluster as the scheduler reads it: nodes, resources, their locations and failures."""
 
 from __future__ import annotations
 
@@ -18,33 +18,33 @@ RC_WORDS = {
     5: "not installed", 6: "not configured", 7: "not running", 8: "promoted", 9: "promoted (failed)",
     190: "degraded", 191: "degraded promoted", 193: "(pending)",
 }  # fmt: skip
-"""Exit codes of agents, in the words that clients expect."""
+"""The description of each agent exit code, worded as Pacemaker's clients expect it."""
 
 
 def reason_of(failure: FailedOperation) -> str:
-    """Why an operation failed, in words for people: the agent's own, if it said why."""
+    """Return why an operation failed: the agent's exit reason if it gave one, or else the exit code in words."""
     rc = integer(failure.element.get("rc-code")) or 0
     words = "the agent, or what it needs, is not installed there" if rc == NOT_INSTALLED else RC_WORDS.get(rc)
     return failure.element.get("exit-reason") or words or f"exit code {rc}"
 
 
 def view_of(cib: bytes, now_s: int) -> Cluster:
-    """Raises `ha.pe.model.document.CibError` for a text that is no CIB."""
+    """Return the cluster that a CIB describes, without scheduling it. Raise CibError if the text is not a valid CIB."""
     return read(cib, now_s)
 
 
 MAX_SECONDS = 253_402_300_799
-"""The end of the year 9999: what is later in a CIB is no date."""
+"""The end of the year 9999, in Unix seconds. Later timestamps in a CIB are treated as invalid."""
 
 
 def moment(seconds: str | int | float | None) -> str:
-    """Unix seconds as clients expect a date; what is no number, or far off, gives none."""
+    """Format a Unix time like ctime(), as Pacemaker's clients expect. Return "" if it is invalid or out of range."""
     count = _seconds(seconds)
     return time.ctime(count) if count else ""
 
 
 def iso_moment(seconds: str | int | None) -> str:
-    """Unix seconds as 2026-11-23 19:00:00Z, the form of dates in failures."""
+    """Format a Unix time as 2026-11-23 19:00:00Z, for failure reports. Return "" if it is invalid or out of range."""
     count = _seconds(seconds)
     return time.strftime("%Y-%m-%d %H:%M:%SZ", time.gmtime(count)) if count else ""
 
@@ -55,7 +55,7 @@ def _seconds(given: str | int | float | None) -> int:
 
 
 def primitives(resources: Iterable[Resource]) -> Iterator[Resource]:
-    """Every primitive instance, in the order of the configuration."""
+    """Yield every primitive within `resources`, including each clone instance, in configuration order."""
     for resource in resources:
         if resource.children:
             yield from primitives(resource.children)
@@ -64,8 +64,11 @@ def primitives(resources: Iterable[Resource]) -> Iterator[Resource]:
 
 
 def is_there(node: Node) -> bool:
-    """Of a node out of reach the engine may think as of one online: it may still run what it ran. To people it is
-    offline."""
+    """Return True if the node should be displayed as online.
+
+    An unreachable node is displayed as offline, although the scheduler may treat it as online because it may still run
+    resources.
+    """
     return node.online and not node.out_of_reach
 
 
@@ -75,7 +78,7 @@ def is_in_maintenance(node: Node) -> bool:
 
 
 def instances(resource: Resource) -> Iterator[Resource]:
-    """The primitives a resource consists of; where a clone has made many of it, all of them."""
+    """Yield the primitives that the resource consists of. If it is part of a clone, yield those of all instances."""
     asked = {each.xml.get("id") for each in primitives([resource])}
     while resource.parent is not None:
         resource = resource.parent
@@ -83,12 +86,12 @@ def instances(resource: Resource) -> Iterator[Resource]:
 
 
 def running_nodes(resource: Resource) -> list[str]:
-    """Names of the nodes on which any part of it runs, each once, in order of the configuration."""
+    """Return the names of the nodes on which any part of the resource runs, each once, in configuration order."""
     return list(dict.fromkeys(node.name for instance in instances(resource) for node in instance.active))
 
 
 def promoted_nodes(resource: Resource) -> list[str]:
-    """Of these, where it is promoted."""
+    """Return the names of the nodes on which an instance of the resource is promoted."""
     promoted = (instance for instance in instances(resource) if instance.orig_role is Role.PROMOTED)
     return list(dict.fromkeys(node.name for instance in promoted for node in instance.active))
 
@@ -101,7 +104,7 @@ def displayed_role(resource: Resource) -> Role:
 
 
 def role_text(resource: Resource) -> str:
-    """The role shown: a pending start, stop ... by its own word."""
+    """Return the role to display, or a word such as "Starting" or "Stopping" while an operation is pending."""
     pending = {"start": "Starting", "stop": "Stopping", "promote": "Promoting", "demote": "Demoting",
                "migrate_to": "Migrating", "migrate_from": "Migrating"}  # fmt: skip
     if resource.pending_action in pending:
@@ -114,12 +117,12 @@ def disabled(resource: Resource) -> bool:
 
 
 def agent_name(resource: Resource) -> str:
-    """class[:provider]:type."""
+    """Return the name of the resource's agent in the form class[:provider]:type."""
     parts = (resource.xml.get("class"), resource.xml.get("provider"), resource.xml.get("type"))
     return ":".join(str(part) for part in parts if part)
 
 
 def is_shown(name: str) -> bool:
-    """Attributes of the machinery itself are not."""
+    """Return True if the status display lists this node attribute. The cluster's internal attributes are hidden."""
     own = ("terminate", "shutdown", "standby")
     return not name.startswith(("#", "fail-count-", "last-failure-")) and name not in own

@@ -1,9 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the policy engine makes of a CIB: `reading` says what is, `engine` what is to be done. `worker` asks them.
+"""The scheduler's decisions. `reading` parses a CIB, `engine` schedules it, and `worker` is the pengine's core.
 
-`stages` is the table of contents. Each room is one subject: `configuration` and `status` (what is read), `kinds` (what
-a primitive, group, clone and bundle are, and decide: one file each), `instances` (of clones and bundles),
-`constraints`, `placement`, `actions`, `graph`. `ha.pe.incremental` skips what did not change.
+Start with `stages`, which lists the steps of a scheduler run in order.
+
+  configuration/  reads options, nodes, resources and operations, and detects changed definitions
+  status/         reads node states and the operation history
+  kinds/          the behaviour of primitives, groups, clones and bundles
+  instances/      placement, promotion and notification of the instances of clones and bundles
+  constraints/    reads location, colocation, order and ticket constraints
+  placement/      computes node scores and assigns resources to nodes
+  actions/        creates actions and orders them
+  graph/          writes the transition graph
 """
 
 from ha.pe.core.worker import build

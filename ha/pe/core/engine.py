@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The policy engine proper: a pure function from a CIB to what is to be done."""
+"""The scheduler's entry point: a pure function from a CIB and the time to a transition graph."""
 
 from __future__ import annotations
 
@@ -14,25 +14,23 @@ from ha.pe.model.reporter import Reporter
 
 
 class Decision:
-    """What is to be done.
-
-    `graph_xml` is the transition graph in Pacemaker's format. `cluster` holds the resources with their tables of
-    scores and their actions with reasons. `recheck_at_s` is the moment (seconds since the epoch) from which the
-    decision may be another one although nothing happened, None for never. `graph_head` and `synapses` are what the
-    graph's text was made of.
-    """
+    """The result of one scheduler run."""
 
     __slots__ = ("cluster", "graph_head", "graph_xml", "recheck_at_s", "synapses")
 
     def __init__(self, cluster: Cluster, graph_head: str, synapses: list[Written]) -> None:
         self.cluster = cluster
+        """The resources with their score tables, and the actions with their reasons."""
         self.graph_head = graph_head
+        """The graph's start tag. The graph's text is made from this and `synapses`."""
         self.synapses = synapses
         self.graph_xml = graph_text(graph_head, synapses)
+        """The transition graph in Pacemaker's format."""
         self.recheck_at_s = cluster.recheck_by
+        """The Unix time from which the decision may differ although the CIB is unchanged. None means never."""
 
     def fencings(self) -> dict[str, str]:
-        """Why, for the name of each node that is to be fenced."""
+        """Return the reason for each node that the graph fences, by node name."""
         ordered = [action for action in self.cluster.singletons.values() if action.task == "stonith"]
         return {
             action.node.name: action.reason or ""
@@ -42,7 +40,7 @@ class Decision:
 
 
 def decide_on(cluster: Cluster) -> Decision:
-    """Decides for a cluster that was just read. A cluster is good for one decision. Raises CibError."""
+    """Schedule a cluster that `read` has just returned. This modifies it, so it works only once. May raise CibError."""
     with DeepWalks("a chain of constraints is too long to evaluate"):
         decide(cluster)
         head, synapses = write_graph(cluster)
@@ -50,5 +48,5 @@ def decide_on(cluster: Cluster) -> Decision:
 
 
 def schedule(cib: bytes | Element, now_s: int, reporter: Reporter | None = None) -> Decision:
-    """What is to be done in the cluster that `cib` describes. Raises CibError for input it cannot use."""
+    """Read a CIB and decide which actions its cluster needs. Raise CibError if the CIB cannot be used."""
     return decide_on(read(cib, now_s, reporter))

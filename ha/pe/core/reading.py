@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 1 of a decision, everything that the CIB says: all there is to do for whoever only looks at a cluster.
-
-Nothing here imports what decides (`core.engine`), which takes a command longer than its whole answer.
-"""
+"""Stage 1 of a scheduler run: reads the configuration and status of a CIB. Status displays need only this stage."""
 
 from __future__ import annotations
 
@@ -18,10 +15,11 @@ from ha.pe.model.history import ResourceHistory
 from ha.pe.model.reporter import Reporter
 
 RECURSION_LIMIT = 100_000
-"""Depth of the walks along chains of orderings and colocations; each resource of a chain takes up to three frames.
+"""The recursion depth allowed along chains of orderings and colocations, which take up to three frames per resource.
 
-None of these walks may lead through a call from C (`any` of a generator that calls itself, say): such frames lie on the
-thread's own stack, which is far too small for so many."""
+These recursions must not pass through C code, such as `any` over a recursive generator. Such frames use the thread's C
+stack, which is far too small.
+"""
 
 
 def read(
@@ -32,11 +30,11 @@ def read(
     sanitized: bool = False,
     histories: dict[Element, list[ResourceHistory]] | None = None,
 ) -> Cluster:
-    """What a whole cib element (text or tree, with status) says: to be looked at, or to `core.engine.decide_on`.
+    """Return the cluster that a whole CIB describes, for display or for `core.engine.decide_on`. May raise CibError.
 
-    `now_s` is the wall clock in seconds since the epoch. `reporter` is told every score, and its cause. With
-    `sanitized` private parameters may have been blotted out, so their digests are not compared. `histories` is what
-    is known of node states from an earlier reading of the same tree, and is added to. Raises CibError.
+    `now_s` is the Unix time. `reporter` receives every score with its cause. `sanitized` means that private parameters
+    may have been masked, so changes to them are ignored. `histories` caches the parsed operation history between
+    readings of the same tree, and is updated.
     """
     cluster = Cluster(Document.read(cib), now_s, reporter or Reporter(), kind_of)
     cluster.sanitized = sanitized
@@ -50,10 +48,10 @@ def read(
 
 
 class DeepWalks:
-    """`with DeepWalks(trouble):` raises CibError, with these words, for what is too deep even so."""
+    """A context manager that raises the recursion limit, and turns a RecursionError into a CibError with `message`."""
 
-    def __init__(self, trouble: str) -> None:
-        self.trouble = trouble
+    def __init__(self, message: str) -> None:
+        self.message = message
 
     def __enter__(self) -> None:
         if sys.getrecursionlimit() < RECURSION_LIMIT:
@@ -61,4 +59,4 @@ class DeepWalks:
 
     def __exit__(self, kind: object, error: object, trace: object) -> None:
         if isinstance(error, RecursionError):
-            raise CibError(self.trouble) from None
+            raise CibError(self.message) from None

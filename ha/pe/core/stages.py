@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The stages of a decision, in order, after the first (`core.reading`): the table of contents of the engine."""
+"""The stages of a scheduler run, in order. Stage 1 is in `core.reading`, and stage 12 is in `core.graph.writer`."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from ha.pe.model.enums import Discovery
 
 
 def decide(cluster: Cluster) -> None:
-    """Stages 2 to 11: from what is to what is to be done. The cluster must have been read."""
+    """Run stages 2 to 11 on a freshly read cluster: assign resources to nodes, then create and order the actions."""
     apply_node_health(cluster)
     read_constraints(cluster)
     apply_node_criteria(cluster)
@@ -40,7 +40,7 @@ def decide(cluster: Cluster) -> None:
         await_beginnings(resource)
 
 
-# Stage 4: what speaks for and against single nodes -----------------------------------------------------------------
+# Stage 4: scores that depend on one node alone ---------------------------------------------------------------------
 
 
 def apply_node_criteria(cluster: Cluster) -> None:
@@ -79,8 +79,11 @@ def _apply_stickiness(resource: Resource) -> None:
 
 
 def _apply_freeze(resource: Resource) -> None:
-    """Without fencing the other side knows only where it ran at the cut, and waits for that node alone (P1). Ours, not
-    Pacemaker's."""
+    """Ban an active unique primitive from all nodes but its current ones, under no-quorum-policy=freeze.
+
+    An extension. Without fencing, the other partition knows only where the resource ran before the split, and waits for
+    that node alone. Moving the resource could cause a split brain.
+    """
     for child in resource.children:
         _apply_freeze(child)
     if resource.is_primitive and resource.unique and resource.active:
@@ -150,7 +153,10 @@ def _any_managed(resources: list[Resource]) -> bool:
 
 
 def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
-    """Fences unsafe nodes and shuts leaving ones down, the DC last. Without anything to manage nobody is fenced."""
+    """Create the actions that fence unclean nodes and shut down leaving ones, with the DC last.
+
+    No node is fenced if the cluster has no managed resource.
+    """
     managed = _any_managed(cluster.resources)
     dc_down: Action | None = None
     fencings: list[Action] = []

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The pengine's Machine: one decision at a time, always the newest that is wanted.
+"""The pengine's core. It serves one request at a time, and always the newest.
 
-    Schedule ──► ReadCib ──► Decide ──► Scheduled
+  Schedule ──► ReadCib ──► Decide ──► Scheduled
 
-A request that comes while a decision is under way replaces the one that waits; the decision under way is then
-thrown away, because nobody waits for it any more.
+A request that arrives during a run replaces any waiting request. The result of that run is then discarded, unless the
+new request is for the same CIB generation.
 
-Where many resources are to be decided, what may be asked next is worked out when it has been quiet for a while, in
-steps so short that a request can wait for one.
+In a large cluster, likely future decisions are precomputed while the pengine is idle. Each step is short enough for a
+request to wait for it.
 """
 
 from __future__ import annotations
@@ -33,18 +33,20 @@ from ha.pe.msg import Schedule, Scheduled
 CRMD = Local("crmd")
 
 QUIET_MS = 1_000
-"""After a decision come the results of what was done, and decisions on them."""
+"""The idle time before precomputation starts. A run is usually followed soon by action results and another run."""
 
 
 class PolicyEngine:
-    """`current` is the request that is worked on, `waiting` the newer one that will be next. Of the last decision
-    `decided_s` is the date."""
+    """The state machine that receives the crmd's requests, has the adapter run the scheduler, and sends the results."""
 
     def __init__(self) -> None:
         self.current: Schedule | None = None
+        """The request that is being served."""
         self.waiting: Schedule | None = None
+        """The newer request that will be served next."""
         self.looks_ahead = False
         self.decided_s = 0
+        """The Unix time that the last run used."""
         self.operations = 0
         self._outbox = Outbox()
 
@@ -145,5 +147,5 @@ class PolicyEngine:
 
 
 def build() -> Machine:
-    """The machine of the pengine worker; it needs no settings."""
+    """Return the core of the pengine worker, which needs no settings."""
     return PolicyEngine()

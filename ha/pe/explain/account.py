@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The scheduler's reasons in words: where a resource is and will be, and the terms of each node's score."""
+"""Puts the scheduler's reasons into words: where a resource is and will be, and how each node's score came about."""
 
 from __future__ import annotations
 
@@ -35,12 +35,12 @@ _RULES = {
     "remote_connection_default": "a remote connection may run anywhere",
     GROUP_MEMBERS: "the members of its group run together",
 }
-"""Rules of behaviour that a term's cause may name; other causes are ids of constraints or speak for themselves."""
+"""The wording for each built-in rule that a score term can name. Other causes are constraint ids or plain text."""
 _TASKS = ("stop", "start", "promote", "demote", "migrate_to", "migrate_from", "reload-agent")
 
 
 def whereabouts(judged: Judgement, resource: Resource) -> str:
-    """One sentence: where it is, and what is to become of that."""
+    """Return one sentence that says where the resource runs now, and where it will run."""
     here = present(resource)
     there = homes(judged.cluster, resource)
     lost = [node.name for node in judged.cluster.nodes if node.name in here and (node.unclean or node.out_of_reach)]
@@ -60,7 +60,7 @@ def whereabouts(judged: Judgement, resource: Resource) -> str:
 
 
 def circumstances(judged: Judgement, resource: Resource) -> Iterator[str]:
-    """What holds for every node alike."""
+    """Yield a sentence for each condition that restricts the resource on all nodes, such as a lack of quorum."""
     cluster = judged.cluster
     level: Resource | None = resource
     while level is not None:
@@ -84,17 +84,17 @@ def circumstances(judged: Judgement, resource: Resource) -> Iterator[str]:
 
 
 def planned(judged: Judgement, resource: Resource) -> Iterator[str]:
-    """What is to be done with it, and why; what would have to be done but cannot."""
+    """Yield a sentence for each action that is planned for the resource or is blocked, with its reason."""
     for instance in primitives([resource]):
         for action in instance.actions:
             if action.has(OPTIONAL) or action.task not in _TASKS or (action.has(PSEUDO) and action.has(RUNNABLE)):
                 continue
             where = "" if action.node is None else f" on {action.node.name}"
-            told = judged.reasons.causes(action)
+            reported = judged.reasons.causes(action)
             if action.has(RUNNABLE):
-                yield f"{action.task} of {instance.id}{where} is planned: {causes_of(action, told)[0]}"
+                yield f"{action.task} of {instance.id}{where} is planned: {causes_of(action, reported)[0]}"
             else:
-                against = [action.reason] if action.reason else [cause for cause in told if "unrunnable" in cause]
+                against = [action.reason] if action.reason else [cause for cause in reported if "unrunnable" in cause]
                 because = f": {against[0]}" if against else ""
                 yield f"{action.task} of {instance.id}{where} is wanted, but cannot be done{because}"
 
@@ -110,7 +110,7 @@ class ScoreTerm(Struct, frozen=True):
 
 
 class NodeAccount(NamedTuple):
-    """Why a resource is going to run on a node, or why not."""
+    """The explanation of why a resource will, or will not, run on one node."""
 
     reason: str
     terms: tuple[ScoreTerm, ...]
@@ -129,12 +129,14 @@ def node_account(judged: Judgement, resource: Resource, node: Node) -> NodeAccou
         reason = "without a score" if entry is None else f"score{whose} {readable(entry.score)}"
     else:
         reason = "; ".join(dict.fromkeys(_obstacles(judged, resource, one, node)))
-    scores = tuple(ScoreTerm(readable(term.amount), cause_in_words(judged, term.cause)) for term in _telling(terms))
+    scores = tuple(
+        ScoreTerm(readable(term.amount), cause_in_words(judged, term.cause)) for term in _terms_to_show(terms)
+    )
     return NodeAccount(reason, scores, tuple(dict.fromkeys(_failures(resource, node))))
 
 
 def verdict(judged: Judgement, resource: Resource, node: Node) -> Iterator[str]:
-    """Yield `node_account` as plain lines."""
+    """Yield the result of `node_account` as lines of text."""
     found = node_account(judged, resource, node)
     yield f"why {'on' if reaches(resource, node) else 'not on'} {node.name}: {found.reason}"
     yield from (f"{term.score:>12}  {term.reason}" for term in found.terms)
@@ -142,7 +144,7 @@ def verdict(judged: Judgement, resource: Resource, node: Node) -> Iterator[str]:
 
 
 def _lacks_fence_device(judged: Judgement) -> bool:
-    """The scheduler then treats every resource as unmanaged."""
+    """Return True if fencing is enabled without a fence device. Every resource is then unmanaged."""
     return judged.cluster.fencing_enabled and not judged.cluster.have_fencing
 
 
@@ -187,7 +189,7 @@ def _score_obstacles(resource: Resource, one: Resource, node: Node) -> Iterator[
 
 
 def _why_absent(resource: Resource, node: Node) -> str:
-    """Why a node is not even in the table."""
+    """Return the reason why the node has no entry in the resource's score table."""
     if node.is_bundle_node:
         return "the node is a container: only what its bundle contains runs there"
     if not resource.cluster.symmetric:
@@ -195,8 +197,8 @@ def _why_absent(resource: Resource, node: Node) -> str:
     return "its constraints limit it to other nodes (resource-discovery)"
 
 
-def _telling(terms: list[Term]) -> list[Term]:
-    """The terms worth a line: no zeros, nothing twice, and of a banned node only the bans."""
+def _terms_to_show(terms: list[Term]) -> list[Term]:
+    """Return the score terms worth displaying: the non-zero ones or, if the node is banned, each distinct ban."""
     found: list[Term] = []
     banned = any(term.amount <= MINUS_INFINITY for term in terms)
     for term in terms:
@@ -208,7 +210,7 @@ def _telling(terms: list[Term]) -> list[Term]:
 
 
 def cause_in_words(judged: Judgement, cause: str) -> str:
-    """Return the cause of a term of a score for people: a rule of the scheduler, or a constraint."""
+    """Return a readable description of a score term's cause, which is a built-in rule or a constraint's id."""
     known = _RULES.get(cause)
     if known is not None:
         return known
@@ -222,7 +224,7 @@ def cause_in_words(judged: Judgement, cause: str) -> str:
 
 
 def constraint_named(judged: Judgement, id: str) -> tuple[str, str] | None:
-    """(what kind of constraint has this id, what it says in few words), None if none has."""
+    """Return the kind and a short description of the constraint, rule or set with this id, or None if there is none."""
     section = judged.cluster.document.section("constraints")
     if section is None:
         return None
@@ -256,7 +258,7 @@ def _failures(resource: Resource, node: Node) -> Iterator[str]:
 
 
 def promotions(judged: Judgement, resource: Resource) -> Iterator[str]:
-    """Of a promotable clone: which instances are promoted, and the scores that decide it."""
+    """For a promotable clone, yield a sentence per instance with its next role and the terms of its promotion score."""
     for clone in (resource, *resource.children):
         if not clone.is_clone or not clone.promotable:
             continue

@@ -39,13 +39,15 @@ class Cause(Struct, frozen=True):
     text: str
     remedy: str
     nodes: tuple[str, ...] = ()
-    """The nodes for which it holds. Empty: all."""
+    """The nodes on which the cause applies. Empty if it applies on all."""
     through: tuple[str, ...] = ()
-    """The chain of stopped dependencies that leads to it, the nearest first."""
+    """The ids in the chain of stopped dependencies that leads to the cause, nearest first."""
 
 
 def root_causes(judged: Judgement, resource: Resource) -> list[Cause]:
-    """Return why any part of the resource is not going to run, or waits for a lost node. Empty if all of it runs."""
+    """Return the reasons why parts of the resource will not run, or are waiting for a lost node. Empty if all of it
+    runs.
+    """
     queue: deque[tuple[Resource, tuple[str, ...]]] = deque((part, ()) for part in primitives([resource]))
     seen = set(primitives([resource]))
     found: dict[tuple[str, str], Cause] = {}
@@ -64,7 +66,7 @@ def root_causes(judged: Judgement, resource: Resource) -> list[Cause]:
 
 
 def sentence(resource_id: str, cause: Cause) -> str:
-    """Return the cause with its nodes and its chain of dependencies."""
+    """Format a cause as a sentence that includes its nodes and its chain of dependencies."""
     text = f"on {', '.join(cause.nodes)}: {cause.text}" if cause.nodes else cause.text
     if not cause.through:
         return text
@@ -74,7 +76,7 @@ def sentence(resource_id: str, cause: Cause) -> str:
 
 
 def _causes(judged: Judgement, part: Resource) -> Iterator[Cause | Resource]:
-    """Yield the direct causes of one primitive instance, and the dependencies that hold it back."""
+    """Yield the direct causes that keep one primitive from running, and the stopped resources that it depends on."""
     if part.removed:
         return
     nodes = judged.cluster.nodes
@@ -158,7 +160,7 @@ def _of_resource(judged: Judgement, part: Resource) -> Iterator[Cause]:
 
 
 def _holder(part: Resource, key: str) -> str:
-    """Return the id of the resource, `part` or a parent, that sets a meta attribute."""
+    """Return the id of the resource that sets the meta-attribute `key`: `part` itself or its nearest such parent."""
     level: Resource | None = part
     while level is not None and level.xml.find(f"meta_attributes/nvpair[@name='{key}']") is None:
         level = level.parent
@@ -166,7 +168,7 @@ def _holder(part: Resource, key: str) -> str:
 
 
 def _blockers(start: Action) -> Iterator[Resource]:
-    """Yield the resources whose impossible actions are ordered before an impossible start."""
+    """Yield the resources whose unrunnable actions block this start through an ordering."""
     queue, seen = [start], {start}
     while queue:
         for relation in queue.pop().before:
@@ -184,7 +186,7 @@ def _blockers(start: Action) -> Iterator[Resource]:
 
 
 def _companions(part: Resource) -> Iterator[Resource]:
-    """Yield the resources that this one must run with."""
+    """Yield the resources with which `part` has a mandatory colocation."""
     return (each.primary for level in family(part) for each in level.this_with if each.score >= INFINITY)
 
 
@@ -235,7 +237,7 @@ def _on_node(judged: Judgement, part: Resource, node: Node) -> Iterator[Cause | 
 def _node_state(node: Node) -> Iterator[Cause]:
     name = node.name
     if node.unclean or node.out_of_reach:
-        return  # `_lost_nodes` has it
+        return  # `_lost_nodes` reports this
     if node.pending:
         yield Cause("the node is still joining the cluster", "wait; if it takes long, run there: ha status")
     elif not node.online or node.shutdown:
@@ -249,7 +251,7 @@ def _node_state(node: Node) -> Iterator[Cause]:
 
 
 def _of_term(judged: Judgement, part: Resource, node: Node, rule: str) -> Iterator[Cause | Resource]:
-    """Interpret one negative term of the node's score."""
+    """Yield the causes, or the stopped dependencies, behind one negative term of the resource's score on the node."""
     name = part.xml_id
     if rule in _FAILURE_RULES:
         relatives = [part] if _failures(part, node) else list(primitives([part.outermost]))
@@ -278,7 +280,10 @@ def _of_term(judged: Judgement, part: Resource, node: Node, rule: str) -> Iterat
 def _group_members(
     judged: Judgement, part: Resource, node: Node, members: Sequence[Resource]
 ) -> Iterator[Cause | Resource]:
-    """A member follows the one before it. The first one is kept away by the others' own causes."""
+    """Yield what keeps a group member off the node.
+
+    For a later member, that is the member before it. For the first, it is the causes that ban the later members.
+    """
     position = members.index(part)
     if position:
         yield members[position - 1]
@@ -312,7 +317,7 @@ def _of_constraint(judged: Judgement, part: Resource, node: Node, rule: str) -> 
         return
     if constraint_named(judged, rule) is not None:
         yield Cause(f"{cause_in_words(judged, rule)} keeps {name} away", "see: ha constraint list")
-    elif part.outermost is part or part.outermost.is_group:  # else the clone's own rule: it has no node to give
+    elif part.outermost is part or part.outermost.is_group:  # a clone's own rules are no root cause
         yield Cause(cause_in_words(judged, rule), f"see the scores: ha explain {name} --node {node.name}")
     else:
         yield from _companions(part)

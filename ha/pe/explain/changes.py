@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Changes an operator could make so that a resource runs on a node, each with its command and what it does to a CIB.
+"""Lists the changes that an operator could make to get a resource onto a node, each with its command and CIB edit.
 
-None of them is a promise: `search` tries them. They come in ranks, the mildest first: what undoes an earlier order or
-failure, what brings the node back, what lets the resource run at all, one number, a move, and the end of a constraint.
+They are only candidates, which `search` tries out. From mildest to most drastic, they undo an earlier move, ban or
+failure, bring the node back, enable the resource, change one score, move the resource, or delete a constraint.
 """
 
 from __future__ import annotations
@@ -28,16 +28,17 @@ from ha.pe.view import primitives
 
 
 class Change(NamedTuple):
-    """`words` begin with a verb; `command` is what to type, "" where no command does it, one line each if there are
-    several; `apply` edits a cib.
-    """
+    """One change that an operator could make."""
 
     words: str
+    """The description, which begins with a verb."""
     command: str
+    """The commands that make the change, one per line. Empty if there is no such command."""
     apply: Callable[[Element], None]
+    """Makes the change in a CIB tree."""
 
     def and_then(self, other: Change) -> Change:
-        """Both; neither may touch what the other one does."""
+        """Return a change that applies this one and then `other`. The two must not touch the same elements."""
 
         def apply(root: Element) -> None:
             self.apply(root)
@@ -47,7 +48,10 @@ class Change(NamedTuple):
 
 
 class Number(NamedTuple):
-    """A score in the configuration: the attribute `attribute` of the element at `path`. `command` has {} for it."""
+    """A score in the configuration that could be changed: the XML attribute `attribute` of the element at `path`.
+
+    `command` sets the score, and has {} in place of the new value.
+    """
 
     path: str
     attribute: str
@@ -68,7 +72,10 @@ class Number(NamedTuple):
 
 
 def path_of(element: Element) -> str:
-    """Where to find the element again in a copy: what has an id in the constraints stays where it is by that."""
+    """Return an XPath that finds the element in a copy of the CIB.
+
+    A constraint is addressed by its id, so that the path stays valid when other constraints are removed.
+    """
     id = element.get("id")
     if id is not None and '"' not in id and any(outer.tag == "constraints" for outer in element.iterancestors()):
         return f'/cib/configuration/constraints//{element.tag}[@id="{id}"]'
@@ -76,7 +83,7 @@ def path_of(element: Element) -> str:
 
 
 def at(root: Element, path: str) -> Element:
-    """The element of a copy that was at `path` in the original."""
+    """Return the element at `path`, a result of `path_of`, in the CIB `root`."""
     found = root.getroottree().xpath(path)
     assert isinstance(found, list)
     element = found[0]
@@ -94,7 +101,7 @@ def _remover(paths: list[str]) -> Callable[[Element], None]:
     return apply
 
 
-def _valuer(path: str, value: str) -> Callable[[Element], None]:
+def _value_setter(path: str, value: str) -> Callable[[Element], None]:
     def apply(root: Element) -> None:
         at(root, path).set("value", value)
 
@@ -102,7 +109,7 @@ def _valuer(path: str, value: str) -> Callable[[Element], None]:
 
 
 def _has_failed(operation: Element) -> bool:
-    """Whether an entry of a history is a failure: its exit code is not the one that its transition key wanted."""
+    """Return True if a completed history entry has a different exit code than its transition key expected."""
     key = parse_transition_key(operation.get("transition-key"))
     if key is None or operation.get("op-status") == "-1":
         return False
@@ -110,7 +117,7 @@ def _has_failed(operation: Element) -> bool:
 
 
 class Candidates:
-    """Lists the changes that concern one resource and one node."""
+    """Generates the changes that might get one resource onto one node."""
 
     def __init__(self, root: Element, judged: Judgement, resource: Resource, node: Node) -> None:
         self.root = root
@@ -123,18 +130,20 @@ class Candidates:
     # Undoing ---------------------------------------------------------------------------------------------------
 
     def mild(self) -> Iterator[Change]:
-        """What changes no number and no wish: earlier orders, and what `enabling` lists."""
-        yield from self._earlier_orders()
+        """Yield the changes that alter no configured score: clearing earlier moves and bans, then those from
+        `enabling`.
+        """
+        yield from self._earlier_moves()
         yield from self.enabling()
 
     def enabling(self) -> Iterator[Change]:
-        """The end of failures, and the state of the node and the resource."""
+        """Yield the changes that clear failures, make the node available, enable the resource, or grant its tickets."""
         yield from self._failures()
         yield from self._node()
         yield from self._switches()
         yield from self._tickets()
 
-    def _earlier_orders(self) -> Iterator[Change]:
+    def _earlier_moves(self) -> Iterator[Change]:
         bans, prefers = [], []
         for element in self._constraints("rsc_location"):
             id, of = str(element.get("id")), str(element.get("rsc"))
@@ -196,16 +205,16 @@ class Candidates:
             set_it = f"ha resource set {quote(id)} --meta {name}"
             if name == "target-role" and value.lower() == "stopped":
                 start = f"ha resource start {quote(id)}"
-                yield Change(f"let {id} run (target-role)", start, _valuer(path_of(meta), "Started"))
+                yield Change(f"let {id} run (target-role)", start, _value_setter(path_of(meta), "Started"))
             if name == "maintenance" and is_true(value):
-                yield Change(f"end the maintenance of {id}", f"{set_it}=false", _valuer(path_of(meta), "false"))
+                yield Change(f"end the maintenance of {id}", f"{set_it}=false", _value_setter(path_of(meta), "false"))
             if name == "is-managed" and not is_true(value):
-                yield Change(f"let the cluster manage {id}", f"{set_it}=true", _valuer(path_of(meta), "true"))
+                yield Change(f"let the cluster manage {id}", f"{set_it}=true", _value_setter(path_of(meta), "true"))
         for pair in self.root.iterfind("configuration/crm_config/cluster_property_set/nvpair"):
             name = str(pair.get("name"))
             if name in ("stop-all-resources", "maintenance-mode") and is_true(pair.get("value")):
                 command = f"ha option set {name}=false"
-                yield Change(f"switch {name} off", command, _valuer(path_of(pair), "false"))
+                yield Change(f"switch {name} off", command, _value_setter(path_of(pair), "false"))
 
         for pair in self.root.iterfind("configuration/rsc_defaults/meta_attributes/nvpair"):
             name, value = str(pair.get("name")), str(pair.get("value")).lower()
@@ -213,7 +222,7 @@ class Candidates:
             if (name == "target-role" and value == "stopped") or (name == "is-managed" and not is_true(value)):
                 assert wanted is not None
                 command = f"crm_attribute --type rsc_defaults --name {name} --update {wanted}"
-                yield Change(f"set {name} to {wanted} in rsc_defaults", command, _valuer(path_of(pair), wanted))
+                yield Change(f"set {name} to {wanted} in rsc_defaults", command, _value_setter(path_of(pair), wanted))
 
     def _tickets(self) -> Iterator[Change]:
         needed = {each.ticket.id: each.ticket for member in family(self.resource) for each in member.tickets}
@@ -229,10 +238,10 @@ class Candidates:
 
             yield Change(f"grant ticket {id} to this site", f"crm_ticket --ticket {quote(id)} --grant --force", grant)
 
-    # Numbers ---------------------------------------------------------------------------------------------------
+    # Scores ----------------------------------------------------------------------------------------------------
 
     def numbers(self) -> Iterator[Number]:
-        """Scores that count for the node or for where it goes instead."""
+        """Yield the finite configured scores that affect the choice between the wanted node and the assigned one."""
         for element in self._scored():
             value = scores.parse(element.get("score"))
             if value is None or abs(value) >= scores.INFINITY:
@@ -254,10 +263,10 @@ class Candidates:
                 command = "crm_attribute --type rsc_defaults --name resource-stickiness --update {}"
                 yield Number(path_of(pair), "value", "resource-stickiness in rsc_defaults", value, command)
 
-    # Harder means ----------------------------------------------------------------------------------------------
+    # Drastic changes -------------------------------------------------------------------------------------------
 
     def move(self) -> Change:
-        """What `ha resource move` does: lifts a ban of the node, prefers it by INFINITY instead of an earlier one."""
+        """Return the change that `ha resource move` makes: it lifts a ban of the node, and prefers it by INFINITY."""
         id, name = self.definition, self.node.name
         old = [
             path_of(element)
@@ -279,7 +288,7 @@ class Candidates:
         return Change(f"move {id} to {name}", command, apply)
 
     def harsh(self) -> Iterator[Change]:
-        """The end of a constraint, and quorum."""
+        """Yield the drastic changes: deleting a constraint, and restoring quorum."""
         for element in self._scored():
             id = str(element.get("id"))
             if element.tag in ("rsc_location", "rsc_colocation") and not id.startswith(("cli-ban-", "cli-prefer-")):
@@ -292,7 +301,7 @@ class Candidates:
                 lambda root: root.set("have-quorum", "1"),
             )  # fmt: skip
 
-    # Where things are ------------------------------------------------------------------------------------------
+    # CIB lookups -----------------------------------------------------------------------------------------------
 
     def _constraints(self, *tags: str) -> Iterator[Element]:
         section = self.root.find("configuration/constraints")
@@ -300,7 +309,7 @@ class Candidates:
             yield from section.iterchildren(*tags)
 
     def _scored(self) -> Iterator[Element]:
-        """The constraints, rules and sets whose ids stand in the accounts of the node and of where it goes."""
+        """Yield the constraints, rules and sets that contribute to the score of the wanted node or the assigned one."""
         named: set[str] = set()
         for node in self.judged.cluster.nodes:
             one = subject(self.judged, self.resource, node)
@@ -313,7 +322,7 @@ class Candidates:
                     yield element
 
     def _needed(self) -> set[str]:
-        """The ids of what must run before it, or where it is to run."""
+        """Return the ids of the resources that this resource is ordered after or colocated with."""
         found = set()
         for element in self._constraints("rsc_order", "rsc_colocation"):
             if element.get("then") in self.ids:

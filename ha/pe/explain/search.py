@@ -18,22 +18,22 @@ from ha.pe.explain.trial import Judgement, homes, reaches, subject
 from ha.pe.model.cluster import Cluster, Node, Resource
 
 LIMIT_S = 20.0
-"""How long to look for changes for one node; large clusters take seconds for every trial."""
+"""The time limit of the search for one node. In a large cluster, each trial takes seconds."""
 
 
 class OutOfTime(Exception):
-    """The search took longer than it may."""
+    """Raised when the search exceeds LIMIT_S."""
 
 
 class Found(NamedTuple):
-    """A change that was tried and does what it is to do, and where it sends other resources."""
+    """A change that gets the resource onto the node, with a sentence for each other resource that it moves."""
 
     change: Change
     elsewhere: list[str]
 
 
 class Search:
-    """One search. `clock` gives seconds, from any origin."""
+    """Searches for a change that gets `resource` onto `node`. `clock` returns monotonic seconds."""
 
     def __init__(
         self, root: Element, judged: Judgement, resource: Resource, node: Node, now_s: int, clock: Callable[[], float]
@@ -48,9 +48,10 @@ class Search:
         self.candidates = Candidates(root, judged, resource, node)
 
     def run(self) -> list[Found]:
-        """The smallest change, and the plain move as well if that would do; nothing if no single change does.
+        """Return the smallest change that works, plus a plain move if that works too. Return [] if no single change
+        works.
 
-        Raises OutOfTime.
+        Raise OutOfTime if the search takes too long.
         """
         found = next(self._working(self.candidates.mild()), None) or self._smallest_number()
         move = next(self._working(iter([self.candidates.move()])), None)
@@ -59,7 +60,10 @@ class Search:
         return [each for each in (found, move) if each is not None]
 
     def run_pairs(self) -> Found | None:
-        """For when no single change does it: two together, a move as the second or both enabling. Raises OutOfTime."""
+        """Return a pair of changes that works, or None. Use this when `run` finds nothing. May raise OutOfTime.
+
+        A pair is either two enabling changes, or one change followed by a move.
+        """
         move = self.candidates.move()
         enabling = list(self.candidates.enabling())
         both_enabling = (first.and_then(second) for first, second in combinations(enabling, 2))
@@ -73,7 +77,9 @@ class Search:
                 yield found
 
     def attempt(self, change: Change) -> Found | None:
-        """What comes of a change, None if the resource would not get to the node."""
+        """Schedule a copy of the CIB with the change applied. Return None if the resource still would not run on the
+        node.
+        """
         if self.clock() > self.ends:
             raise OutOfTime
         # The previous trial is full of cycles, and holds a copy of the CIB. With the collector paused it is still
@@ -107,7 +113,11 @@ class Search:
         return None if best is None else best[2]
 
     def _nearest(self, number: Number) -> tuple[int, bool, Found] | None:
-        """(how far it must be changed, whether downwards, the change) for the least change of one number that works."""
+        """Find the smallest adjustment of one score that works. Return its size, whether it lowers the score, and the
+        result.
+
+        Return None if no value works.
+        """
         down = number.value + (0 if number.value > 0 else INFINITY)
         for sign, farthest in ((1, INFINITY - number.value), (-1, down)):
             found = self.attempt(number.changed(number.value + sign * farthest))
@@ -118,7 +128,7 @@ class Search:
     def _bisect(self, number: Number, sign: int, works: int, found: Found) -> tuple[int, bool, Found]:
         fails = 0
         gap = self._gap()
-        likely = (gap, gap - 1, gap + 1)  # mostly it is the gap or one more, and two trials tell
+        likely = (gap, gap - 1, gap + 1)  # the answer is usually the gap or one more, which takes two trials
         while works - fails > 1:
             middle = next((guess for guess in likely if fails < guess < works), (works + fails) // 2)
             tried = self.attempt(number.changed(number.value + sign * middle))
@@ -129,7 +139,7 @@ class Search:
         return works, sign < 0, found
 
     def _gap(self) -> int:
-        """By how much the node falls behind, as the accounts say; a first guess."""
+        """Return how far the wanted node's score is below the assigned node's, as a first guess. 0 means unknown."""
         one = subject(self.judged, self.resource, self.node)
         entry = one.allowed.get(self.node.id)
         best = None if one.assigned is None else one.allowed.get(one.assigned.node.id)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the policy engine makes of a CIB, with its reasons, and where a resource ends up by it."""
+"""Runs the scheduler with its reasons recorded, and finds where a resource will run according to the result."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ha.pe.model.roles import Role
 from ha.pe.view import primitives
 
 GROUP_MEMBERS = "#group-members"
-"""The colocation of a group's members with each other."""
+"""The id of the implicit colocation between the members of a group."""
 
 
 class Judgement(NamedTuple):
@@ -25,13 +25,16 @@ class Judgement(NamedTuple):
 
 
 def judge(cib: bytes | Element, now_s: int) -> Judgement:
-    """Raises `ha.pe.model.document.CibError`."""
+    """Schedule a CIB, and return the scheduled cluster with the recorded reasons. May raise CibError."""
     reasons = Reasons()
     return Judgement(schedule(cib, now_s, reasons).cluster, reasons)
 
 
 def reaches(resource: Resource, node: Node) -> bool:
-    """Whether it will run there, now or once the transition is done: a group all of it, else any instance."""
+    """Return True if the resource will be running on the node after the transition.
+
+    For a group, all members must be. For a clone or bundle, one instance is enough.
+    """
     if resource.is_primitive:
         return _primitive_reaches(resource, node)
     inside = [reaches(part, node) for part in resource.instances()]
@@ -52,12 +55,12 @@ def _primitive_reaches(resource: Resource, node: Node) -> bool:
 
 
 def homes(cluster: Cluster, resource: Resource) -> list[str]:
-    """The names of the nodes where it will run, in the order of the configuration."""
+    """Return the names of the nodes on which the resource will be running after the transition."""
     return [node.name for node in cluster.nodes if reaches(resource, node)]
 
 
 def present(resource: Resource) -> list[str]:
-    """The names of the nodes where anything of it runs now, each once."""
+    """Return the names of the nodes on which any part of the resource runs now, each once."""
     found: list[str] = []
     for one in primitives([resource]):
         found.extend(node.name for node in one.active if node.name not in found)
@@ -65,8 +68,11 @@ def present(resource: Resource) -> list[str]:
 
 
 def subject(judged: Judgement, resource: Resource, node: Node) -> Resource:
-    """The primitive whose score decides about a node: of a group its first member, or the first one kept away; of
-    a clone or bundle the instance that goes there, else one that has no place yet."""
+    """Return the primitive within `resource` whose score decides whether the resource can run on the node.
+
+    In a group, that is the first member that is banned from the node, or else the first member. In a clone or bundle,
+    it is the instance that will run there, or else an unassigned one.
+    """
     while not resource.is_primitive:
         inside = resource.instances()
         if not inside:
@@ -85,13 +91,13 @@ def _refuses(judged: Judgement, member: Resource, node: Node) -> bool:
     entry = member.allowed.get(node.id)
     if entry is None or entry.score >= 0:
         return entry is None
-    # That members follow the first one says nothing about why that one is elsewhere.
+    # A ban that only comes from following the first member does not explain why that member is elsewhere.
     terms = counting(judged.reasons.terms(member, node))
     return any(term.amount < 0 and term.cause != GROUP_MEMBERS for term in terms)
 
 
 def family(resource: Resource) -> Iterator[Resource]:
-    """The resource, what it is in, and everything in it."""
+    """Yield the resource's ancestors, the resource itself, and all its descendants."""
     outer = resource.parent
     while outer is not None:
         yield outer

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The policy engine's hands.
+"""The pengine's I/O adapter.
 
-decisions   deciding apart from the loop, and keeping every input for replay
-kept_cib    the CIB and what is known of it, kept from one decision to the next
-collector   the garbage collector while a decision is made
+decisions     runs the scheduler in a thread, outside the event loop
+cached_cib    keeps the CIB and the incremental scheduler from one run to the next
+saved_inputs  saves each input for replay
+collector     pauses the garbage collector during a run
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The garbage collector while a decision is made."""
+"""Pauses the garbage collector while the scheduler runs."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from contextlib import contextmanager
 
 @contextmanager
 def paused_collector() -> Iterator[None]:
-    """Cyclic garbage waits until the end.
+    """Disable the cyclic garbage collector for the duration of the `with` block.
 
-    A decision builds hundreds of thousands of objects and drops them all at once at its end; looking through them
-    again and again on the way finds nothing, and takes a quarter of the time (32 nodes, 1000 primitives).
+    A scheduler run creates hundreds of thousands of objects, which all stay alive until it ends. Scanning them frees
+    nothing, and takes a quarter of the time with 32 nodes and 1,000 primitives.
     """
     was_enabled = gc.isenabled()
     gc.disable()

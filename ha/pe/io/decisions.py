@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Decides in an I/O thread, so that the loop goes on beating, and keeps each input for crm_simulate."""
+"""Runs the scheduler in an I/O thread, so that the event loop keeps sending heartbeats, and saves each input."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ from ha.shell import Loop
 
 
 class DecisionAdapter:
-    """Serves Decide, and LookAhead between decisions.
+    """Executes `Decide` requests, and `LookAhead` requests between them.
 
-    With a `root` the model is kept between decisions and follows its CIB by diffs; without, each decision begins from
-    the text alone. The outcome is the same.
+    With a `root`, it follows the CIB by diffs and uses the incremental scheduler. Without one, every run starts from
+    the CIB's text. The results are the same.
     """
 
     requests: tuple[type, ...] = (Decide, LookAhead)
@@ -33,7 +33,7 @@ class DecisionAdapter:
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
-        with contextlib.suppress(OSError):  # a full disk, on a node that was never the DC: nothing is kept
+        with contextlib.suppress(OSError):  # with a full disk the folder cannot be created, and no input is saved
             self._inputs.open()
 
     def execute(self, operation: str, request: object) -> None:
@@ -48,18 +48,18 @@ class DecisionAdapter:
 
 
 def decide(request: Decide, inputs: SavedInputs, kept: KeptCib) -> Decided:
-    """Decides, and keeps the input whether or not that succeeds. A full disk costs the copy, not the decision."""
+    """Save the input and run the scheduler on it. If the disk is full, the scheduler still runs."""
     with paused_collector():
         outcome = _decide(request, inputs, kept)
-        # All that a decision was made of refers to each other. The collector, left to itself, looks after eleven of
-        # them: that is as many times the memory, and the loop does not beat as long as it looks through all at once.
+        # The objects of a run form reference cycles. By itself the collector would free them only after eleven runs,
+        # which takes eleven times the memory, and stalls the heartbeats of the event loop during one long collection.
         gc.collect(1)
         return outcome
 
 
 def _decide(request: Decide, inputs: SavedInputs, kept: KeptCib) -> Decided:
     if why := why_not_to_decide(request.cib_xml):
-        return Decided(error=why, is_too_new=True)  # what the engine would pass over may be what forbids a start
+        return Decided(error=why, is_too_new=True)  # a setting that we would ignore might forbid a start
     began = time.monotonic_ns()
     try:
         saved_as = inputs.save(request)
@@ -70,11 +70,11 @@ def _decide(request: Decide, inputs: SavedInputs, kept: KeptCib) -> Decided:
     except CibError as error:
         return Decided(error=str(error), saved_as=saved_as, took_ms=(time.monotonic_ns() - began) // 1_000_000)
     except Exception:
-        # Every successor of this worker, on every node, would end by the same input: it is told, and tried again later.
+        # Crashing would not help, as the same input would crash every replacement worker. Report it; the crmd retries.
         fault = f"internal error in the scheduler: {traceback.format_exc()}"
         return Decided(error=fault, saved_as=saved_as, took_ms=(time.monotonic_ns() - began) // 1_000_000)
-    with contextlib.suppress(OSError):  # of files that cannot be removed, as of those that cannot be written
-        inputs.heed(decision.cluster.option("pe-input-series-max"))
+    with contextlib.suppress(OSError):  # failing to remove old inputs must not discard the result
+        inputs.set_limit(decision.cluster.option("pe-input-series-max"))
     return Decided(
         graph=decision.graph_xml.decode(),
         saved_as=saved_as,

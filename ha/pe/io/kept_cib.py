@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The CIB and what is known of it, kept from one decision to the next and brought up to date by diffs."""
+"""Keeps the parsed CIB and the incremental scheduler between runs, and updates them from the CIB's diffs."""
 
 from __future__ import annotations
 
@@ -18,19 +18,19 @@ from ha.root import Root
 
 
 class KeptCib:
-    """One worker's. Without a `root` nothing is kept. Used by one thread at a time."""
+    """One worker's cached CIB and incremental scheduler. Without a `root`, nothing is cached. Not thread-safe."""
 
     def __init__(self, root: Root | None) -> None:
         self._reader = None if root is None else CibReader(root, self._touch)
         self._model: IncrementalScheduler | None = None
         self.fault = ""
-        """The trace of the last call's fault in what is kept, "" for none."""
+        """The traceback of the incremental scheduler's error during the last call, or "" if there was none."""
 
     def schedule(self, request: Decide) -> Decision:
-        """What is to be done. Raises CibError.
+        """Schedule the requested CIB, incrementally if possible. Raise CibError if the CIB is invalid.
 
-        What is kept saves time and nothing else. A fault in it would come again in every successor of this worker, on
-        every node, and no cluster may stand still for that: it is told, and the text is decided on.
+        If the incremental scheduler fails, record the error in `fault` and schedule the whole CIB from its text. The
+        cache only saves time, and a bug in it would recur in every replacement worker, so it must not halt the cluster.
         """
         self.fault = ""
         tree = self._tree(request)
@@ -43,7 +43,7 @@ class KeptCib:
         except CibError:
             raise
         except Exception:
-            self._give_up()
+            self._discard_model()
             return schedule(request.cib_xml, request.now_s)
 
     @property
@@ -51,15 +51,15 @@ class KeptCib:
         return self._model is not None and self._model.can_look_ahead
 
     def look_ahead(self, now_s: int) -> bool:
-        """Works out a little of what may be asked next. Returns whether there is more to do."""
+        """Precompute a small part of likely future decisions. Return True if more remains to be done."""
         self.fault = ""
         try:
             return self._model is not None and self._model.look_ahead(now_s)
         except Exception:
-            self._give_up()
+            self._discard_model()
             return False
 
-    def _give_up(self) -> None:
+    def _discard_model(self) -> None:
         self.fault = traceback.format_exc()
         self._model = None
 
@@ -73,7 +73,7 @@ class KeptCib:
         try:
             return self._reader.tree_of(request.generation, request.cib_xml)
         except Refusal:
-            # The engine says in its own words what is wrong with it.
+            # Scheduling from the text will report what is wrong with the CIB.
             return None
 
     def _touch(self, transaction: Transaction) -> None:

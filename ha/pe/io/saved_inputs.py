@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The CIBs of past decisions, for crm_simulate and reports: pe-input-NUMBER.xml, of which the oldest go."""
+"""Saves the CIB of each scheduler run as pe-input-NUMBER.xml, for crm_simulate and reports, and removes the oldest."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ from ha.pe.model.requests import Decide
 from ha.root import Root
 
 MAX_KEPT = 4000
-"""Where the configuration sets no limit."""
+"""The most inputs that are kept, even if the configuration sets no limit."""
 
 MAX_BYTES = 200_000_000
-"""All together: a large CIB must not fill the disk that the node needs."""
+"""The most disk space that all saved inputs may use, so that a large CIB cannot fill the disk."""
 
 MIN_KEPT = 10
-"""However large they are: what led to a mishap is a few decisions back."""
+"""The number of inputs that are kept regardless of size, since the cause of an incident lies a few runs back."""
 
-WEIGHED_AT_ONCE = 50
-"""Of what earlier workers have left, with each decision: a new DC has no time to look at thousands of files."""
+SIZES_READ_PER_SAVE = 50
+"""How many older files have their size read per save. A new DC has no time to stat thousands of files at once."""
 
 _NAME = re.compile(r"^pe-input-(\d+)\.xml$")
 
@@ -34,7 +34,10 @@ def folder_of(root: Root) -> Path:
 
 
 def newest_first(folder: Path) -> list[Path]:
-    """By number, which no clock sets back. Some may be dropped before they are read. Raises OSError."""
+    """Return the paths of the saved inputs, highest number first. Raise OSError if the folder cannot be read.
+
+    Numbers are used because the clock can be set back. A file may be removed before the caller reads it.
+    """
     return [_path(folder, number) for number in reversed(_numbers(folder))] if folder.exists() else []
 
 
@@ -47,14 +50,14 @@ def _path(folder: Path, number: int) -> Path:
 
 
 class SavedInputs:
-    """`open` comes first. Used by one thread at a time."""
+    """The folder of saved scheduler inputs. Call `open` first. Not thread-safe."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self._saved: deque[int] = deque()
-        """Their numbers, the oldest first."""
+        """The numbers of the saved inputs, oldest first."""
         self._sizes: dict[int, int] = {}
-        """Of the newest ones, by number."""
+        """The file sizes that are known so far, by number. They are read from the newest file backwards."""
         self._bytes = 0
         self._next = 0
         self._wanted = MAX_KEPT
@@ -64,17 +67,17 @@ class SavedInputs:
         self._saved = deque(_numbers(self.folder))
         self._next = self._saved[-1] + 1 if self._saved else 0
 
-    def _weigh_some(self) -> None:
+    def _read_some_sizes(self) -> None:
         known = len(self._sizes)
-        for number in islice(reversed(self._saved), known, known + WEIGHED_AT_ONCE):
+        for number in islice(reversed(self._saved), known, known + SIZES_READ_PER_SAVE):
             try:
                 self._sizes[number] = _path(self.folder, number).stat().st_size
             except FileNotFoundError:
-                self._sizes[number] = 0  # somebody has made room
+                self._sizes[number] = 0  # the file was removed by someone else
             self._bytes += self._sizes[number]
 
     def save(self, request: Decide) -> str:
-        """With the date of the decision in the cib element, in one piece. Returns the path. Raises OSError."""
+        """Write the request's CIB atomically, with its execution-date added, and return the path. May raise OSError."""
         text = request.cib_xml
         start = text.find(b"<cib")
         if start >= 0 and b"execution-date=" not in text[start : text.find(b">", start)]:
@@ -86,15 +89,14 @@ class SavedInputs:
         self._sizes[self._next] = len(text)
         self._bytes += len(text)
         self._next += 1
-        self._weigh_some()
+        self._read_some_sizes()
         self._drop_oldest()
         return str(path)
 
-    def heed(self, wanted: str) -> None:
-        """`pe-input-series-max` as the configuration has it, known once it was decided on: 0 keeps none, -1 is no
-        limit."""
+    def set_limit(self, wanted: str) -> None:
+        """Apply pe-input-series-max, and remove surplus inputs: 0 keeps none, and -1 keeps up to MAX_KEPT."""
         number = parse(wanted)
-        assert number is not None, f"the option's table lets no {wanted!r} through"
+        assert number is not None, f"the option table should have rejected {wanted!r}"
         self._wanted = MAX_KEPT if number < 0 else min(number, MAX_KEPT)
         self._drop_oldest()
 

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The policy engine's values: everything a decision is made of, and no decision."""
+"""The scheduler's data model. The code that makes decisions is in `ha.pe.core`."""

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Actions, how they are related, and the flags that decide what is done.
+"""The flags of actions and orderings, the names of tasks, and functions that look up a resource's actions.
 
-An ordering between two actions carries flags, and the outcome follows from them alone (`core.actions.relations`).
+The flags of an ordering determine its whole effect on the two actions, `first` and `then` (`core.actions.relations`).
 """
 
 from __future__ import annotations
@@ -12,30 +12,30 @@ from ha.pe.model.cluster import Action as Action
 from ha.pe.model.cluster import Place, Resource
 from ha.pe.model.cluster import Relation as Relation
 
-# What an action is (Action.flags) --------------------------------------------------------------------------------
+# Flags of an action (Action.flags) -------------------------------------------------------------------------------
 
 PSEUDO = 1 << 0
-"""A mark in the graph; nothing is executed."""
+"""The action is a pseudo-action: other actions can wait for it in the graph, but nothing is executed."""
 RUNNABLE = 1 << 1
 OPTIONAL = 1 << 2
-"""Need not be done."""
+"""The action is not required, so it is normally left out of the graph."""
 ALWAYS_IN_GRAPH = 1 << 3
 MIGRATABLE = 1 << 4
-"""May be replaced by a live migration."""
+"""The action may be replaced by a live migration."""
 ADDED_TO_GRAPH = 1 << 5
 MIGRATION_ABORT = 1 << 6
 RESCHEDULE = 1 << 7
-"""A recurring action whose definition changed."""
+"""The action is recurring, and must be restarted because its definition changed."""
 DEDUPLICATED = 1 << 8
 ON_DC = 1 << 9
-"""Done by the DC itself, whatever its node's state."""
+"""The DC executes the action itself, so the state of the action's node does not matter."""
 ATTRIBUTES_READ = 1 << 10
 
-# What an ordering means (Relation.flags) -------------------------------------------------------------------------
+# Flags of an ordering (Relation.flags) ---------------------------------------------------------------------------
 
 NONE = 0
 ORDERED = 1 << 0
-"""If both are done, this one first."""
+"""If both actions are executed, `first` runs before `then`."""
 IF_FIRST_UNMIGRATABLE = 1 << 1
 THEN_IMPLIES_FIRST = 1 << 2
 FIRST_IMPLIES_THEN = 1 << 3
@@ -46,7 +46,7 @@ FIRST_ELSE_THEN = 1 << 7
 FIRST_IMPLIES_SAME_NODE_THEN = 1 << 8
 NESTED_REMOTE_PROBE = 1 << 9
 INTERMEDIATE_STOP = 1 << 10
-"""A restart: the stop between."""
+"""`first` is the stop within a restart: it becomes required when `then` is required."""
 SERIALIZE = 1 << 11
 IF_ON_SAME_NODE = 1 << 12
 THEN_IMPLIES_FIRST_GRAPHED = 1 << 13
@@ -60,7 +60,9 @@ THEN_CANCELS_FIRST = 1 << 20
 
 
 class OnFail(IntEnum):
-    """Reactions to a failure, from mild to harsh; of several failures the harshest reaction counts."""
+    """The reactions to a failed operation, from mildest to most severe. After several failures, the most severe
+    applies.
+    """
 
     IGNORE = 0
     DEMOTE = 1
@@ -81,7 +83,7 @@ TASK_DONE = {
     "promote": "promoted",
     "demote": "demoted",
 }
-"""The task of a group or clone that says that all of its members' such tasks are done."""
+"""For each task, the pseudo-action by which a group or clone signals that all its members have completed it."""
 TASK_BEGUN = {done: task for task, done in TASK_DONE.items() if task != "notify"}
 KNOWN_TASKS = frozenset((*TASK_DONE, *TASK_DONE.values(), "monitor", "do_shutdown", "stonith"))
 UP_TASKS = frozenset(("start", "promote", "migrate_from"))
@@ -89,7 +91,7 @@ DOWN_TASKS = frozenset(("stop", "demote", "migrate_to"))
 
 
 def newest_action(resource: Resource, task: str, place: Place | None = None) -> Action | None:
-    """The newest action with this task, on the place's node if one is given."""
+    """Return the resource's most recently created action with this task. If `place` is given, look only on its node."""
     candidates = resource.actions_by_task.get(task)
     if not candidates:
         return None
@@ -106,7 +108,10 @@ def newest_action_with_key(resource: Resource, key: str) -> Action | None:
 
 
 def actions_with_key(resource: Resource, key: str, place: Place | None) -> list[Action]:
-    """The actions with this key, oldest first; those without a node move to the place's node, if one is given."""
+    """Return the resource's actions with this key, oldest first.
+
+    If `place` is given, return only those on its node. As a side effect, actions that have no node yet are put on it.
+    """
     candidates = resource.actions_by_key.get(key, [])
     if place is None:
         return list(candidates)
@@ -121,7 +126,7 @@ def actions_with_key(resource: Resource, key: str, place: Place | None) -> list[
 
 
 def actions_on_node(resource: Resource, key: str, place: Place | None) -> list[Action]:
-    """The actions with this key that are on this very node, oldest first."""
+    """Return the resource's actions with this key on the node of `place`, oldest first, or [] if `place` is None."""
     if place is None:
         return []
     return [action for action in resource.actions_by_key.get(key, ()) if action.node is place.node]

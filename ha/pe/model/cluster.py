@@ -25,18 +25,17 @@ from ha.pe.model.turns import Turns
 from ha.pe.model.wishes import WishesOfAll
 
 FEATURE_SET = "3.20.5"
-"""The level of behaviour the engine matches; it is part of every action's attributes."""
+"""The Pacemaker feature set whose behaviour the scheduler matches. Every action carries it as an attribute."""
 SBD_ATTRIBUTE, SBD_MISSING = "#sbd", "missing"
-"""The transient attribute of a node that lacks the sbd daemon which its fence device needs, and its value."""
+"""The transient attribute, and its value, that mark a node that lacks the sbd daemon which its fence device needs."""
 
 
 class Node:
-    """A node of the cluster as the CIB describes it.
+    """A cluster, remote or guest node.
 
-    `score` is what every resource's opinion of the node starts from; it becomes -INFINITY for a node that is
-    offline or shutting down. `online`, `unclean` (unsafe until fenced), `shutdown`, `standby`, `maintenance` and
-    `pending` (joining) are its states. A remote node has a connection resource in `remote`; a guest node is a remote
-    node whose connection is launched by another resource.
+    `score` is every resource's initial score on the node; it is -INFINITY if the node is offline or shutting down.
+    `unclean` means that the node must be fenced, and `pending` that it is still joining. `remote` is the connection
+    resource of a remote or guest node. `awaited` means that an unreachable node may still run its resources.
     """
 
     __slots__ = (
@@ -69,7 +68,7 @@ class Node:
 
     @property
     def is_beyond_the_cut(self) -> bool:
-        """Out of reach of a partition that has to stop everything: no failure there may hold that back (P1)."""
+        """True if the node is unreachable and our partition must stop everything. Its failures must not block that."""
         return self.out_of_reach and not self.awaited
 
     @property
@@ -78,12 +77,12 @@ class Node:
 
     @property
     def is_guest(self) -> bool:
-        """A guest or bundle node: a remote node that lives inside a resource."""
+        """True for a guest or bundle node: a remote node that runs inside a resource, such as a virtual machine."""
         return self.is_remote_kind and self.remote is not None and self.remote.launcher is not None
 
     @property
     def is_remote(self) -> bool:
-        """A remote node with a host of its own."""
+        """True for a remote node that is a machine of its own, not a guest."""
         return self.is_remote_kind and (self.remote is None or self.remote.launcher is None)
 
     @property
@@ -95,7 +94,7 @@ class Node:
 
 
 class Candidate:
-    """One node in one resource's table: its score there, the probe mode, and how many instances it was given."""
+    """One entry of a resource's score table: a node, its score, its probe mode, and the instances assigned to it."""
 
     __slots__ = ("count", "discovery", "node", "score")
 
@@ -113,13 +112,13 @@ class Candidate:
 
 
 CandidateTable = dict[str, Candidate]
-"""A resource's opinion of the nodes, by node id."""
+"""A resource's score table: its `Candidate` for each node, by node id."""
 Place = Node | Candidate
-"""Where a resource is (a node) or will be (the entry of its table that was chosen); both have `node`."""
+"""A node on which a resource runs, or the score table entry that it was assigned. Both have the attribute `node`."""
 
 
 class Relation:
-    """One end of an ordering between two actions, as the other end sees it."""
+    """An ordering as stored in one of its two actions: the other `action`, and the ordering's `flags`."""
 
     __slots__ = ("action", "flags", "graphed")
 
@@ -130,10 +129,10 @@ class Relation:
 
 
 class Action:
-    """Something that may have to be done: an operation of a resource on a node, a fencing, a shutdown, a mark.
+    """A step that may be needed: a resource's operation on a node, a fencing, a shutdown or a pseudo-action.
 
-    `uuid` is the operation key (RESOURCE_TASK_INTERVAL), `meta` and `extra` become the attributes in the graph.
-    `before` are the inputs, `after` those that wait for this one, both in order of creation.
+    `uuid` is the operation key (RESOURCE_TASK_INTERVAL). `meta` and `extra` become its attributes in the graph.
+    `before` lists the actions that it waits for and `after` those that wait for it, both in order of creation.
     """
 
     __slots__ = (
@@ -163,7 +162,7 @@ class Action:
         self.required_runnable_before = 0
 
     def has(self, flags: int) -> bool:
-        """Whether all of `flags` are set."""
+        """Return True if all of `flags` are set."""
         return self.flags & flags == flags
 
     def set(self, flags: int) -> None:
@@ -204,7 +203,7 @@ class Ordering(NamedTuple):
 
 
 class Location:
-    """A preference of one resource for some nodes. With a role it holds for instances that will have that role."""
+    """A location constraint: one resource's scores for some nodes. With a `role`, it applies only to that role."""
 
     __slots__ = ("candidates", "discovery", "id", "resource", "role")
 
@@ -217,10 +216,10 @@ class Location:
 
 
 class Colocation:
-    """`dependent` wants (or, with a negative score, shuns) the place of `primary`.
+    """A colocation constraint: `dependent` prefers the node of `primary`, or avoids it if `score` is negative.
 
-    The place is the value of `node_attribute`. With `influence` the dependent's wishes move an active primary.
-    `explicit` tells a configured constraint from one that groups and containers imply.
+    Nodes count as the same if their `node_attribute` is equal. With `influence`, the dependent's scores can move an
+    active primary. `explicit` is False for the colocations that groups and containers imply.
     """
 
     __slots__ = (
@@ -244,12 +243,12 @@ class Colocation:
 
 
 class Resource(ABC):
-    """A resource of any kind.
+    """The base class of the resource kinds in `core.kinds`: a resource's configuration, state and placement.
 
-    `xml` is the definition with its template merged in. `orig_role` is the role now, `next_role` the one wanted.
-    `active` are the nodes it runs on, `allowed` its table of nodes, `assigned` the entry it was given, if any.
-    `failed` says that an operation failed; with `stop_if_failed` recovery goes through a stop. `blocked` means that
-    nothing may be done until someone intervenes; `managed` that we may act at all.
+    `xml` is the definition, merged with its template. `orig_role` is the current role and `next_role` the intended one.
+    `active` lists the nodes where it runs, `allowed` is its score table, and `assigned` is the chosen entry, if any.
+    `failed` means that an operation failed; with `stop_if_failed`, recovery includes a stop. `blocked` means that
+    nothing may be done until an operator intervenes. The cluster starts and stops a resource only if it is `managed`.
     """
 
     is_primitive: ClassVar[bool] = False
@@ -259,7 +258,7 @@ class Resource(ABC):
     has_instances: ClassVar[bool] = False
     """True for clones and bundles."""
     IMPLIED_META: ClassVar[dict[str, str]] = {}
-    """Meta-attributes that the name of the element says."""
+    """The meta-attributes that the element's name implies, such as promotable=true for <master>."""
 
     __slots__ = (
         "actions", "actions_by_key", "actions_by_task", "active", "agent", "allowed", "assigned", "assigning",
@@ -294,7 +293,7 @@ class Resource(ABC):
         self.meta: dict[str, str] = {}
         self.utilization: dict[str, int] = {}
         self.parameter_cache: dict[str | None, dict[str, str]] = {}
-        """By node; None: on every node, as no rule makes them different. "": without a node."""
+        """Parameters by node name. The key None is for parameters that are equal on all nodes, and "" for no node."""
         self.priority = self.promotion_priority = self.stickiness = 0
         self.ban_after_failures = INFINITY
         self.failure_expiration_ms = self.remote_reconnect_ms = 0
@@ -309,7 +308,7 @@ class Resource(ABC):
         self.pending_action: str | None = None
         self.pending_node: Node | None = None
         self.under_way: tuple[tuple[str, Node], ...] = ()
-        """Tasks that an earlier transition has begun, and where (`core.actions.under_way`)."""
+        """The task and node of each operation that an earlier transition started and that has not finished."""
         self.lock_node: Node | None = None
         self.lock_time = 0
         self.launcher: Resource | None = None
@@ -323,7 +322,7 @@ class Resource(ABC):
         self.this_with: list[Colocation] = []
         self.with_this: list[Colocation] = []
         self.wishes: WishesOfAll[Resource] | Literal[False] | None = None
-        """Of all that follows it, once added up; False where that cannot be done (`core.placement.wishes`)."""
+        """The cached sum of its own and its dependents' scores. False if that cannot be cached, None until computed."""
         self.locations: list[Location] = []
         self.tickets: list[TicketDependency] = []
 
@@ -332,7 +331,7 @@ class Resource(ABC):
 
     @property
     def top(self) -> Resource:
-        """The outermost resource this one is part of, not counting a bundle."""
+        """The outermost resource that contains this one, or this one itself. A bundle does not count as containing."""
         resource = self
         while resource.parent is not None and not resource.parent.is_bundle:
             resource = resource.parent
@@ -351,12 +350,12 @@ class Resource(ABC):
 
     @property
     def is_bundled(self) -> bool:
-        """Whether it is, or is part of, a bundle."""
+        """True if the resource is a bundle or part of one."""
         return self.outermost.is_bundle
 
     @property
     def xml_id(self) -> str:
-        """The id in the configuration: without the number of an instance."""
+        """The resource's id in the configuration, without an instance number."""
         return self.xml.get("id") or ""
 
     @property
@@ -364,7 +363,7 @@ class Resource(ABC):
         return self.id if self.unique else self.xml_id
 
     def is_within(self, other: Resource) -> bool:
-        """Whether `other` is an ancestor."""
+        """Return True if `other` contains this resource, directly or indirectly."""
         resource = self.parent
         while resource is not None:
             if resource is other:
@@ -373,37 +372,37 @@ class Resource(ABC):
         return False
 
     def instances(self) -> list[Resource]:
-        """Of a clone or bundle: its instances (a bundle's are its containers)."""
+        """Return the instances of a clone, or the containers of a bundle."""
         return self.children
 
     def any_within(self, flag: str) -> bool:
-        """Whether the flag is set on this resource or anything in it."""
+        """Return True if the attribute named `flag` is true for this resource or any of its descendants."""
         return bool(getattr(self, flag)) or any(child.any_within(flag) for child in self.children)
 
     def all_within(self, flag: str) -> bool:
-        """Whether the flag is set on this resource and everything in it."""
+        """Return True if the attribute named `flag` is true for this resource and all of its descendants."""
         return bool(getattr(self, flag)) and all(child.all_within(flag) for child in self.children)
 
     def resource_in_container(self) -> Resource | None:
-        """Of a bundle's container: the instance that runs inside."""
+        """Return the instance that runs inside this resource if it is a bundle's container, and otherwise None."""
         return None
 
     def force_anonymous(self) -> None:
-        """Gives up telling instances apart, for agents that cannot."""
+        """Set globally-unique=false, for an agent that cannot tell several instances on one node apart."""
         self.unique = False
         self.meta["globally-unique"] = "false"
 
     @property
     def bundled_resource(self) -> Resource | None:
-        """Of a bundle: the clone of what runs in its containers."""
+        """For a bundle, the clone whose instances run inside its containers. None for other resources."""
         return None
 
     def child_in(self, container: Resource) -> Resource | None:
-        """Of a bundle: the instance inside one of its containers."""
+        """Return the instance that runs inside `container`, if this is the bundle that owns it, and otherwise None."""
         return None
 
     def replica_on(self, node: Node) -> Resource | None:
-        """Of a bundle: the instance inside the container that this bundle node is."""
+        """Return the instance that runs on the bundle node `node`, if this is that node's bundle, or else None."""
         return None
 
     def register(self, action: Action) -> None:
@@ -413,14 +412,14 @@ class Resource(ABC):
         self.actions_changed()
 
     def rename_task(self, action: Action, task: str) -> None:
-        """Makes an action another task (a recurring one becomes its own cancellation), its key unchanged."""
+        """Change an action's task but not its key. This turns a recurring action into its own cancellation."""
         self.actions_by_task[action.task].remove(action)
         action.task = task
         self.actions_by_task.setdefault(task, []).append(action)
         self.actions_changed()
 
     def actions_changed(self) -> None:
-        """Something in it has an action more, or one with other flags."""
+        """Invalidate the cached action flags of enclosing resources, after an action was added or changed."""
         if self.parent is not None:
             self.parent.actions_changed()
 
@@ -432,19 +431,19 @@ class Resource(ABC):
 
     @abstractmethod
     def is_active(self, all_members: bool) -> bool:
-        """Whether it runs anywhere; of a collection with `all_members`: whether everything in it does."""
+        """Return True if the resource runs on any node. With `all_members`, every member of it must be running."""
 
     @abstractmethod
     def state(self, current: bool) -> Role:
-        """The (highest) role now, or the one wanted next."""
+        """Return the current role, or the next if `current` is False. A collection returns its members' highest."""
 
     def location(self, current: bool = False, assigned: bool = False, pending: bool = False) -> Place | None:
-        """The one place where it is or will be; None if there are none or several."""
+        """Return the only result of `places` for these arguments, or None if there are none or several."""
         places = self.places(current, assigned, pending)
         return places[0] if len(places) == 1 else None
 
     def places(self, current: bool = False, assigned: bool = False, pending: bool = False) -> list[Place]:
-        """All places where it is or will be, each node once."""
+        """Return each node where it runs (`current`), is `assigned`, or has a `pending` operation, as selected."""
         found: list[Place] = []
         if self.children:
             for child in self.children:
@@ -459,12 +458,12 @@ class Resource(ABC):
         return found
 
     def hosts(self) -> list[Node]:
-        """The nodes it is active on, in the order in which one is looked for that stands for it."""
+        """Return the nodes where the resource is active, in the order in which `current_node` considers them."""
         return self.active
 
     @property
     def current_node(self) -> Node | None:
-        """The node it is taken to run on. Searching ends with the first one that satisfies."""
+        """The node that counts as the resource's location, if it is active on one or more. None if it is inactive."""
         chosen: Node | None = None
         for node in self.hosts():
             if self.migration_source is not None:
@@ -477,82 +476,85 @@ class Resource(ABC):
 
     @abstractmethod
     def max_per_node(self) -> int:
-        """How many instances may share a node."""
+        """Return the number of instances that may run on one node."""
 
     @abstractmethod
     def unpack(self) -> bool:
-        """Reads what is special to the kind and creates the children. False if the definition is unusable."""
+        """Read the settings specific to this kind, and create the children. Return False if they are invalid."""
 
     @abstractmethod
     def assign(self, prefer: Node | None, stop_if_fail: bool) -> Place | None:
-        """Chooses the place. With `stop_if_fail` a resource without one is to be stopped."""
+        """Choose a node for the resource and return it. With `stop_if_fail`, plan a stop if no node is suitable."""
 
     @abstractmethod
     def colocate_as_dependent(self, primary: Resource, colocation: Colocation) -> int:
-        """Applies a colocation to this resource's scores (or promotion priority: the change is returned)."""
+        """Apply a colocation to this dependent's scores or promotion priority. Return the change in that priority."""
 
     @abstractmethod
     def colocate_as_primary(self, dependent: Resource, colocation: Colocation) -> int:
-        """The same, asked of the primary once the dependent is one resource."""
+        """Apply a colocation with this resource to `dependent`. Return the change in that one's promotion priority."""
 
     @abstractmethod
     def colocated_resources(self, origin: Resource | None, found: list[Resource]) -> list[Resource]:
-        """Adds everything that must share a node with this resource, itself included, newest first."""
+        """Return `found` with this resource, and all resources that must share a node with it, added at the front."""
 
     @abstractmethod
     def collect_with_this(self, origin: Resource, found: list[Colocation]) -> None:
-        """Adds the colocations of others with this resource that concern `origin`."""
+        """Add to `found` the colocations that have this resource as their primary and that apply to `origin`."""
 
     @abstractmethod
     def collect_this_with(self, origin: Resource, found: list[Colocation]) -> None:
-        """Adds the colocations of this resource with others that concern `origin`."""
+        """Add to `found` the colocations that have this resource as their dependent and that apply to `origin`."""
 
     @abstractmethod
     def add_colocated_node_scores(
         self, target: Resource | None, table: CandidateTable | None, colocation: Colocation | None, factor: float,
         select: int,
     ) -> CandidateTable | None:  # fmt: skip
-        """`table` (its own, if None) with this resource's wishes, and those of its relations, added by `factor`."""
+        """Return `table` plus `factor` times the scores of this resource and of the resources colocated with it.
+
+        If `table` is None, start from this resource's own score table.
+        """
 
     @abstractmethod
     def apply_location(self, location: Location) -> None:
-        """Adds a location constraint to the table of nodes."""
+        """Add the scores of a location constraint to the resource's score table."""
 
     @abstractmethod
     def add_utilization(self, origin: Resource, together: list[Resource], total: dict[str, int]) -> None:
-        """Adds what it takes of a node's capacity, as far as it has no place yet."""
+        """Add to `total` the capacity that the resource needs, counting only the parts that have no node yet."""
 
     @abstractmethod
     def lock_to_shutdown_node(self) -> None:
-        """Keeps a resource of a node in clean shutdown for that node (option shutdown-lock)."""
+        """Ban the resource from other nodes while its own node is cleanly shut down (option shutdown-lock)."""
 
     @abstractmethod
     def internal_constraints(self) -> None:
-        """Creates the orderings and colocations that the kind itself implies."""
+        """Create the orderings and colocations that this kind implies, such as stop before start."""
 
     @abstractmethod
     def create_actions(self) -> None:
-        """Creates the actions that lead from the present role and place to the wanted ones."""
+        """Create the actions that lead from the current role and node to the intended ones."""
 
     @abstractmethod
     def create_probe(self, node: Node) -> bool:
-        """Creates what finds out whether it is active on a node; whether anything was created."""
+        """Create the probes that check whether the resource is active on `node`. Return True if any was created."""
 
     @abstractmethod
     def action_flags(self, action: Action, node: Place | None) -> int:
-        """The flags of one of its actions; a collection sums up its members' (on `node`, if given)."""
+        """Return the flags of one of its actions. A collection derives them from its members, on `node` if given."""
 
     @abstractmethod
     def update_ordered(self, first: Action, then: Action, node: Place | None, flags: int, mask: int, kind: int) -> int:
-        """Carries one ordering's consequence to its actions; which ends changed (`core.actions.relations`)."""
+        """Apply the ordering rule `kind` to two actions. Return UPDATED_FIRST and UPDATED_THEN for those changed."""
 
     @abstractmethod
     def add_to_graph(self, add: Callable[[Action], None]) -> None:
-        """Hands its actions to `add` in the order in which they enter the graph, after last changes to them."""
+        """Finish the resource's actions, and call `add` for each in the order in which they enter the graph."""
 
     @abstractmethod
     def add_graph_meta(self, attributes: dict[str, str]) -> None:
-        """Adds what an agent is told of it."""
+        """Add to `attributes` the meta-attributes of this resource that are passed to its agent."""
 
 
 def _add_places(found: list[Place], more: list[Place]) -> None:
@@ -629,18 +631,19 @@ class Cluster(ClusterProperties):
         self.colocations: list[Colocation] = []
         self.failed: list[FailedOperation] = []
         self.failed_keys: set[tuple[str, str]] = set()
-        """The operation key and node id of each entry of `failed`."""
+        """The operation key and node id of each entry in `failed`."""
         self.parameter_checks: list[ParameterCheck] = []
         self.stop_needed: list[Resource] = []
         self.refreshed: dict[str, list[Node]] = {}
-        """By resource: where its history was forgotten while it may have been active."""
+        """For each resource id, the nodes where its history was erased while it may have been active."""
         self.arrivals: list[tuple[Resource, Node]] = []
-        """Where a live migration that is over may have left a resource, and nobody has looked since."""
+        """The resources that a finished live migration may have left on a node, and that must be probed there."""
         self.roles_in_doubt: set[str] = set()
-        """Clones of which a node that is awaited may have a promoted instance, unknown or failed as it is (P1)."""
+        """Ids of clones that may have a promoted instance on an unreachable node. No other instance is promoted."""
         self.unsettled: dict[str, None] = {}
-        """Outermost resources that every decision must look at, whatever has changed: their failures expire, or put a
-        node into standby, or a node was chosen for them among equals by how many resources each has so far."""
+        """Ids of the outermost resources that the incremental scheduler must reschedule after every change: their
+        failures expire or put a node into standby, or a tie between their nodes was broken by resource counts.
+        """
         self.turns = Turns()
         self.histories: dict[Element, list[ResourceHistory]] = {}
         self.lrm_index: dict[str, dict[str, Element]] | None = None
@@ -652,7 +655,7 @@ class Cluster(ClusterProperties):
         self._node_by_id.setdefault(node.id.lower(), node)
 
     def node(self, name: str | None) -> Node | None:
-        """The node with this name, in any case."""
+        """Return the node with this name, ignoring case, or None if there is none."""
         return None if name is None else self._node_by_name.get(name.lower())
 
     def node_by_id(self, id: str | None) -> Node | None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What groups, clones and bundles have in common: their actions' flags follow from those of the members' actions."""
+"""The base classes of groups, clones and bundles, whose action flags are derived from their members' actions."""
 
 from __future__ import annotations
 
@@ -10,7 +10,11 @@ from ha.pe.model.cluster import Action, Cluster, Place, Resource
 
 
 class Collection(Resource):
-    """Each ordering asks for the flags again: they are kept until an action of the collection or in it changes."""
+    """A resource that has members.
+
+    The flags of its actions are cached, because every ordering asks for them. The cache is cleared when an action of
+    the collection or of a member changes.
+    """
 
     __slots__ = ("_known_flags",)
 
@@ -32,7 +36,10 @@ class Collection(Resource):
 
     @abstractmethod
     def _sum_up_flags(self, action: Action, node: Place | None) -> int:
-        """The flags of the collection's action, on one node or anywhere; what the members rule out is taken from it."""
+        """Compute the flags of the collection's action from its members' actions on `node`, or on all nodes if None.
+
+        As a side effect, clear those flags of `action` that the members rule out.
+        """
 
 
 class CloneBase(Collection):

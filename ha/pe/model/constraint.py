@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Constraints as read: locations, colocations, dependencies on tickets."""
+"""A resource's dependency on a ticket (rsc_ticket), and what happens when the ticket is lost."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The CIB document: its sections, and references inside it (id-ref)."""
+"""Parses a CIB for the scheduler, and gives access to its sections and to references within it (id-ref)."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from ha.cib.language.saved_xml import to_utf8
 
 
 class CibError(ValueError):
-    """The input is no CIB that can be scheduled. The text says what is wrong with it, and where if known."""
+    """Raised if the input is not a usable CIB. The message gives the cause and, if known, the position."""
 
 
 class Document:
-    """One CIB, read only."""
+    """A parsed CIB, which the scheduler only reads."""
 
     __slots__ = ("resolve", "root")
 
@@ -27,7 +27,7 @@ class Document:
 
     @classmethod
     def read(cls, cib: bytes | Element | Document) -> Document:
-        """The document of a whole cib element, given as text or tree; or itself. Raises CibError."""
+        """Return the Document for a whole CIB, given as text, tree or Document. Raise CibError if it is invalid."""
         if isinstance(cib, Document):
             return cib
         root = lxml_tree(cib) if isinstance(cib, bytes) else _without_comments(cib)
@@ -38,13 +38,13 @@ class Document:
         return cls(root)
 
     def section(self, name: str) -> Element | None:
-        """A section of the configuration, or the status."""
+        """Return the status or the named section of the configuration, or None if the CIB lacks it."""
         if name == "status":
             return self.root.find("status")
         return self.root.find(f"configuration/{name}")
 
     def children(self, parent: Element, tag: str) -> list[Element]:
-        """The children with `tag`, references followed."""
+        """Return the children of `parent` that have this tag, replacing each id-ref by its target."""
         found = []
         for child in children(parent, tag):
             resolved = self.resolve(child)
@@ -54,7 +54,7 @@ class Document:
 
 
 def lxml_tree(text: bytes) -> Element:
-    """What Document.read reads, for those who want to change it. Raises CibError."""
+    """Parse a CIB into a tree without comments, which the caller may modify. Raise CibError if the XML is invalid."""
     try:
         return parse(to_utf8(text), is_own=True, comments=False)
     except Refusal as refusal:
@@ -62,7 +62,7 @@ def lxml_tree(text: bytes) -> Element:
 
 
 def _without_comments(root: Element) -> Element:
-    """The tree itself, or a copy if there is anything but elements in it."""
+    """Return `root`, or a copy without comments and processing instructions if it has any."""
     if next(root.iter(etree.Comment, etree.PI), None) is None:
         return root
     return lxml_tree(etree.tostring(root))

@@ -7,7 +7,7 @@ from enum import IntEnum
 
 
 class Discovery(IntEnum):
-    """Whether a resource is probed on a node (`resource-discovery` of a location constraint)."""
+    """Whether a resource is probed on a node: the resource-discovery attribute of a location constraint."""
 
     ALWAYS = 0
     NEVER = 1
@@ -15,7 +15,7 @@ class Discovery(IntEnum):
 
 
 class Requires(IntEnum):
-    """What must hold before an action may be done."""
+    """The condition that the cluster must meet before an action may run."""
 
     NOTHING = 0
     QUORUM = 1
@@ -23,7 +23,7 @@ class Requires(IntEnum):
 
 
 class MultiplyActive(IntEnum):
-    """What to do with a resource found active on more nodes than it should be."""
+    """The recovery for a resource that is active on more than one node: the multiple-active meta-attribute."""
 
     RESTART = 0
     STOP = 1

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which attributes of nodes have a say in a decision. Agents keep notes of their own in others."""
+"""Determines which node attributes can affect scheduling. Agents also store unrelated data in node attributes."""
 
 from __future__ import annotations
 
@@ -9,16 +9,16 @@ from ha.cib.language.element import Element, within
 from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 
 PER_RESOURCE = ("fail-count-", "last-failure-", "master-", "promotion-")
-"""Transient node attributes that tell of one resource, named after it; they matter to others only through rules."""
+"""Prefixes of the transient attributes that describe one resource. Only rules make them affect other resources."""
 
 SHOWN_BY_STATES = frozenset(
     ("maintenance", "resource-discovery-enabled", "shutdown", "site-name", "standby", "terminate")
 )
-"""Attributes that the engine turns into states of nodes (or into an attribute that begins with #) and asks no more."""
+"""The attributes that the scheduler reads once, and converts to a node state or to an attribute starting with #."""
 
 
 def attributes_named(definition: Element) -> set[str]:
-    """The node attributes that rules and colocations in a part of the configuration ask for."""
+    """Return the names of the node attributes that the rules and colocations within `definition` refer to."""
     found = set()
     for element in within(definition, "expression", "rule", "rsc_colocation"):
         for key in ("attribute", "score-attribute", "node-attribute"):
@@ -29,8 +29,11 @@ def attributes_named(definition: Element) -> set[str]:
 
 
 def is_heeded(name: str, named: Collection[str]) -> bool:
-    """Whether a node attribute can change a decision. `named` are those that the configuration asks for; one with a %
-    may be any."""
+    """Return True if the node attribute `name` can affect a scheduler decision.
+
+    `named` holds the attribute names that the configuration refers to. A name with a % placeholder may match any
+    attribute.
+    """
     if name in named or any("%" in one for one in named):
         return True
     if name.startswith("#"):

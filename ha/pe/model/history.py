@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The operation history as the scheduler holds it. Its formats and codes are in `ha.cib.language.history`."""
+"""The operation history as the scheduler holds it in memory. `ha.cib.language.history` defines its formats."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from ha.cib.language.history import ARRIVAL, Execution
 
 
 class Recorded:
-    """One operation as the text of the history has it: an entry with `id`, under the resource's name `owner`.
+    """One lrm_rsc_op entry of the operation history, parsed but not yet interpreted.
 
-    `execution` is None for an entry that tells nothing. `masks_failure`: it is a probe that found that the agent cannot
-    work there, which is as good as "not running".
+    `owner` is the resource's name in the history. `execution` is None if the entry is unusable or irrelevant.
+    `masks_failure` marks a probe which found that the agent cannot work on the node; that counts as "not running".
     """
 
     __slots__ = (
@@ -32,12 +32,7 @@ class Recorded:
 
 
 class ResourceHistory:
-    """What a node has done with one resource, oldest first.
-
-    `agent` is the (type, class, provider) that did it, `span` what `core.status.history_facts.span_of` found.
-    `finds_nothing`: there is nothing but a plain probe, which found the resource not running.
-    `arrival`: the operation since which the node expects the resource.
-    """
+    """The recorded operations of one resource on one node, oldest first."""
 
     __slots__ = ("agent", "arrival", "element", "finds_nothing", "id", "operations", "span")
 
@@ -45,10 +40,14 @@ class ResourceHistory:
         self.element = element
         self.id = element.get("id")
         self.agent = (element.get("type"), element.get("class"), element.get("provider"))
+        """The type, class and provider of the agent that ran the operations."""
         self.operations = operations
         self.arrival: Recorded | None = None
+        """The operation after which the node expects the resource to arrive by live migration, if any."""
         for recorded in operations:
             if recorded.element.get("crm-debug-origin") == ARRIVAL:
                 self.arrival = recorded
         self.finds_nothing = finds_nothing and self.arrival is None
+        """The history is a single ordinary probe, which found the resource not running."""
         self.span: tuple[int, int] | None = None
+        """The cached result of `core.status.history_facts.span_of`."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Nodes, and what one resource thinks of one node."""
+"""Functions on nodes and score tables: copying, sorting by name, and checking whether a node can run resources."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from ha.pe.model.cluster import CandidateTable
 from ha.pe.model.cluster import Node as Node
 
 FEATURE_SET_ATTRIBUTE = "#feature-set"
-"""The transient attribute that tells which feature set a node speaks (Pacemaker's name). Only rules ask for it."""
+"""The transient attribute that holds a node's feature set, as in Pacemaker. Only rules use it."""
 
 
 def candidate_of(place: Node | Candidate) -> Candidate:
-    """A fresh entry for a resource's table that starts from what `place` says."""
+    """Return a new score table entry with the node, score, probe mode and count of `place`."""
     return Candidate(place.node, place.score, place.discovery, place.count)
 
 
@@ -30,13 +30,15 @@ def _compare(one: Node, other: Node) -> int:
 
 
 by_name = cmp_to_key(_compare)
-"""The key that puts nodes in order of their names, numbers in names by their value."""
+"""The sort key that orders nodes by name, comparing numbers within names by their value."""
 
 
 def available(place: Node | Candidate | None, consider_score: bool = False, consider_guest: bool = False) -> bool:
-    """Whether a resource could run there: up, safe, staying and neither in standby nor in maintenance.
+    """Return True if the node can run resources: it is online, and not unclean, shutting down, in standby or in
+    maintenance.
 
-    With `consider_score` a negative score refuses it; with `consider_guest` a guest node needs a place for its guest.
+    With `consider_score`, its score must not be negative. With `consider_guest`, a guest node counts only if the
+    resource that contains it has been assigned to a node.
     """
     if place is None:
         return False

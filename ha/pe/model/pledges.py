@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a node has pledged to stop when it is cut off, where there is no fencing (P1). Ours, not Pacemaker's.
+"""Stop commitments: what each node will stop if it loses quorum while fencing is disabled. An extension.
 
-The DC writes it into the node_state while it has quorum, of what every member has in its CIB. Without quorum a node
-leaves running only what both its pledge and its CIB allow. The crmd's side, and the whole argument, is
-`ha.crm.core.pledges`.
+Problem. A configuration change, such as entering maintenance, can reach only one side of a network partition. The
+minority might then keep a resource running that the majority assumes is stopped: a split brain.
+
+Rule. While it has quorum, the DC records each member's commitment in its node_state. Without quorum, a node keeps a
+resource running only if both its commitment and its CIB allow it. `ha.crm.core` has the DC's side.
 """
 
 from __future__ import annotations
@@ -18,34 +20,38 @@ from ha.cib.language.values import integer, is_true
 ATTRIBUTES = ("pledged_policy", "pledged_maintenance", "pledged_unmanaged", "pledged_ms", "pledged_with_fencing")
 POLICY, MAINTENANCE, UNMANAGED, STOPS_MS, WITH_FENCING = ATTRIBUTES
 POLICIES = ("stop", "freeze", "ignore")
-"""Each leaves more running than the one before. The other values of no-quorum-policy count as the first."""
+"""The values of no-quorum-policy, from strictest to most lenient. All other values count as "stop"."""
 
 
 class Pledge(msgspec.Struct, frozen=True):
-    """To stop all but the `unmanaged` primitives, as far as the `policy` has it, unless in `maintenance`. That may
-    take `stops_ms`. `with_fencing`: it counts only once fencing is disabled."""
+    """A node's commitment to stop its resources when it loses quorum."""
 
     policy: str = POLICIES[0]
+    """The node's no-quorum-policy. Only "stop" commits it to stopping anything."""
     maintenance: bool = False
+    """The node is in maintenance, so it will stop nothing."""
     unmanaged: frozenset[str] = frozenset()
+    """The ids of the primitives that the node will leave running."""
     stops_ms: int = 0
+    """The longest time that the stops can take."""
     with_fencing: bool = False
+    """The commitment was recorded while fencing was enabled, and takes effect only when fencing is disabled."""
 
     @property
     def binds(self) -> bool:
-        """Whether others count on any stop."""
+        """True if the node has committed to stopping resources, so that other nodes may rely on those stops."""
         return self.policy == POLICIES[0] and not self.maintenance
 
     def stops(self, primitive_id: str) -> bool:
         return self.binds and primitive_id not in self.unmanaged
 
     def covers(self, other: Pledge) -> bool:
-        """Whether it lets all run on that the other one does."""
+        """Return True if this commitment leaves running at least everything that `other` leaves running."""
         is_as_mild = POLICIES.index(self.policy) >= POLICIES.index(other.policy)
         return is_as_mild and self.maintenance >= other.maintenance and self.unmanaged >= other.unmanaged
 
     def attributes(self) -> dict[str, str]:
-        """Of a node_state; "" is as good as none."""
+        """Return the node_state attributes that store this commitment. An empty value counts as absent."""
         return {
             POLICY: self.policy,
             MAINTENANCE: "true" if self.maintenance else "",
@@ -56,7 +62,7 @@ class Pledge(msgspec.Struct, frozen=True):
 
 
 def read_pledge(attribute: Callable[[str], str | None]) -> Pledge | None:
-    """By the attributes of a node_state."""
+    """Return the stop commitment stored in a node_state, or None. `attribute` looks up the element's attributes."""
     policy = attribute(POLICY)
     if policy is None or policy not in POLICIES:
         return None
@@ -70,12 +76,16 @@ def read_pledge(attribute: Callable[[str], str | None]) -> Pledge | None:
 
 
 def in_force(pledges: dict[str, Pledge], fencing_enabled: bool) -> dict[str, Pledge]:
-    """Of a partition without quorum: all, or none if by them and by its CIB it is going to be fenced."""
+    """Return the stop commitments that apply to a partition without quorum.
+
+    All apply, unless both the CIB and every commitment have fencing enabled. Then none does, as the partition will be
+    fenced.
+    """
     return {} if fencing_enabled and all(pledge.with_fencing for pledge in pledges.values()) else pledges
 
 
 def pledges_within(status: Element | None) -> dict[str, Pledge]:
-    """Of the nodes that are in reach, by id."""
+    """Return the stop commitments of the reachable members in the status section, by node id."""
     pledges: dict[str, Pledge] = {}
     for state in children(status, "node_state") if status is not None else ():
         pledge = read_pledge(state.get)
@@ -85,6 +95,9 @@ def pledges_within(status: Element | None) -> dict[str, Pledge]:
 
 
 def policy_within(configured: str, pledges: Iterable[Pledge]) -> str:
-    """The no-quorum-policy under these pledges. They differ where one has long been away: the strictest counts."""
+    """Return the no-quorum-policy to apply: the strictest of the configured one and those in the stop commitments.
+
+    Commitments can differ from each other if a node has been away for a long time.
+    """
     allowed = min(POLICIES.index(pledge.policy) for pledge in pledges)
     return POLICIES[allowed] if configured in POLICIES[allowed:] else configured

@@ -13,7 +13,7 @@ from ha.pe.model.pledges import Pledge
 from ha.pe.model.ticket import Ticket
 
 NEVER = 253_402_300_800
-"""The year 10000, in seconds since 1970."""
+"""The start of the year 10000, in Unix seconds. A recheck at or after this time is not scheduled."""
 
 
 class ClusterProperties:
@@ -46,7 +46,7 @@ class ClusterProperties:
         self.sanitized = False
         self.quorate = False
         self.pledges: dict[str, Pledge] = {}
-        """Without quorum: those of the nodes that are in reach, by id."""
+        """Without quorum, the stop commitments of the reachable nodes, by node id. Empty with quorum."""
         self.no_quorum_policy = "stop"
         self.health_colours: dict[str, int] = {}
         self.cancel_removed_actions = self.stop_removed_resources = self.symmetric = True
@@ -63,11 +63,11 @@ class ClusterProperties:
 
     @property
     def stops_everything(self) -> bool:
-        """Whether others may start what runs here when the takeover grace is over (P1)."""
+        """True if this partition must stop all resources, because the others will start them after takeover-grace."""
         return not (self.quorate or self.fencing_enabled or self.no_quorum_policy in ("ignore", "freeze"))
 
     def instances_within(self, limit: int, resource_id: str, wanted: int) -> int:
-        """As many instances as the resource wants, or `limit`."""
+        """Return `wanted`, capped at `limit`. Record a warning if the resource gets fewer instances than it wants."""
         if wanted > limit:
             self.curtailed.append(f"{resource_id} requests {wanted} instances; using the limit of {limit}")
         return min(wanted, limit)
@@ -93,7 +93,10 @@ class ClusterProperties:
         given: RuleInput | None = None,
         first_id: str | None = None,
     ) -> None:
-        """Adds the attribute sets `tag` of `parent` to `values` (see `language.attribute_sets`)."""
+        """Add to `values` the name-value pairs of the `tag` children of `parent`, where their rules apply.
+
+        If a date rule will change its result later, request a recheck for that time.
+        """
         if parent is None:
             return
         if given is None:
@@ -104,6 +107,6 @@ class ClusterProperties:
             self.recheck_at(given.next_change)
 
     def recheck_at(self, moment: int) -> None:
-        """The decision may be another one from `moment` (seconds since the epoch) on."""
+        """Request another scheduler run at `moment`, in Unix seconds, unless an earlier one is requested already."""
         if self.now < moment < NEVER and (self.recheck_by is None or self.recheck_by > moment):
             self.recheck_by = moment

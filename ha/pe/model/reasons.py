@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The reporter of those who ask why: an account of every score, term by term, and the causes of actions."""
+"""Records why the scheduler decided as it did: every term of every score, and the causes of roles and actions."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from ha.pe.model.roles import Role
 
 
 class Term(NamedTuple):
-    """One amount in an account, with the id of the constraint, or the option or rule of behaviour, behind it.
+    """One contribution to a score. `cause` is the id of the constraint, or names the option or built-in rule.
 
-    A `fresh` term begins the account anew: the sum of those before it is put aside.
+    A `fresh` term resets the score: all earlier terms are discarded.
     """
 
     amount: int
@@ -23,9 +23,9 @@ class Term(NamedTuple):
 
 
 def fold(terms: list[Term]) -> int:
-    """The score that the terms come to, taken in order: minus infinity beats infinity, and both absorb.
+    """Return the score that results from adding the terms in order.
 
-    Sums are clipped to the infinities at every step (`scores.add`), so the order counts where one is reached.
+    The order matters, because each addition is clipped to the infinities, which absorb later terms (`scores.add`).
     """
     total: int | None = None
     for term in terms:
@@ -35,15 +35,15 @@ def fold(terms: list[Term]) -> int:
 
 
 def counting(terms: list[Term]) -> list[Term]:
-    """The terms from the last fresh one on: those that the score is made of."""
+    """Return the terms that make up the final score: those from the last `fresh` term onwards."""
     last = max((index for index, term in enumerate(terms) if term.fresh), default=0)
     return terms[last:]
 
 
 class Reasons(Reporter):
-    """Keeps the accounts of one decision.
+    """A reporter that stores everything reported during one scheduler run, so that it can be queried afterwards.
 
-    Resources are told apart by identity: instances may be renamed while the history is read.
+    Resources are keyed by identity, because instances may be renamed while the history is read.
     """
 
     def __init__(self) -> None:
@@ -55,7 +55,7 @@ class Reasons(Reporter):
         self._causes: dict[Action, list[str]] = {}
         self.notices: list[str] = []
 
-    # What is reported ------------------------------------------------------------------------------------------
+    # Recording -------------------------------------------------------------------------------------------------
 
     def score(self, resource: Resource, node: Node, term: int, total: int, cause: str, fresh: bool = False) -> None:
         self._accounts.setdefault(resource, []).append((node, Term(term, cause, fresh)))
@@ -84,23 +84,23 @@ class Reasons(Reporter):
     def notice(self, text: str) -> None:
         self.notices.append(text)
 
-    # What is asked ---------------------------------------------------------------------------------------------
+    # Queries ---------------------------------------------------------------------------------------------------
 
     def terms(self, resource: Resource, node: Node) -> list[Term]:
-        """Everything that was said of a node for a resource, in order; nothing for a node not in its table."""
+        """Return all terms of the resource's score on the node, in order. Return [] if the node has no score."""
         return [term for known, term in self._accounts.get(resource, ()) if known is node]
 
     def promotion_terms(self, resource: Resource) -> list[Term]:
         return list(self._promotions.get(resource, ()))
 
     def refusals(self, resource: Resource) -> list[str]:
-        """Why it had no choice of a place, or got none, beside its scores."""
+        """Return the reasons, other than scores, why the resource got no node or no choice of nodes."""
         return list(self._refusals.get(resource, ()))
 
     def roles(self, resource: Resource) -> list[tuple[Role, str]]:
-        """The roles decided for a resource, each with its cause; the last one counts."""
+        """Return each next role that was set for the resource, with its cause. The last one is in effect."""
         return list(self._roles.get(resource, ()))
 
     def causes(self, action: Action) -> list[str]:
-        """What made an action necessary or impossible, in the order it was found out."""
+        """Return what made the action required or unrunnable, in the order in which the scheduler found it."""
         return list(self._causes.get(action, ()))

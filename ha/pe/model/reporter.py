@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The hook through which the engine says why. The engine itself never logs."""
+"""The hook through which the scheduler reports the reasons for its decisions. The scheduler itself never logs."""
 
 from __future__ import annotations
 
@@ -8,61 +8,50 @@ from ha.pe.model.roles import Role
 
 
 class Reporter:
-    """Hears the engine's decisions as they are made, in a defined order. This one is for those who do not ask why.
-
-    * `score`: a term entered a resource's score of a node, which is `total` now. `cause` names the constraint, option
-      or rule of behaviour. The terms of a node, in the order reported, fold to its score by `scores.add`: minus
-      infinity beats infinity, and both absorb. A `fresh` term puts aside those before it: the table of the resource
-      was made anew, or what spoke before does not count any more.
-    * `tentative`, `settled`: the table of the resource (without its children's) may yet be put back as it is now; it
-      was kept as it has become, or put back. Pairs may nest.
-    * `promotion_term`: the same for the promotion score of an instance.
-    * `table`: the scores at a named stage (`pcmk__primitive_assign` ... as crm_simulate -s prints them).
-    * `promotion`: the promotion score of an instance; `node` is None for one without a place.
-    * `assigned`: the place of a resource was decided, None for none.
-    * `refused`: a resource was given no choice of a place, whatever the scores.
-    * `role`: the role that a resource is to have next was decided.
-    * `action`: an action became `what`: "required" for a reason in words, or "implied", "unrunnable" or
-      "unmigrateable" by another action, whose key is the cause.
-    * `capacity`, `utilization`: node capacities and what a resource takes (crm_simulate -U).
-    * `notice`: a sentence for the operator.
-    """
+    """Receives the scheduler's decisions as they are made, in a deterministic order. This base class ignores them."""
 
     def score(self, resource: Resource, node: Node, term: int, total: int, cause: str, fresh: bool = False) -> None:
-        pass
+        """Report that `term` was added to the resource's score on the node, which is now `total`.
+
+        `cause` names the constraint, option or built-in rule. Adding the terms in order with `scores.add` gives the
+        score. A `fresh` term discards all earlier ones.
+        """
 
     def tentative(self, resource: Resource) -> None:
-        pass
+        """Report that the following changes to the resource's own score table may be rolled back. Calls may nest."""
 
     def settled(self, resource: Resource, kept: bool) -> None:
-        pass
+        """Report that the score changes since the matching `tentative` call were `kept`, or else rolled back."""
 
     def promotion_term(self, resource: Resource, term: int, total: int, cause: str, fresh: bool = False) -> None:
-        pass
+        """Report that `term` was added to an instance's promotion score. The arguments are as for `score`."""
 
     def table(self, stage: str, resource: Resource) -> None:
-        pass
+        """Report the resource's score table at a stage, which is named as crm_simulate -s prints it."""
 
     def promotion(self, resource: Resource, node: Node | None, score: int) -> None:
-        pass
+        """Report an instance's final promotion score. `node` is None if the instance is not assigned to any."""
 
     def assigned(self, resource: Resource, node: Node | None) -> None:
-        pass
+        """Report that the resource was assigned to `node`, or to no node if that is None."""
 
     def refused(self, resource: Resource, cause: str) -> None:
-        pass
+        """Report that the resource was given no choice of nodes, regardless of its scores."""
 
     def role(self, resource: Resource, role: Role, cause: str) -> None:
-        pass
+        """Report that the resource's next role was set."""
 
     def action(self, action: Action, what: str, cause: str) -> None:
-        pass
+        """Report that an action became "required", "implied", "unrunnable" or "unmigrateable".
+
+        For "required", `cause` is a reason in words. Otherwise it is the key of the action that caused the change.
+        """
 
     def capacity(self, stage: str, node: Node) -> None:
-        pass
+        """Report a node's free capacity before or after assignment, for crm_simulate -U."""
 
     def utilization(self, resource: Resource, node: Node) -> None:
-        pass
+        """Report that the resource takes up capacity on the node, for crm_simulate -U."""
 
     def notice(self, text: str) -> None:
-        pass
+        """Report a message for the operator."""

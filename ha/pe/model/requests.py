@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the policy engine's machine asks its adapter to do, and what comes back."""
+"""The requests that the pengine's core sends to its I/O adapter, and their results."""
 
 from __future__ import annotations
 
@@ -7,42 +7,45 @@ import msgspec
 
 
 class Decide(msgspec.Struct, frozen=True):
-    """A request to `Execute`: decide on a CIB, and keep the input for replay. Outcome: Decided.
-
-    `now_s` is the wall clock in seconds since the epoch. `generation` is the one published in shared memory as this
-    text, so that the adapter may come to it by diffs; 0 for a text from elsewhere.
-    """
+    """Asks the adapter to run the scheduler on a CIB, and to save the input for replay. The result is `Decided`."""
 
     cib_xml: bytes
     now_s: int
+    """The time for date rules and expiry, in Unix seconds."""
     generation: int = 0
+    """The generation of this CIB in shared memory, which lets the adapter apply diffs. 0 if it came from elsewhere."""
 
 
 class Decided(msgspec.Struct, frozen=True):
-    """The decision on one CIB, or the `error` that made it impossible. `recheck_at_s` 0 means never. `fencings` has
-    the cause for each node that is to be fenced. `fault` is the trace of what went wrong in the kept model: it was
-    decided without. With `can_look_ahead` LookAhead pays. `is_too_new`: the CIB is of a later release."""
+    """The result of one scheduler run: a transition graph, or the `error` that prevented one."""
 
     graph: str = ""
     error: str = ""
     saved_as: str = ""
     recheck_at_s: int = 0
+    """The Unix time at which to run the scheduler again even if the CIB is unchanged. 0 means never."""
     took_ms: int = 0
     fencings: dict[str, str] = {}
+    """The reason for each node that is to be fenced, by node name."""
     fault: str = ""
+    """The traceback of an error in the incremental scheduler, after which the whole cluster was scheduled."""
     can_look_ahead: bool = False
+    """Precomputing with `LookAhead` is worthwhile for this cluster."""
     is_too_new: bool = False
+    """The CIB was refused because a later release wrote it."""
 
 
 class LookAhead(msgspec.Struct, frozen=True):
-    """A request to `Execute` while nothing is to be decided: work out a little of what may be asked next. Outcome:
-    LookedAhead. `now_s` is the last decision's."""
+    """Asks the idle adapter to precompute a small part of likely future decisions. The result is `LookedAhead`.
+
+    `now_s` is the time of the last scheduler run.
+    """
 
     now_s: int
 
 
 class LookedAhead(msgspec.Struct, frozen=True):
-    """Whether there is `more` to do; `fault` is as in Decided."""
+    """The result of one precomputation step: whether `more` remains, and the traceback of any `fault`."""
 
     more: bool = False
     fault: str = ""

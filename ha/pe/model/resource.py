@@ -9,13 +9,13 @@ from ha.pe.model.cluster import Node
 from ha.pe.model.cluster import Resource as Resource
 
 MAX_INSTANCES = 1024
-"""Of one clone; a definition that asks for more gets that many."""
+"""The most instances that one clone gets, even if its definition asks for more."""
 MAX_REPLICAS = 128
-"""Of one bundle. Each can be a node of its own, and every pair of them is weighed: so many take seconds."""
+"""The most replicas that one bundle gets. The work grows with their square, and takes seconds at this limit."""
 
 
 class Select(IntEnum):
-    """Flags of one colocation computation."""
+    """Flags that control how `Resource.add_colocated_node_scores` adds up scores."""
 
     DEFAULT = 0
     NONNEGATIVE = 1
@@ -24,7 +24,10 @@ class Select(IntEnum):
 
 
 def active_nodes(resource: Resource) -> tuple[Node | None, int, int]:
-    """(the node it is taken to run on, how many nodes it runs on, how many of them are up and safe)."""
+    """Return the resource's current node, the number of nodes where it is active, and how many of those are clean.
+
+    A node is clean if it is online and need not be fenced.
+    """
     chosen: Node | None = None
     clean = 0
     for node in resource.active:

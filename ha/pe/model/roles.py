@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Roles of a resource instance, ordered by how much it does."""
+"""The roles of a resource instance, and their names in the CIB."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from enum import IntEnum
 
 
 class Role(IntEnum):
-    """Declared order matters: a role above another implies everything the other does."""
+    """The role of an instance. Roles are ordered: STOPPED is below STARTED, and PROMOTED is highest."""
 
     UNKNOWN = 0
     STOPPED = 1
@@ -31,7 +31,7 @@ _PARSE = {text.lower(): role for role, text in _TEXT.items()} | {"slave": Role.U
 
 
 def parse_role(text: str | None) -> Role:
-    """The role named by `text` in any case (Master and Slave are the older names); UNKNOWN for anything else."""
+    """Return the role that `text` names, ignoring case, or UNKNOWN. The older names Master and Slave are accepted."""
     if text is None:
         return Role.UNKNOWN
     return _PARSE.get(text.lower(), Role.UNKNOWN)

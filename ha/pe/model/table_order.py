@@ -1,10 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The order in which Pacemaker walks a table of nodes, and the sort it uses.
+"""Reproduces the iteration order of Pacemaker's node tables, and its sort algorithm.
 
-"More free capacity" is no order when there are several kinds of capacity: with two, a node can be as good as two
-others of which one is better. Then the outcome depends on where a sort begins, so to decide alike we begin alike:
-with a table of GLib's (open addressing, found through a prime) and a merge sort that halves from the front.
-Source: observed decisions; the documented behaviour of GLib's hash tables and of g_list_sort.
+Problem. With several kinds of capacity, "has more free capacity" is not transitive. The node that wins then depends on
+the initial order of the nodes and on the sort algorithm. To decide as Pacemaker does, we must use the same of both.
+
+Source. The order is an undocumented detail of other projects' code, which this module reimplements:
+
+* `_Table` follows GLib's hash table (glib/ghash.c, LGPL-2.1-or-later): its table of primes, the factor 11, quadratic
+  probing, the growth thresholds and rehashing in place.
+* `string_hash` follows pcmk__str_hash() in Pacemaker's lib/common/strings.c, which is GLib's g_str_hash() before 2.28.
+* `merge_sorted` follows GLib's g_list_sort() (glib/glist.c).
 """
 
 from __future__ import annotations
@@ -20,7 +25,7 @@ _WORD = 0xFFFFFFFF
 
 
 def string_hash(text: str) -> int:
-    """The hash of GLib's early days, which Pacemaker keeps, in 32 bits; 0 and 1 are taken for empty places."""
+    """Return Pacemaker's 32-bit hash of a string. The least value is 2, as GLib reserves 0 and 1 for empty slots."""
     value = 0
     for byte in text.encode():
         value = (value * 31 + (byte - 256 if byte > 127 else byte)) & _WORD
@@ -49,7 +54,7 @@ class _Table:
             self._grow()
 
     def _grow(self) -> None:
-        """Moves every key to its place in a larger table, driving out what is in the way."""
+        """Enlarge the table and rehash in place. A key that moves into an occupied slot evicts the key in it."""
         old_size = len(self.slots)
         self.shift = max(int(self.used * 1.333).bit_length(), _SMALLEST_SHIFT)
         self.slots.extend([None] * ((1 << self.shift) - old_size))
@@ -70,7 +75,7 @@ class _Table:
 
 
 def walked(keys: Iterable[str]) -> list[str]:
-    """The keys of a table in the order in which it is walked."""
+    """Return the keys in the order in which GLib iterates over a hash table into which they were inserted."""
     table = _Table()
     for key in keys:
         table.add(key)
@@ -78,7 +83,7 @@ def walked(keys: Iterable[str]) -> list[str]:
 
 
 def merge_sorted(items: list[T], compare: Callable[[T, T], int]) -> list[T]:
-    """`items` sorted by merging halves, the first half being the shorter one."""
+    """Return `items` sorted by a stable merge sort. If the length is odd, the first half is the shorter one."""
     if len(items) < 2:
         return items
     middle = len(items) // 2

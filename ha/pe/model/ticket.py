@@ -5,7 +5,7 @@ from __future__ import annotations
 
 
 class Ticket:
-    """`state` is all that the CIB says of it; `last_granted` is in seconds since the epoch, -1 if never."""
+    """A ticket, which entitles one site of a multi-site cluster to run certain resources."""
 
     __slots__ = ("granted", "id", "last_granted", "standby", "state")
 
@@ -13,4 +13,6 @@ class Ticket:
         self.id = id
         self.granted = self.standby = False
         self.last_granted = -1
+        """The Unix time at which the ticket was last granted, or -1 if it never was."""
         self.state: dict[str, str] = {}
+        """All attributes of the ticket's ticket_state element."""

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How many resources each node is given in the turn of each outermost resource.
+"""Records how the assignment of each outermost resource changes the number of resources on each node.
 
-Among equals the node with the fewest resources is chosen, so a choice depends on the turns before it. Where only some
-resources are looked at, `others` tells what the turns of the rest came to.
+Problem. Among nodes of equal score, the one with the fewest resources wins, so a choice depends on all earlier ones.
+The incremental scheduler assigns only some resources, and would see wrong counts.
+
+Rule. It passes in the changes that were recorded for the other resources, and each is replayed at its proper position.
 """
 
 from __future__ import annotations
@@ -19,26 +21,32 @@ class CountedNode(Protocol):
 
 
 Given = list[tuple[str, int]]
-"""Node ids, with how many resources more (or less) each has after a turn."""
+"""The changes that one assignment caused: pairs of a node id and the number of resources that the node gained."""
 
 
 class Turns:
-    """`given` has the outcome of each turn of this decision, by the id of the resource whose turn it was."""
+    """Records the count changes of the resources that are assigned, and replays those of the resources that are
+    skipped.
+    """
 
     def __init__(self) -> None:
         self.given: dict[str, Given] = {}
-        self._others: list[tuple[int, Given]] = []
+        """The count changes that each outermost resource caused in this run, by resource id."""
+        self._skipped: list[tuple[int, Given]] = []
         self._ranks: dict[str, int] = {}
         self._before: list[int] = []
 
     def follow(self, others: Iterable[tuple[int, Given]], ranks: dict[str, int]) -> None:
-        """There are others, each with its rank in the order of turns; `ranks` has those of all resources."""
-        self._others = sorted(((rank, given) for rank, given in others if given), reverse=True)
+        """Set the count changes of the skipped resources, each with its position in the order of assignment.
+
+        `ranks` gives that position for every resource, by id.
+        """
+        self._skipped = sorted(((rank, given) for rank, given in others if given), reverse=True)
         self._ranks = ranks
 
     def begin(self, id: str, nodes: Sequence[CountedNode]) -> None:
-        if self._others:
-            self._let_others(self._ranks[id], nodes)
+        if self._skipped:
+            self._replay_skipped(self._ranks[id], nodes)
         self._before = [node.assigned_count for node in nodes]
 
     def end(self, id: str, nodes: Sequence[CountedNode]) -> None:
@@ -46,13 +54,13 @@ class Turns:
         self.given[id] = [change for change in changes if change[1]]
 
     def finish(self, nodes: Sequence[CountedNode]) -> None:
-        """All had their turn."""
-        self._let_others(len(self._ranks), nodes)
+        """Replay the remaining changes of skipped resources, after the last assignment."""
+        self._replay_skipped(len(self._ranks), nodes)
 
-    def _let_others(self, rank: int, nodes: Sequence[CountedNode]) -> None:
-        """Those before `rank` have their turn."""
+    def _replay_skipped(self, rank: int, nodes: Sequence[CountedNode]) -> None:
+        """Replay the count changes of the skipped resources whose position is before `rank`."""
         by_id = {node.id: node for node in nodes}
-        while self._others and self._others[-1][0] < rank:
-            for id, more in self._others.pop()[1]:
+        while self._skipped and self._skipped[-1][0] < rank:
+            for id, more in self._skipped.pop()[1]:
                 if id in by_id:
                     by_id[id].assigned_count += more

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What resources wish of the nodes, as those that share a place with them hear it."""
+"""The cached sum of the node scores along a chain of colocations."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ R = TypeVar("R")
 
 
 Wishes = dict[str | None, int]
-"""The best score among usable nodes by their value of an attribute (in lower case); a missing value is refused."""
+"""A resource's best score among available nodes, for each lower-case value of a node attribute. Absent means banned."""
 
 
 class WishesOfAll(Generic[R]):
-    """The wishes of a resource and all that follows it, by node name, added up.
+    """The sum of the scores of a resource and all its colocated dependents, by node name.
 
-    They may take the place of adding each to a table in turn where the order of the additions cannot matter: finite
-    ones are too small to add up to an infinity, and there is a usable node that nobody refuses, so that no wish would
-    be thrown away on the way. `parts_of` are the resources in whose sums this one is.
+    Adding the sum to a score table replaces adding each resource's scores in turn, but only if the order of the
+    additions cannot matter. That needs two conditions: the finite scores are too small to reach an infinity, and one
+    available node has no negative score from any of the resources, so that no addition would be rolled back.
     """
 
     __slots__ = ("_least", "_reach", "_total", "parts_of")
@@ -31,6 +31,7 @@ class WishesOfAll(Generic[R]):
         self._least = dict(own)
         self._reach = _reach(own.values())
         self.parts_of: list[R] = []
+        """The resources whose own sums include this one, and become invalid with it."""
 
     def add(self, other: WishesOfAll[R]) -> None:
         for name, score in self._total.items():
@@ -51,5 +52,5 @@ class WishesOfAll(Generic[R]):
 
 
 def _reach(found: Iterable[int]) -> int:
-    """How far from 0 the finite ones can lead at most."""
+    """Return the largest absolute value among the finite scores, or 0 if there are none."""
     return max((abs(score) for score in found if abs(score) < INFINITY), default=0)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A copy of the CIB into which made-up events and simulated results are written, as a live cluster would."""
+"""Writes injected events and simulated results into a copy of the CIB, in the form that a live cluster uses."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ from ha.pe.model.cluster import FEATURE_SET
 
 PROGRAM = "crm_simulate"
 _NOBODY = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"
-"""Where a history entry names the crmd that asked for the operation."""
+"""The placeholder for the id of the crmd that requested an operation, in simulated transition keys."""
 
 
 class EditError(Exception):
-    """The wanted change makes no sense in this CIB; a sentence for the operator."""
+    """Raised if the requested edit is impossible in this CIB. The message is meant for the operator."""
 
 
 class EditedCib:
-    """Indexes the node states, so that playing a long transition stays fast."""
+    """An editable copy of a CIB. It indexes the resource histories, so that simulating a long transition stays fast."""
 
     def __init__(self, cib: bytes) -> None:
         self.root = parse_own(cib, comments=True)
@@ -40,7 +40,7 @@ class EditedCib:
     # Nodes -----------------------------------------------------------------------------------------------------
 
     def node_state(self, name: str, id: str | None = None) -> Element:
-        """The node's state, created if it is missing."""
+        """Return the node_state element for the node, creating it if it is missing."""
         by_id = None
         for state in self.status.iterchildren("node_state"):
             if is_same_node(state.get("uname"), name):
@@ -62,7 +62,7 @@ class EditedCib:
         return name
 
     def set_node(self, name: str, *, up: bool, member: bool | None = None) -> Element:
-        """Marks a node as up or down; `member` says otherwise for the membership alone."""
+        """Mark a node as up or down, and return its node_state. `member`, if given, overrides `up` for in_ccm only."""
         state = self.node_state(name)
         state.set("in_ccm", "true" if (up if member is None else member) else "false")
         state.set("crmd", "online" if up else "offline")
@@ -72,7 +72,7 @@ class EditedCib:
         return state
 
     def forget_node(self, name: str) -> None:
-        """Takes away history and transient attributes, as nothing runs on the node any more."""
+        """Remove the node's operation history and transient attributes, as happens after it is fenced."""
         state = self.node_state(name)
         for tag in ("lrm", "transient_attributes"):
             for element in state.findall(tag):
@@ -107,7 +107,10 @@ class EditedCib:
     def history(
         self, state: Element, names: tuple[str, ...], agent: dict[str, str | None], known: Callable[[str], bool]
     ) -> Element:
-        """The history of a resource on a node: under the first of `names` that has one, else a new one."""
+        """Return the lrm_resource element for the first of `names` that has one on the node, or else create one.
+
+        Raise EditError if one must be created and `agent` has no class or type.
+        """
         entries = self.histories(state)
         for name in names:
             if name in entries:
@@ -124,7 +127,7 @@ class EditedCib:
         return entry
 
     def forget_history(self, node: str, history: Element) -> None:
-        """Takes away what is known of a resource on a node."""
+        """Remove a resource's lrm_resource element, `history`, from the node's status."""
         state = self.node_state(node)
         self.histories(state).pop(str(history.get("id")), None)
         container = history.getparent()
@@ -132,7 +135,7 @@ class EditedCib:
         container.remove(history)
 
     def record(self, history: Element, result: Result) -> None:
-        """Writes the result of an operation into a history."""
+        """Write the result of an operation into the lrm_resource element `history`."""
         call_id = 1 + max((integer(op.get("call-id")) or 0 for op in history.iterchildren("lrm_rsc_op")), default=0)
         for entry_id in result.entry_ids():
             entry = next((op for op in history.iterchildren("lrm_rsc_op") if op.get("id") == entry_id), None)
@@ -161,7 +164,7 @@ class EditedCib:
 
 
 class Result:
-    """What an operation came to. `parameters` are the action's attributes; None for a made-up one."""
+    """The result of a simulated operation. `parameters` are the action's attributes, or None for an injected result."""
 
     def __init__(
         self, resource_id: str, task: str, interval_ms: int, node: str, exit_code: int, wanted: int,
@@ -177,7 +180,7 @@ class Result:
         self.parameters = parameters
 
     def entry_ids(self) -> list[str]:
-        """Ids of the history entries that it changes."""
+        """Return the ids of the history entries in which this result is recorded."""
         given = self.parameters or {}
         if self.task == "notify":
             kind, task = given.get("CRM_meta_notify_type"), given.get("CRM_meta_notify_operation")

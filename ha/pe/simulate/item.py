@@ -11,8 +11,11 @@ _NO_AMOUNTS: Mapping[str, int] = MappingProxyType({})
 
 
 class Item:
-    """One thing that is told. `text` is its line for people; for programs it is the element `tag`, with a child for
-    each of `amounts`. Without a tag, the attributes belong to the section's own element."""
+    """One entry of a report. `text` is its line in text output.
+
+    In XML output it is the element `tag` with `attributes`, and has a child for each of `amounts`. If `tag` is empty,
+    the attributes are set on the element of the enclosing section.
+    """
 
     __slots__ = ("amounts", "attributes", "tag", "text")
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Plays a transition graph against a copy of the CIB: everything succeeds, unless told to fail."""
+"""Simulates a transition graph on a copy of the CIB. Every action succeeds unless a failure is injected for it."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Step(NamedTuple):
 
 
 class Player:
-    """`say` hears every action as it is done, `warn` what is wrong."""
+    """Simulates one transition graph. It calls `say` for each executed action, and `warn` for each problem."""
 
     def __init__(
         self,
@@ -56,7 +56,7 @@ class Player:
         ]
 
     def play(self) -> bool:
-        """Whether the graph came to an end as it should."""
+        """Execute the graph. Return False if it got stuck for a reason other than an injected failure."""
         self._fire_all()
         if self.left and self.abort_priority <= 0:
             self.warn("Transition failed: terminated")
@@ -65,7 +65,7 @@ class Player:
         return True
 
     def _fire_all(self) -> None:
-        """Fire the steps in the order of repeated passes over the graph, but visit each only once."""
+        """Execute the steps in the order that repeated passes over the graph would give, visiting each once."""
         waiting: dict[str, list[int]] = {}
         for index, step in enumerate(self.left):
             for id in step.inputs:

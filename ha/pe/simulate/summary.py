@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The transition in short: what happens to nodes, and one item for every resource that changes."""
+"""Builds crm_simulate's transition summary: one item per fenced or stopped node, and per resource that changes."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ha.pe.simulate.item import Item
 
 
 class TransitionSummary:
-    """Formats the items."""
+    """Builds and formats the summary items for a scheduled cluster."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
@@ -21,7 +21,7 @@ class TransitionSummary:
         self.detail_width = 5
 
     def items(self) -> list[Item]:
-        """All of them, with columns as wide as the widest needs."""
+        """Return the summary's items. They are built twice, because the first pass determines the column widths."""
         list(self._items())
         return list(self._items())
 
@@ -97,7 +97,7 @@ def _node_item(action: Action) -> Iterator[Item]:
 
 
 def _details(resource: Resource, origin: Node | None, target: Node | None) -> str:
-    """Where from and where to, with roles if these matter."""
+    """Return the text that names a resource's source and target nodes, with its roles if it is promotable."""
     now, wanted = resource.orig_role.text, resource.next_role.text
     roles_matter = _roles_matter(resource)
     if origin is None:
@@ -115,7 +115,7 @@ def _details(resource: Resource, origin: Node | None, target: Node | None) -> st
 
 
 def _place(resource: Resource, origin: Node | None, target: Node | None) -> dict[str, str]:
-    """The same as attributes."""
+    """Return the XML attributes that name a resource's source and target nodes, with its roles where they matter."""
     roles_matter = _roles_matter(resource)
     now = {"role": resource.orig_role.text} if roles_matter else {}
     wanted = {"next-role": resource.next_role.text}
@@ -136,12 +136,12 @@ def _roles_matter(resource: Resource) -> bool:
     return resource.orig_role > Role.STARTED or resource.next_role > Role.UNPROMOTED
 
 
-def _done(action: Action | None) -> bool:
+def _is_required(action: Action | None) -> bool:
     return action is not None and not action.has(OPTIONAL)
 
 
 class _Change:
-    """What happens to one instance."""
+    """Classifies what the transition does to one primitive, such as Start, Move or Recover, and builds its items."""
 
     def __init__(self, summary: TransitionSummary, resource: Resource, current: Node | None, target: Node | None):
         self.item = summary.item
@@ -158,12 +158,12 @@ class _Change:
         self.demote = self._action("demote", target)
 
     def _action(self, task: str, node: Node | None) -> Action | None:
-        """The first such action, on the node if one is given."""
+        """Return the resource's oldest action for the task, or None. If `node` is given, look only on that node."""
         found = actions_with_key(self.resource, self.resource.key(task), node)
         return found[0] if found else None
 
     @property
-    def starts_in_vain(self) -> bool:
+    def is_start_blocked(self) -> bool:
         return self.start is not None and not self.start.has(RUNNABLE)
 
     def items(self) -> Iterator[Item]:
@@ -171,7 +171,7 @@ class _Change:
             item = self._same_role()
             if item:
                 yield item
-        elif self.stop is not None and (self.resource.next_role is Role.STOPPED or self.starts_in_vain):
+        elif self.stop is not None and (self.resource.next_role is Role.STOPPED or self.is_start_blocked):
             yield from self._stops()
         else:
             item = self._other_role()
@@ -185,11 +185,11 @@ class _Change:
             return item("Migrate", resource, current, target, self.start)
         if resource.reload:
             return item("Reload", resource, current, target, self.start)
-        if not _done(self.start):
-            if _done(self.demote) and _done(self.promote):
+        if not _is_required(self.start):
+            if _is_required(self.demote) and _is_required(self.promote):
                 return item("Re-promote", resource, current, target, self.promote, self.demote)
             return None
-        if self.starts_in_vain:
+        if self.is_start_blocked:
             source = self.start if self.stop is None or self.stop.reason is None else self.stop
             return item("Stop", resource, current, None, self.stop, source)
         if self.moving:
@@ -213,7 +213,7 @@ class _Change:
             return item("Move", resource, current, target, self.stop)
         if resource.reload:
             return item("Reload", resource, current, target, self.start)
-        if _done(self.stop):
+        if _is_required(self.stop):
             return item("Restart", resource, current, target, self.start)
         if resource.orig_role is Role.PROMOTED:
             return item("Demote", resource, current, target, self.demote)

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What is done: actions, what orders them, and what one means for the others."""
+"""Creates actions, orders them, and propagates the consequences of the orderings."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 11, the way there: ordering constraints become relations between actions, then everything is updated."""
+"""Stage 11: turns the orderings into relations between actions, then propagates their effects."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from ha.pe.model.roles import Role
 
 
 def apply_orderings(cluster: Cluster) -> None:
-    """Ties all ordering constraints to actions in the order of their creation, and carries out what follows."""
+    """Attach every ordering to the actions that it names, in order of creation, and update the actions' flags."""
     for ordering in cluster.orderings:
         if ordering.first_resource is not None:
             _tie_first(ordering.first_resource, ordering)

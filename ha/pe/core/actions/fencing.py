@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Fencing and unfencing: who may be fenced, who must be, and what has to wait for it."""
+"""Decides which nodes can and must be fenced, and creates the fencing and unfencing actions."""
 
 from __future__ import annotations
 
@@ -11,10 +11,11 @@ from ha.pe.model.cluster import Action, Cluster, Node, Resource
 
 
 def can_fence(cluster: Cluster, node: Node | None, guests: tuple[Node, ...] = ()) -> bool:
-    """Whether this partition is able, and allowed, to fence the node.
+    """Return True if this partition is able and allowed to fence the node.
 
-    A guest is fenced with the hosts of its launcher. `guests` are those asked for already: where a status claims that a
-    launcher runs on its own guest (or each on the other's), no host is known whose fencing would end it.
+    A guest node can be fenced if each host of its container is online or can be fenced. `guests` lists the guests that
+    the recursion has visited: if the status claims that guests host each other, no real host is known, and the result
+    is False.
     """
     if node is not None and node.is_guest:
         assert node.remote is not None
@@ -48,7 +49,7 @@ def _unfencing_devices(resources: list[Resource]) -> list[Resource]:
 
 
 def _priority_delay_s(cluster: Cluster, node: Node) -> int:
-    # The half of a split cluster that runs the more important resources shoots first.
+    # Delay fencing the node with the highest resource priority, so that it wins the race after an even split.
     if not cluster.priority_fencing_ms or node.is_remote_kind or node.online:
         return 0
     members = [member for member in cluster.nodes if not member.is_remote_kind]
@@ -69,7 +70,10 @@ def fence_action(
     reason: str | None,
     priority_delay: bool = False,
 ) -> Action:
-    """The fencing (or, with operation "on", unfencing) of a node; required unless `optional` or impossible."""
+    """Return the action that fences the node, or unfences it if `operation` is "on". Create it if necessary.
+
+    The action becomes required unless `optional` is set or the node cannot be fenced.
+    """
     operation = operation or cluster.fence_action
     key = f"stonith-{node.name}-{operation}"
     action = cluster.singletons.get(key)
@@ -105,7 +109,7 @@ def _add_device_digests(cluster: Cluster, node: Node, action: Action) -> bool:
 
 
 def fence_node(cluster: Cluster, node: Node, reason: str, priority_delay: bool = False) -> None:
-    """Declares a node unsafe. A guest is recovered through its container instead."""
+    """Mark the node as unclean, so that it is fenced. For a guest node, mark its container for recovery instead."""
     if node.is_guest:
         assert node.remote is not None
         guest = node.remote.launcher
@@ -133,7 +137,10 @@ def fence_node(cluster: Cluster, node: Node, reason: str, priority_delay: bool =
 def trigger_unfencing(
     cluster: Cluster, resource: Resource | None, node: Node | None, reason: str, dependency: Action | None = None
 ) -> None:
-    """Unfences a node (every suitable one of a device's table, if none is given) where unfencing is in use."""
+    """Require the unfencing of `node` before `dependency`, if the cluster uses unfencing.
+
+    If `node` is None or unusable, unfence every usable node in the score table of the fence device `resource`.
+    """
     if not cluster.unfencing or (resource is not None and not resource.fence_device):
         return
     if node is not None and node.online and not node.unclean and not node.shutdown:
@@ -150,7 +157,7 @@ def is_unfenced(node: Node) -> bool:
 
 
 def order_after_unfencing(resource: Resource, node: Node, action: Action, flags: int) -> None:
-    """Makes an action wait for the unfencing of its node, if the resource needs that."""
+    """Order `action` after the unfencing of the node, if the resource needs unfencing or is a fence device."""
     cluster = resource.cluster
     if (resource.fence_device and cluster.unfencing) or resource.needs_unfencing:
         unfencing = fence_action(cluster, node, "on", True, None)
@@ -160,7 +167,7 @@ def order_after_unfencing(resource: Resource, node: Node, action: Action, flags:
 
 
 def order_restart_with_unfencing(resource: Resource, node: Node) -> None:
-    """A resource that needs unfencing stops before, and starts after, the unfencing of its node."""
+    """Order the resource's stop before the unfencing of the node, and its start after it."""
     cluster = resource.cluster
     unfencing = fence_action(cluster, node, "on", True, None)
     new_ordering(

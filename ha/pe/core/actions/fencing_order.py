@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What has to wait for a fencing, and what happens by it."""
+"""Orders resource actions after a fencing, and replaces the stops on the fenced node with pseudo-actions."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from ha.pe.model.enums import Requires
 
 
 def order_resources_after(cluster: Cluster, fencing: Action) -> None:
-    """Starts wait for the fencing; stops and demotions on the fenced node happen by it."""
+    """Order starts after the fencing. Turn stops and demotions on its node into pseudo-actions, as it implies them."""
     for resource in cluster.resources:
         _order_resource_after(resource, fencing)
 
@@ -65,7 +65,7 @@ def _order_stops_after(resource: Resource, fencing: Action) -> None:
     implicit = resource.needs_fencing or target.is_guest
     parent_stop = newest_action(resource.top, "stop") if stops and implicit else None
     for stop in stops:
-        # The fencing is the stop.
+        # Fencing the node stops the resource, so there is nothing to execute.
         stop.set(PSEUDO | RUNNABLE)
         if implicit:
             if not resource.is_bundled:
@@ -83,7 +83,7 @@ def _order_stops_after(resource: Resource, fencing: Action) -> None:
 
 
 def fence_guest(cluster: Cluster, node: Node) -> None:
-    """Marks a guest as fenced by the stop of its container (or by the fencing of the container's host)."""
+    """Create the pseudo-action that counts a guest node as fenced once its container stops or its host is fenced."""
     assert node.remote is not None
     container = node.remote.launcher
     stop: Action | None = None

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 8d: live migration in place of stop and start."""
+"""Stage 8d: replaces a resource's stop and start with a live migration."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ha.pe.model.cluster import Action, Node, Resource
 
 
 def can_migrate(resource: Resource, current: Node | None) -> bool:
-    """Whether a move may be live: the resource allows it, is well, and neither node is unsafe."""
+    """Return True if the resource can migrate live: it allows that, is healthy, and neither node is unclean."""
     return (
         resource.migratable
         and resource.managed
@@ -25,7 +25,7 @@ def can_migrate(resource: Resource, current: Node | None) -> bool:
 
 
 def create_migration_actions(resource: Resource, current: Node) -> None:
-    """Adds migrate_to and migrate_from; the stop follows them, and the start becomes a mark."""
+    """Create migrate_to and migrate_from, order the source's stop after them, and make the start a pseudo-action."""
     assert resource.assigned is not None
     target = resource.assigned
     start = start_action(resource, target, True)
@@ -60,5 +60,5 @@ def _name_ends(action: Action, source: Node, target: Node) -> None:
 
 
 def abort_dangling_migration(resource: Resource, source: Node) -> None:
-    """Cleans up the source of a migration that ended on the target."""
+    """Require a stop on the source node of a migration that has completed on the target but was never cleaned up."""
     stop_action(resource, source, False).set(MIGRATION_ABORT)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Actions of resources: creating them once each, and whether they may run."""
+"""Creates the actions of resources, at most one per key and node, and determines whether they are runnable."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ from ha.pe.model.roles import Role
 
 
 def make_action(resource: Resource, key: str, task: str, place: Place | None, optional: bool) -> Action:
-    """The resource's action with this key on this node: the one there is, else a new one.
+    """Return the resource's action with this key on this node, creating it if necessary.
 
-    An action that is there stays required if it was; not `optional` makes it required. Whether it may run is judged
-    anew each time.
+    The action becomes required unless `optional` is set; `optional` does not undo an earlier requirement. Every call
+    re-evaluates whether the action is runnable.
     """
     node = None if place is None else place.node
     known = actions_with_key(resource, key, node)
@@ -36,7 +36,7 @@ def make_action(resource: Resource, key: str, task: str, place: Place | None, op
     if action.node is not None and action.config is not None and not action.has(ATTRIBUTES_READ):
         action.extra = operation_parameters(resource, action.config, action.node)
         action.set(ATTRIBUTES_READ)
-    _judge_runnable(resource, action)
+    _update_runnable(resource, action)
     return action
 
 
@@ -58,7 +58,7 @@ def _new_action(resource: Resource, key: str, task: str, node: Node | None, opti
     return action
 
 
-def _judge_runnable(resource: Resource, action: Action) -> None:
+def _update_runnable(resource: Resource, action: Action) -> None:
     if action.has(PSEUDO):
         return
     node = action.node
@@ -79,10 +79,10 @@ def _judge_runnable(resource: Resource, action: Action) -> None:
         else:
             action.set(RUNNABLE)
     else:
-        _judge_by_quorum(resource, action)
+        _apply_quorum_policy(resource, action)
 
 
-def _judge_by_quorum(resource: Resource, action: Action) -> None:
+def _apply_quorum_policy(resource: Resource, action: Action) -> None:
     policy = effective_quorum_policy(resource)
     if policy == "stop":
         action.clear(RUNNABLE)
@@ -96,7 +96,10 @@ def _judge_by_quorum(resource: Resource, action: Action) -> None:
 
 
 def effective_quorum_policy(resource: Resource) -> str:
-    """The no-quorum policy as it bears on one resource now; "ignore" while there is quorum."""
+    """Return the no-quorum-policy that applies to this resource now, which is "ignore" while the cluster has quorum.
+
+    Under the policy "demote", this also lowers the resource's next role to Unpromoted.
+    """
     cluster = resource.cluster
     if cluster.quorate:
         return "ignore"
@@ -110,7 +113,7 @@ def effective_quorum_policy(resource: Resource) -> str:
 
 
 def set_next_role(resource: Resource, role: Role, cause: str) -> None:
-    """The role wanted. `cause` says why, for the reporter's sake."""
+    """Set the role that the resource should have after the transition, and report it with its `cause`."""
     resource.next_role = role
     resource.cluster.reporter.role(resource, role, cause)
 
@@ -139,7 +142,7 @@ def delete_action(resource: Resource, place: Place | None, optional: bool) -> Ac
 
 
 def resource_mark(resource: Resource, task: str, optional: bool, runnable: bool) -> Action:
-    """A mark for a whole group or clone, such as "all instances are running"."""
+    """Return the pseudo-action for a task of a whole group or clone, such as "running". Create it if necessary."""
     action = make_action(resource, operation_key(resource.id, task), task, None, optional)
     action.set(PSEUDO)
     if runnable:
@@ -152,5 +155,5 @@ def clear_resource_history(resource: Resource, node: Node) -> None:
 
 
 def expect_result(action: Action, exit_code: int) -> None:
-    """What the agent must answer for the action to count as done well."""
+    """Set the exit code that the agent must return for the action to count as successful."""
     action.meta["op_target_rc"] = str(exit_code)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Orderings between actions, and actions of the cluster itself (fencing, shutdown, marks)."""
+"""Creates orderings, and the actions that belong to no resource: fencing, shutdown and cluster pseudo-actions."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ha.pe.model.cluster import Action, Cluster, Node, Ordering, Relation, Resou
 
 
 def order_actions(first: Action | None, then: Action | None, flags: int) -> bool:
-    """Relates two actions, unless such a relation is there already; whether it is new."""
+    """Order `first` before `then`, and return True. Return False if they are already ordered by any such flag."""
     if not flags or first is None or then is None:
         return False
     known = first.after_flags.get(then.id)
@@ -37,7 +37,7 @@ def next_action_id(cluster: Cluster) -> int:
 
 
 def cluster_action(cluster: Cluster, uuid: str, task: str, node: Node | None, optional: bool) -> Action:
-    """An action that is no resource's, created once per uuid."""
+    """Return the action with this key that belongs to no resource, creating it if necessary."""
     action = cluster.singletons.get(uuid)
     if action is None:
         action = Action(next_action_id(cluster), uuid, task, None, node)
@@ -50,7 +50,7 @@ def cluster_action(cluster: Cluster, uuid: str, task: str, node: Node | None, op
 
 
 def pseudo_action(cluster: Cluster, name: str) -> Action:
-    """A mark of the cluster's own, by name; optional until something requires it."""
+    """Return the cluster-wide pseudo-action with this name. If it does not exist, create it as optional."""
     action = cluster.singletons.get(name)
     if action is None:
         action = cluster_action(cluster, name, name, None, True)
@@ -69,7 +69,7 @@ def new_ordering(
     then_key: str | None = None,
     then: Action | None = None,
 ) -> None:
-    """Adds an ordering constraint; live migrations get the orderings that are their equivalent."""
+    """Record an ordering, to be applied in stage 11. For resources that can migrate, also order their migrations."""
     if first is not None:
         first_resource = first_resource or first.resource
         first_key = first_key or first.uuid
@@ -88,7 +88,7 @@ def new_ordering(
 
 
 def order_tasks(first: Resource, first_task: str, then: Resource, then_task: str, flags: int) -> None:
-    """Orders a task of one resource before a task of another."""
+    """Order a task of the resource `first` before a task of the resource `then`."""
     new_ordering(
         first.cluster,
         flags,

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 11: what is ordered after a resource's actions also waits for its probes."""
+"""Part of stage 11: actions that are ordered after a resource's stop or start also wait for its probes."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def _order_starts_and_restarts(resource: Resource, leading: set[int]) -> None:
 
 
 def _order_instance_starts(probe: Action, relation: Relation) -> None:
-    """A probe that cannot be done blocks the starts of the clone's instances, if it blocks the clone's."""
+    """If an unrunnable probe is ordered before its clone's start, block the starts of the inactive instances."""
     assert probe.resource is not None
     clone = relation.action.resource
     if (
@@ -114,9 +114,10 @@ def _order_instance_starts(probe: Action, relation: Relation) -> None:
 
 
 def _order_restarts(probe: Action, after: Action, leading: set[int]) -> None:
-    """If a probe finds the resource active, what depends on it may have to be restarted: after the probe.
+    """Order the probe before the stops and demotions of the resources that depend on the probed one.
 
-    Only what is `leading` to a restart is followed: else each probe would look through all that depends on it.
+    The probe's result decides whether they must restart. Only the actions whose ids are in `leading` are followed, so
+    that a probe does not have to search through all its dependents.
     """
     resource = probe.resource
     if resource is None or not resource.is_primitive or probe.task != "monitor":
@@ -129,13 +130,13 @@ def _order_restarts(probe: Action, after: Action, leading: set[int]) -> None:
             continue
         seen.add(after.id)
         if after.resource is not resource:
-            for ending in _endings(after):
+            for ending in _stops_of_restart(after):
                 order_actions(probe, ending, ORDERED)
         waiting.extend(_dependents(resource, after))
 
 
-def _endings(after: Action) -> list[Action]:
-    """What a restart of that which an action starts (or promotes) would begin with."""
+def _stops_of_restart(after: Action) -> list[Action]:
+    """Return the stops (for a start) or demotions (for a promote) that a restart of the action's primitive needs."""
     resource = after.resource
     if resource is None or not resource.is_primitive:
         return []
@@ -146,8 +147,10 @@ def _endings(after: Action) -> list[Action]:
 
 
 def _leading_to_restarts(cluster: Cluster) -> set[int]:
-    """The ids of all actions that have endings, or come before such in any ordering."""
-    waiting = [action for action in cluster.actions if _endings(action)]
+    """Return the ids of the starts and promotions that could be part of a restart, and of all actions ordered before
+    them.
+    """
+    waiting = [action for action in cluster.actions if _stops_of_restart(action)]
     found = {action.id for action in waiting}
     while waiting:
         for relation in waiting.pop().before:
@@ -158,7 +161,7 @@ def _leading_to_restarts(cluster: Cluster) -> set[int]:
 
 
 def _dependents(probed: Resource, after: Action) -> list[Action]:
-    """What would have to follow a restart, of what is ordered after an action; the newest ordering last."""
+    """Return the actions, of those ordered after `after`, to which a restart would propagate. The newest is last."""
     outer = after.resource
     interleave = False
     compatible: Resource | None = None

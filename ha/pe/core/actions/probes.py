@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 8a: probes: what is active where nothing is known, and what has to wait for the answer."""
+"""Stage 8a: creates a probe wherever a resource's state on a node is unknown, and orders starts after the probes."""
 
 from __future__ import annotations
 
@@ -15,9 +15,12 @@ from ha.pe.model.roles import Role
 
 
 def schedule_probes(cluster: Cluster) -> None:
-    """Creates the probes of all resources on all usable nodes, if there are to be any."""
+    """Create the needed probes of all resources on all usable nodes.
+
+    With enable-startup-probes=false, only the possible targets of live migrations are probed.
+    """
     for resource, node in cluster.arrivals:
-        if not node.unclean and not _is_seen_to(resource, node):
+        if not node.unclean and not _is_checked_anyway(resource, node):
             _probe_before_start(resource, node)
     if not cluster.probe_resources:
         return
@@ -30,8 +33,8 @@ def schedule_probes(cluster: Cluster) -> None:
             probe_each(cluster.resources, node)
 
 
-def _is_seen_to(resource: Resource, target: Node) -> bool:
-    """Whether a migrate_from or a stop will tell how it is on the target of a migration."""
+def _is_checked_anyway(resource: Resource, target: Node) -> bool:
+    """Return True if a migration's target needs no probe, because a migrate_from or a stop will run there anyway."""
     return resource.managed and target in resource.active
 
 
@@ -43,7 +46,7 @@ def probe_each(resources: list[Resource], node: Node) -> bool:
 
 
 def probe_on_node(resource: Resource, node: Node) -> bool:
-    """Creates the probe of a primitive, or those of all members of a group."""
+    """Create the probe of a primitive, or of each member of a group, if needed. Return True if any was created."""
     if not resource.cluster.probe_resources or not _may_run_agent(resource, node):
         return False
     if resource.children:
@@ -85,7 +88,10 @@ def _is_discovered(resource: Resource, node: Node) -> bool:
 
 
 def _guest_stays(resource: Resource, node: Node) -> bool:
-    """Whether a guest is up and stays so; if not, the resource's start waits for what happens to it."""
+    """Return True if the guest node is running and will not stop, so that the resource can be probed there.
+
+    Otherwise order the resource's start after the probe or stop of the guest's container.
+    """
     assert node.remote is not None
     guest = node.remote.launcher
     assert guest is not None

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 8c: recurring operations: started with the role they are for, cancelled with it."""
+"""Stage 8c: starts the recurring operations for a resource's next role, and cancels those for other roles."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _NEVER_RECURRING = frozenset((
 
 
 class Recurring:
-    """A recurring operation of the configuration."""
+    """A recurring operation, such as a monitor, as it is configured for a resource."""
 
     __slots__ = ("interval_ms", "key", "name", "role")
 
@@ -61,7 +61,7 @@ def _read(resource: Resource, element: Element) -> Recurring | None:
 
 
 def create_recurring_actions(resource: Resource) -> None:
-    """Creates a primitive's recurring operations for the role it will have, and cancels those of other roles."""
+    """Create the recurring operations for the role that a primitive will have, and cancel those of other roles."""
     if resource.blocked or resource.maintenance:
         return
     place = resource.assigned
@@ -148,7 +148,7 @@ def _cancel_for_role(resource: Resource, place: Candidate | None, operation: Rec
 
 
 def _for_inactive(resource: Resource, place: Candidate | None, operation: Recurring) -> None:
-    """Monitors that watch that a resource stays stopped run on all nodes but its own."""
+    """Schedule a monitor with role=Stopped on every node except the assigned one, and cancel it on that one."""
     if operation.role is not Role.STOPPED or not resource.unique:
         return
     for node in resource.cluster.nodes:
@@ -190,11 +190,11 @@ def _cancel_where_active(resource: Resource, node: Node, operation: Recurring) -
         )
 
 
-# Changes of what runs ----------------------------------------------------------------------------------------------
+# Cancelling, restarting --------------------------------------------------------------------------------------------
 
 
 def cancel_action(resource: Resource, task: str, interval: int, node: Node | None) -> Action:
-    """The cancellation of a recurring operation."""
+    """Create and return the action that cancels a recurring operation on the node."""
     cancel = make_action(resource, operation_key(resource.id, task, interval), "cancel", node, False)
     if cancel.task != "cancel":
         resource.rename_task(cancel, "cancel")
@@ -205,7 +205,7 @@ def cancel_action(resource: Resource, task: str, interval: int, node: Node | Non
 
 
 def schedule_cancel(resource: Resource, call_id: str | None, task: str, interval: int, node: Node, reason: str) -> None:
-    """Cancels a recurring operation that runs but should not."""
+    """Cancel a recurring operation that is running but is no longer wanted, for the given `reason`."""
     cancel = cancel_action(resource, task, interval, node)
     if call_id is not None:
         cancel.meta["call-id"] = call_id
@@ -214,6 +214,6 @@ def schedule_cancel(resource: Resource, call_id: str | None, task: str, interval
 
 
 def reschedule_recurring(resource: Resource, task: str, interval: int, node: Node) -> None:
-    """Starts a recurring operation anew because its definition changed."""
+    """Restart a recurring operation whose definition has changed."""
     trigger_unfencing(resource.cluster, resource, node, "Device parameters changed (reschedule)")
     make_action(resource, operation_key(resource.id, task, interval), task, node, True).set(RESCHEDULE)

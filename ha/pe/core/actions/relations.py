@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 11: what the orderings do to the actions, until nothing changes any more.
+"""Stage 11: propagates the effects of orderings between actions until no flag changes any more.
 
-Every relation between two actions has flags, and every flag is one rule that may make an end required or
-unrunnable. A changed end is looked at again, with everything related to it. The walk is depth first in the order of
-creation (the newest relation first), and the result depends on that order.
+Each flag of a relation is one rule, which can make one of the two actions required or unrunnable. When an action
+changes, it and all actions related to it are updated again. The traversal is depth first, starting with the newest
+relation. The result depends on that order, so it must stay the same as Pacemaker's.
 """
 
 from __future__ import annotations
@@ -50,7 +50,10 @@ UPDATED_THEN = 2
 
 
 def _flags_for(action: Action, other: Action) -> int:
-    """The flags of an action for an ordering with another: for a clone, those of instances on the other's node."""
+    """Return the flags of `action` as they apply to an ordering with `other`.
+
+    For a clone's action, the instances on the node of `other` count, except that any instance can make it runnable.
+    """
     resource = action.resource
     if resource is None:
         return action.flags
@@ -63,7 +66,10 @@ def _flags_for(action: Action, other: Action) -> int:
 
 
 def _completion_key(action: Action, resource: Resource) -> str:
-    """The key of what says that a group's or clone's task is done, where that is what an ordering is about."""
+    """Return the key of the pseudo-action that completes a collection's action, such as "running" for "start".
+
+    Return the action's own key if there is no such pseudo-action.
+    """
     key = action.uuid
     if "notify" in key:
         return key
@@ -90,11 +96,11 @@ def _end_for_ordering(action: Action) -> Action:
 
 
 def update_for_orderings(then: Action) -> None:
-    """Applies all orderings that end in an action; what changes is followed."""
+    """Apply every ordering in which `then` is the later action, and recursively update the affected actions."""
     changed = 0
     last_flags = then.flags
     if then.required_runnable_before > 0:
-        # It is runnable if enough of what comes before it is.
+        # The action becomes runnable again once enough of its inputs are runnable.
         then.runnable_before = 0
         then.clear(RUNNABLE)
     for relation in reversed(then.before):
@@ -161,7 +167,7 @@ def _apply_relation(relation: Relation, then: Action) -> int:
 
 
 def _apply_flags(first: Action, then: Action, first_flags: int, then_flags: int, relation: Relation) -> int:
-    """Applies each rule of one relation; which ends changed."""
+    """Apply the rule for each flag of one relation. Return UPDATED_FIRST and UPDATED_THEN for the changed actions."""
     changed = 0
     node = then.node
     if relation.flags & FIRST_IMPLIES_SAME_NODE_THEN:
@@ -204,7 +210,7 @@ def _apply_flags(first: Action, then: Action, first_flags: int, then_flags: int,
         for kind, mask in _PLAIN_RULES:
             if flags & kind:
                 changed |= resource.update_ordered(first, then, node, first_flags, mask, kind)
-    return changed | _apply_graph_marks(first, then, first_flags, then_flags, flags)
+    return changed | _apply_graph_flags(first, then, first_flags, then_flags, flags)
 
 
 _PLAIN_RULES = (
@@ -226,7 +232,7 @@ def _count_runnable(first: Action, then: Action, node: Node | None, first_flags:
     return 0
 
 
-def _apply_graph_marks(first: Action, then: Action, first_flags: int, then_flags: int, flags: int) -> int:
+def _apply_graph_flags(first: Action, then: Action, first_flags: int, then_flags: int, flags: int) -> int:
     if first.has(RUNNABLE) and flags & FIRST_IMPLIES_THEN_GRAPHED and not first_flags & OPTIONAL:
         then.set(ALWAYS_IN_GRAPH)
     if flags & THEN_IMPLIES_FIRST_GRAPHED and not then_flags & OPTIONAL:
@@ -240,7 +246,7 @@ def _apply_graph_marks(first: Action, then: Action, first_flags: int, then_flags
         and first.task == "stop"
         and then.has(RUNNABLE)
     ):
-        # What depends on a stop that cannot be done cannot be done.
+        # An action that depends on a blocked stop cannot run either.
         then.clear(RUNNABLE)
         return UPDATED_THEN
     return 0
@@ -250,7 +256,7 @@ def _apply_graph_marks(first: Action, then: Action, first_flags: int, then_flags
 
 
 _CONSEQUENCES = {RUNNABLE: "unrunnable", MIGRATABLE: "unmigrateable", OPTIONAL: "implied"}
-"""What becomes of an action that loses a flag."""
+"""The word that is reported when an action loses each flag."""
 
 
 def _clear_because(action: Action, flag: int, cause: Action) -> None:
@@ -301,7 +307,11 @@ def _restart(first: Action, then: Action, mask: int) -> None:
 
 
 def update_ordered_actions(first: Action, then: Action, flags: int, mask: int, kind: int) -> int:
-    """Applies one rule (`kind`) to two actions; `flags` are the first's as the relation sees them."""
+    """Apply the ordering rule `kind` to two actions. Return UPDATED_FIRST and UPDATED_THEN for those that changed.
+
+    `flags` are the flags of `first` as they apply to this ordering. `mask` selects the action flags that the rule
+    considers.
+    """
     then_flags, first_flags = then.flags, first.flags
     if kind & ASYMMETRIC:
         _asymmetric(first, then)
@@ -355,7 +365,9 @@ def update_ordered_actions(first: Action, then: Action, flags: int, mask: int, k
 
 
 def block_colocation_dependents(action: Action) -> None:
-    """What must be with something that cannot start (or be promoted) cannot either."""
+    """If this start or promote is unrunnable, also block the resources that have a mandatory colocation with its
+    resource.
+    """
     if action.has(RUNNABLE) or action.task not in ("start", "promote") or action.resource is None:
         return
     resource = action.resource.top

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 9: remote and guest nodes: actions on them depend on their connection."""
+"""Stage 9: orders the actions on remote and guest nodes relative to the start and stop of their connections."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ from ha.pe.model.roles import Role
 
 
 class Connection(Enum):
-    """What becomes of a remote node's connection; RESTING: it is re-established elsewhere."""
+    """The state of a remote node's connection in this transition. RECOVERING means that it moves to another node."""
 
     UNKNOWN = auto()
     ALIVE = auto()
-    RESTING = auto()
+    RECOVERING = auto()
     FAILED = auto()
     STOPPED = auto()
 
@@ -55,13 +55,13 @@ def connection_state(node: Node) -> Connection:
     if host is None:
         return Connection.UNKNOWN
     if host.unclean or not host.online:
-        return Connection.RESTING
+        return Connection.RECOVERING
     if (
         len(connection.active) > 1
         and connection.migration_source is not None
         and connection.migration_target is not None
     ):
-        return Connection.RESTING
+        return Connection.RECOVERING
     return Connection.ALIVE
 
 
@@ -93,7 +93,7 @@ def _before_stop(action: Action, connection: Resource, extra: int) -> None:
 
 
 def order_remote_actions(cluster: Cluster) -> None:
-    """Orders the actions on remote and guest nodes with their connections' starts and stops."""
+    """Order each action on a remote or guest node after the start, or before the stop, of that node's connection."""
     if not cluster.have_remote_nodes:
         return
     for action in reversed(cluster.actions):
@@ -107,7 +107,7 @@ def order_remote_actions(cluster: Cluster) -> None:
         if node is None or not node.is_remote_kind or action.has(PSEUDO) or node.remote is None:
             continue
         if action.task == "start":
-            # Whatever it leaves behind elsewhere is stopped once it can come here.
+            # Do not stop the resource on other nodes until the connection to its new node is up.
             for other in resource.newest_actions():
                 if other.node is not node and other.task == "stop":
                     new_ordering(
@@ -142,7 +142,7 @@ def _order_on_remote(action: Action, node: Node, connection: Resource) -> None:
         else:
             _after_start(connection, action, NONE)
     elif task == "demote":
-        if state in (Connection.RESTING, Connection.UNKNOWN):
+        if state in (Connection.RECOVERING, Connection.UNKNOWN):
             _after_start(connection, action, NONE)
     elif action.interval_ms > 0:
         _after_start(connection, action, FIRST_IMPLIES_THEN)
@@ -176,7 +176,7 @@ def _order_on_guest(action: Action, node: Node, connection: Resource, container:
 
 
 def corresponds_to_guest(resource: Resource | None, node: Node | None) -> bool:
-    """Whether `node` is the guest that the resource launches."""
+    """Return True if `node` is the guest node that runs inside `resource`."""
     return (
         resource is not None
         and bool(resource.launched)
@@ -187,7 +187,7 @@ def corresponds_to_guest(resource: Resource | None, node: Node | None) -> bool:
 
 
 def router_of(action: Action) -> Node | None:
-    """The cluster node through which an action on a remote node goes."""
+    """Return the cluster node that relays an action to its remote node, or None if the action needs no relay."""
     node = action.node
     if action.task == "stonith" or node is None or not node.is_remote_kind or node.remote is None:
         return None
@@ -210,7 +210,7 @@ _DOWN = frozenset(("stop", "stopped", "demote", "demoted"))
 
 
 def add_guest_meta(action: Action, attributes: dict[str, str]) -> None:
-    """Tells an agent on a guest which host the guest is on."""
+    """If the action runs on a guest node, add the attributes that give its agent the name of the guest's host."""
     node = action.node
     if node is None or not node.is_guest:
         return
@@ -234,7 +234,7 @@ def add_guest_meta(action: Action, attributes: dict[str, str]) -> None:
 
 
 def with_connection_address(resource: Resource, values: dict[str, str]) -> dict[str, str]:
-    """Parameters with the address of a connection written out where it is given as #uname."""
+    """Return the parameters `values`, with addr="#uname" replaced by the connection's actual address."""
     if values.get("addr") == "#uname":
         address = parameters(resource, None).get("addr")
         if address is not None:

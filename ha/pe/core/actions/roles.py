@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 8b: how a primitive gets from its role and place to the wanted ones: stop, start, promote, demote, restart."""
+"""Stage 8b: creates the stop, start, promote and demote actions that take a primitive to its next role and node."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ha.pe.core.actions.operations import (
 )
 from ha.pe.core.actions.orders import order_actions
 from ha.pe.core.actions.recurring import create_recurring_actions
-from ha.pe.core.actions.under_way import finish_endings
+from ha.pe.core.actions.under_way import handle_pending_stop_or_demote
 from ha.pe.model.action import (
     ALWAYS_IN_GRAPH,
     FIRST_IMPLIES_THEN,
@@ -44,7 +44,7 @@ _STEP = {
 
 
 def create_role_actions(resource: Resource) -> None:
-    """Creates a primitive's actions: the restart it may need, the change of role, monitors, migration."""
+    """Create all actions of a primitive: any restart, the change of role, recurring operations and live migration."""
     if resource.next_role is Role.UNKNOWN:
         set_next_role(resource, X if resource.assigned is None else S, "assignment")
     current, all_active, clean_active = active_nodes(resource)
@@ -65,7 +65,7 @@ def create_role_actions(resource: Resource) -> None:
         and target is not None
         and target.node is resource.migration_target
     ):
-        # A migration that is under way goes on.
+        # Let the migration that is in progress continue.
         pass
     elif resource.migration_source is not None or resource.migration_target is not None:
         resource.migration_source = resource.migration_target = None
@@ -80,7 +80,7 @@ def create_role_actions(resource: Resource) -> None:
         more, promote = _needs_restart(resource, current)
         stop = stop or more
     if resource.under_way and target is not None:
-        is_stopping, is_demoting = finish_endings(resource, target.node)
+        is_stopping, is_demoting = handle_pending_stop_or_demote(resource, target.node)
         stop, promote = stop or is_stopping, promote or is_demoting
     _schedule_restart(resource, current, stop, promote)
     _schedule_role_change(resource)
@@ -91,8 +91,8 @@ def create_role_actions(resource: Resource) -> None:
 
 
 def _handle_multiply_active(resource: Resource, multiply_active: bool) -> bool:
-    """Whether being active more than once asks for a stop."""
-    may_stay = not resource.cluster.stops_everything  # ours, not Pacemaker's (P1)
+    """Apply the multiple-active policy. Return True if the resource must be stopped because it is multiply active."""
+    may_stay = not resource.cluster.stops_everything  # an extension that prevents split brain
     resource.stop_unexpected = multiply_active and may_stay and resource.multiply_active is MultiplyActive.UNEXPECTED
     return multiply_active and resource.multiply_active in (
         MultiplyActive.RESTART,
@@ -101,7 +101,7 @@ def _handle_multiply_active(resource: Resource, multiply_active: bool) -> bool:
 
 
 def _needs_restart(resource: Resource, current: Node | None) -> tuple[bool, bool]:
-    """(whether it must be stopped, whether it must be promoted again) though it stays where it is."""
+    """Return two flags for a resource that is not moving: whether it must be stopped, and must be promoted again."""
     if resource.failed:
         if resource.stop_if_failed:
             return True, False
@@ -115,7 +115,10 @@ def _needs_restart(resource: Resource, current: Node | None) -> tuple[bool, bool
 
 
 def _schedule_restart(resource: Resource, current: Node | None, stop: bool, promote: bool) -> None:
-    """Takes the resource down and up to its present role, as options unless a stop is needed."""
+    """Create the actions that stop the resource and bring it back to its current role.
+
+    They are optional unless `stop` is set. `promote` makes just the promotion required.
+    """
     role = resource.orig_role
     resource.restarting = True
     while role is not X:
@@ -215,7 +218,7 @@ def _nothing(resource: Resource, place: Place | None, optional: bool) -> None:
 
 Act = Callable[[Resource, "Place | None", bool], None]
 
-# What takes a resource one step from a role (row) to the next (column); None where there is nothing to do.
+# The function that creates the actions for one step from a role (row) to the next (column). None ends the sequence.
 _ACT: dict[Role, dict[Role, Act | None]] = {
     U: {U: _nothing, X: _stop, S: _nothing, N: _nothing, P: _nothing},
     X: {U: _nothing, X: None, S: _start, N: _start, P: _nothing},

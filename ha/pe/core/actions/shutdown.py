@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Nodes that leave in good order: their resources stop first, or wait for their return (option shutdown-lock)."""
+"""Clean shutdown of a node: its resources stop first, and with shutdown-lock they stay stopped until it returns."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ha.pe.model.cluster import Action, Cluster, Node, Resource
 
 
 def shutdown_action(cluster: Cluster, node: Node) -> Action:
-    """The shutdown of a node, after the stops of what runs there."""
+    """Create and return the action that shuts the node down, ordered after the stops of the resources on it."""
     action = cluster_action(cluster, f"do_shutdown-{node.name}", "do_shutdown", node, False)
     for stop in reversed(cluster.actions):
         resource = stop.resource
@@ -28,7 +28,7 @@ def shutdown_action(cluster: Cluster, node: Node) -> Action:
 
 
 def lock_to_node(resource: Resource) -> None:
-    """Locks a primitive to the node that is shutting down with it, or keeps such a lock."""
+    """Ban a primitive from all other nodes if its node is shutting down or already holds a shutdown lock on it."""
     cluster = resource.cluster
     if resource.fence_device or resource.is_remote_connection:
         return

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Operations that an earlier transition has begun: what is ordered after them waits for them in this one, too.
+"""Makes a new transition wait for operations that an earlier transition started and that are still running.
 
-Each is put into the graph once more, and its node lets the end of the first answer the second. Ours, not Pacemaker's,
-which decides nothing until they have ended.
+An extension: Pacemaker schedules nothing until they have finished. Here each such operation is put into the graph
+again, and its node answers the repeated request with the result of the running operation.
 """
 
 from __future__ import annotations
@@ -13,13 +13,18 @@ from ha.pe.model.cluster import Action, Node, Resource
 from ha.pe.model.roles import Role
 
 _ENDS = {"start": "running", "promote": "promoted", "monitor": "stopped"}
-"""The mark by which a collection says that all its members have done it. What is being probed may be active: what
-it needs is not to be stopped or demoted before the answer."""
+"""For each task in flight, the pseudo-action of the enclosing collection that must stay in the graph with it.
+
+A probe maps to "stopped": the resource may be active, so what it needs must not stop or demote before the result is
+known.
+"""
 
 
-def finish_endings(resource: Resource, node: Node) -> tuple[bool, bool]:
-    """Whether it is being (stopped, demoted) where it is wanted. That cannot be called off: it is brought back
-    afterwards."""
+def handle_pending_stop_or_demote(resource: Resource, node: Node) -> tuple[bool, bool]:
+    """Return two flags: whether a stop, and whether a demote, of the resource is in flight on its assigned node.
+
+    Such an operation cannot be cancelled, so the caller starts or promotes the resource again afterwards.
+    """
     is_stopping = ("stop", node) in resource.under_way
     is_demoting = ("demote", node) in resource.under_way and resource.orig_role is Role.PROMOTED
     if is_stopping:
@@ -30,25 +35,32 @@ def finish_endings(resource: Resource, node: Node) -> tuple[bool, bool]:
 
 
 def await_beginnings(resource: Resource) -> None:
-    """When all is ordered. It counts as started or promoted already, so these actions are optional, and the marks of
-    its group or clone with them: to require them would mean a restart."""
+    """Keep the resource's starts, promotions and probes that are in flight in the graph, so that others wait for them.
+
+    Call this after all orderings are applied. The actions stay optional, because the resource already counts as started
+    or promoted, and requiring them would restart its dependents.
+    """
     for child in resource.children:
         await_beginnings(child)
     refreshed = resource.cluster.refreshed.get(resource.xml_id, ()) if resource.cluster.refreshed else ()
     for task, node in (*resource.under_way, *(("monitor", node) for node in refreshed)):
         if task in _ENDS:
             for action in actions_on_node(resource, resource.key(task), node):
-                _keep_with_marks(action, resource.outermost, _ENDS[task])
+                _keep_with_pseudo_actions(action, resource.outermost, _ENDS[task])
 
 
-def _keep_with_marks(action: Action, outermost: Resource, end: str) -> None:
-    """Also those of the notifications after `end`, and that of "enough of these" (clone-min, require-all=false)."""
+def _keep_with_pseudo_actions(action: Action, outermost: Resource, end: str) -> None:
+    """Force `action` into the graph, together with the pseudo-actions that signal its completion.
+
+    These are the `end` pseudo-actions within `outermost`, their notifications, and those for clone-min and
+    require-all=false.
+    """
     kept = [action]
     for each in kept:
         each.set(ALWAYS_IN_GRAPH)
         for relation in each.after:
             then = relation.action
             is_own = then.resource is not None and then.resource.outermost is outermost
-            tells_of_it = (is_own and then.uuid.endswith(f"_{end}_0")) or bool(relation.flags & MIN_RUNNABLE)
-            if tells_of_it and then.has(PSEUDO) and then not in kept:
+            signals_completion = (is_own and then.uuid.endswith(f"_{end}_0")) or bool(relation.flags & MIN_RUNNABLE)
+            if signals_completion and then.has(PSEUDO) and then not in kept:
                 kept.append(then)

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the configuration says of resources and their operations, and what changed in it since they were done."""
+"""Reads the CIB's configuration section, and detects definitions that changed after their operations ran."""

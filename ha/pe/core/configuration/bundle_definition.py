@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a bundle implies: per replica a container, an address, a connection; and a clone of what runs inside.
+"""Generates the definitions that a bundle implies: a container and an address per replica, and a clone of its
+primitive.
 
-The names, parameters and paths are part of every cluster's history, so they must be as everyone else makes them.
-Source: Pacemaker Explained, "Bundles".
+The generated ids, parameters and paths appear in the operation history and its digests, so they must equal Pacemaker's.
+See "Bundles" in Pacemaker Explained.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ class Mount:
 
 
 class BundleDefinition:
-    """The attributes of a bundle. `prefix` is its id; `unique` says that several replicas per host were asked for."""
+    """The settings of a bundle. `prefix` is its id, and `unique` is True if replicas-per-host is greater than 1."""
 
     __slots__ = (
         "add_host", "agent", "control_port", "element", "host_interface", "host_netmask", "host_options", "image",
@@ -67,12 +68,12 @@ class BundleDefinition:
 
     @property
     def has_valid_network(self) -> bool:
-        """Whether what runs inside can be reached."""
+        """True if the bundle has an address range or a control port, which the cluster needs to connect to it."""
         return bool(self.ip_range_start or self.control_port)
 
 
 def read_definition(element: Element) -> BundleDefinition | None:
-    """The attributes in a bundle element, None if its container technology is unknown."""
+    """Return the settings of a bundle element, or None if it has neither a docker nor a podman element."""
     container = next((child for child in element if child.tag in _AGENTS), None)
     if container is None:
         return None
@@ -80,7 +81,7 @@ def read_definition(element: Element) -> BundleDefinition | None:
     _read_network(result, element.find("network"))
     _read_storage(result, element.find("storage"))
     if result.control_port and not result.ip_range_start:
-        # They share the host's address, so there is room for one.
+        # The replicas use the host's address and the same port, so only one fits on each host.
         result.replicas_per_host = 1
     return result
 
@@ -114,7 +115,7 @@ def _read_storage(result: BundleDefinition, storage: Element | None) -> None:
 
 
 def add_implied_mounts(definition: BundleDefinition) -> None:
-    """The key of the remote daemon inside, a folder for logs, and the port of the connection."""
+    """Add what pacemaker-remoted needs inside the container: mounts for its key and its logs, and its port mapping."""
     has_log = any(mount.target == "/var/log" for mount in definition.mounts)
     definition.mounts.append(Mount(REMOTE_KEY, REMOTE_KEY))
     if not has_log:
@@ -148,7 +149,7 @@ def _as_id(text: str) -> str:
 
 
 def clone_definition(definition: BundleDefinition, primitive: Element) -> Element:
-    """The clone of what runs in the containers."""
+    """Return the XML definition of the clone whose instances run inside the bundle's containers."""
     suffix = "master" if definition.promoted_max > 0 else "clone"
     element = definition.element.makeelement("clone", {"id": f"{definition.prefix}-{suffix}"})
     values: dict[str, str | None] = {
@@ -166,7 +167,7 @@ def clone_definition(definition: BundleDefinition, primitive: Element) -> Elemen
 
 
 def next_address(address: str) -> str | None:
-    """The IPv4 address after this one; None at the end of the usable range."""
+    """Return the IPv4 address after this one, or None if the address is invalid or the usable range is exhausted."""
     match = re.match(r"(\d+)\.(\d+)\.(\d+)\.(\d+)", address)
     if match is None:
         return None
@@ -181,14 +182,14 @@ def next_address(address: str) -> str | None:
 
 
 def host_entry(definition: BundleDefinition, number: int, address: str) -> str:
-    """The option that makes one replica known by name in the others."""
+    """Return the container option that lets the other replicas resolve this replica's host name."""
     if definition.add_host:
         return f" --add-host={definition.prefix}-{number}:{address}"
     return f" --hosts-entry={address}={definition.prefix}-{number}"
 
 
 def container_definition(definition: BundleDefinition, number: int, address: str | None, has_child: bool) -> Element:
-    """The resource of one container."""
+    """Return the XML definition of the primitive that runs one replica's container."""
     prefix = definition.prefix
     element = _primitive(definition, f"{prefix}-{definition.agent}-{number}", definition.agent)
     options, folders = _run_options(definition, number, address)
@@ -244,7 +245,7 @@ def _run_options(definition: BundleDefinition, number: int, address: str | None)
 
 
 def address_definition(definition: BundleDefinition, number: int, address: str) -> Element:
-    """The resource of one container's address."""
+    """Return the XML definition of the IPaddr2 primitive for one replica's address."""
     element = _primitive(definition, f"{definition.prefix}-ip-{address}", "IPaddr2")
     _pairs(
         element,

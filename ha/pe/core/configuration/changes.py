@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 6: what changed in the configuration since the history was written: removed, or other parameters."""
+"""Stage 6: finds resources and operations that were removed or changed since they ran, and schedules the response."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from ha.pe.model.node import available
 
 
 def handle_changes(cluster: Cluster) -> None:
-    """Compares the history of every usable node with the configuration."""
+    """Compare each usable node's history with the configuration, and schedule restarts, reloads and cancellations."""
     states: dict[str, Element] = {}
     for element in cluster.document.root.iterfind("status/node_state"):
         states.setdefault(node_key(element.get("uname") or ""), element)
@@ -41,7 +41,7 @@ def handle_changes(cluster: Cluster) -> None:
 
 def _check_history(resource: Resource, node: Node, history: ResourceHistory) -> None:
     if resource.removed:
-        # Ours, not Pacemaker's: what the probe finds has to be stopped first.
+        # An extension: wait for a probe in flight, because it may find the resource active and in need of a stop.
         if not resource.top.is_anonymous_clone and ("monitor", node) not in resource.under_way:
             schedule_cleanup(resource, node, False)
         return
@@ -68,13 +68,13 @@ def _check_history(resource: Resource, node: Node, history: ResourceHistory) -> 
 
 
 def schedule_cleanup(resource: Resource, node: Node, optional: bool) -> None:
-    """Makes the node forget a resource, after its stop."""
+    """Schedule a delete action, which erases the resource's history on the node after the resource has stopped."""
     if resource.failed or node.unclean or not node.online:
         return
     is_ordered = bool(actions_with_key(resource, resource.key("delete"), None))
     delete_action(resource, node, optional)
     if is_ordered:
-        return  # on another node: what is ordered by task is ordered on all
+        return  # the orderings exist from another node's delete, and they apply to all nodes
     flags = FIRST_IMPLIES_THEN if optional else ORDERED
     order_tasks(resource, "stop", resource, "delete", flags)
     order_tasks(resource, "delete", resource, "start", flags)
@@ -96,9 +96,9 @@ def _agent_changed(resource: Resource, node: Node, history: ResourceHistory, act
 
 
 def check_definition(resource: Resource, node: Node, operation: Element, owner: str) -> bool:
-    """Cancels, restarts or reloads according to how the definition of an operation changed; whether it did.
+    """Schedule a cancellation, restart or reload if the operation's definition has changed. Return True if it has.
 
-    `owner` is the name of the resource in the history.
+    `operation` is the history entry, and `owner` is the resource's name in the history.
     """
     cluster = resource.cluster
     task = operation.get("operation") or ""
@@ -151,7 +151,7 @@ def _schedule_reload(resource: Resource, node: Node) -> None:
     if not resource.managed or resource.failed:
         return
     if resource.start_pending:
-        # It is just starting, with the old parameters.
+        # The resource is still starting with the old parameters, so restart it instead of reloading.
         stop_action(resource, node, False)
         return
     resource.reload = True
@@ -168,7 +168,7 @@ def _schedule_reload(resource: Resource, node: Node) -> None:
 
 
 def run_deferred_checks(cluster: Cluster) -> None:
-    """The comparisons that had to wait until the hosts of bundles are known."""
+    """Run the parameter comparisons that had to wait until the bundles' containers were assigned to nodes."""
     for check in reversed(cluster.parameter_checks):
         if _deferred_changed(check):
             reason = "resource parameters have changed" if check.is_last_failure else "action definition changed"
@@ -189,7 +189,7 @@ def _has_failed(resource: Resource, node: Node) -> bool:
 
 
 def readable_interval(interval_ms: int) -> str:
-    """An interval as people write it: 1m30s, 500ms, 0s."""
+    """Format an interval in milliseconds for display, such as 1m30s, 500ms or 0s."""
     days, rest = divmod(interval_ms, 86_400_000)
     hours, rest = divmod(rest, 3_600_000)
     minutes, rest = divmod(rest, 60_000)

@@ -40,11 +40,12 @@ _FENCE_PARAMETERS = frozenset((
     "pcmk_host_check", "pcmk_host_list", "pcmk_host_map",
 ))  # fmt: skip
 _OTHER = "other"
-"""Stands for a digest that no parameters have."""
+"""A placeholder that differs from every real digest."""
 _SECURE_OF_ALL_SINCE = "3.16.0"
-"""From this feature set on, the digest without private parameters is of all others, the operation's own included.
+"""The first feature set whose op-secure-digest covers all non-private parameters, including the operation's own.
 
-The timeout counts as no parameter there, also of what recurs."""
+That digest never covers the timeout, even for a recurring operation.
+"""
 
 
 class Match(IntEnum):
@@ -55,7 +56,7 @@ class Match(IntEnum):
 
 
 class Digests:
-    """The digests of an operation as it is configured now, each beside the parameters that it covers."""
+    """The digests of an operation as it is configured now, with the parameters that each digest covers."""
 
     __slots__ = ("everything", "match", "parameters", "public_parameters", "restart", "restart_parameters", "secure")
 
@@ -77,12 +78,12 @@ class Digests:
 
 @lru_cache(maxsize=MEMO_SIZE)
 def meta_name(name: str) -> str:
-    """The name under which an agent is told a meta-attribute."""
+    """Return the name under which a meta-attribute is passed to agents, such as CRM_meta_clone_max for clone-max."""
     return META_PREFIX + name.replace("-", "_")
 
 
 def is_fence_parameter(name: str) -> bool:
-    """Whether the cluster, not the fence agent, heeds a parameter of a fence device."""
+    """Return True if this parameter of a fence device is interpreted by the cluster, not by the fence agent."""
     if name in _FENCE_PARAMETERS:
         return True
     if not name.startswith("pcmk_"):
@@ -95,9 +96,10 @@ def calculate(
     resource: Resource, task: str, interval: int, node: Node, operation: Element | None, with_secure: bool,
     overrides: Mapping[str, str] = MappingProxyType({}), with_restart: bool = False,
 ) -> Digests:  # fmt: skip
-    """The digests the operation would have if it were done on `node` now, with `overrides` among its parameters.
+    """Return the digests that the operation would have if it ran on `node` now, with `overrides` replacing parameters.
 
-    That of what needs a restart is there if `operation`, an entry of the history, has one, or `with_restart`.
+    The restart digest is computed only if the history entry `operation` is given, and either has one or `with_restart`
+    is set.
     """
     config = find_operation(resource, task, interval)
     own = operation_parameters(resource, config, node)
@@ -139,7 +141,7 @@ def _without_private(
 
 
 def resource_address(resource: Resource) -> str | None:
-    """The address of a bundle's connection that is written as #uname: the container's host. None otherwise."""
+    """Return the name of the container's host if this is a bundle's connection with addr="#uname", or else None."""
     if not needs_host_address(resource):
         return None
     container = resource.launcher
@@ -150,7 +152,7 @@ def resource_address(resource: Resource) -> str | None:
 
 
 def needs_host_address(resource: Resource) -> bool:
-    """Whether the address of a remote connection is the name of the host its container gets."""
+    """Return True if the resource is a remote connection with addr="#uname", which stands for its container's host."""
     return resource.is_remote_connection and parameters(resource, None).get("addr", "").lower() == "#uname"
 
 
@@ -171,9 +173,9 @@ def _cached(
 def compare_with_history(
     resource: Resource, operation: Element, node: Node, marked_for_restart: bool = False, task: str | None = None
 ) -> Digests:
-    """Compares what the history says of an operation with the definition as it is now.
+    """Return the operation's current digests, with `match` set by comparing them with those in its history entry.
 
-    With `marked_for_restart` it is taken to have been done with other parameters that need a restart.
+    With `marked_for_restart`, behave as if a parameter that needs a restart had changed.
     """
     task = operation.get("operation") or ""
     interval = integer(operation.get("interval")) or 0
@@ -190,7 +192,7 @@ def compare_with_history(
         # The op-restart-digest of release 0.1.0 covers undeclared parameters, which op-force-restart does not list, so
         # it cannot be computed again. It need not be: if no parameter has changed, none that needs a restart has.
         result.match = Match.SAME
-    # Another entry of the same operation may have been without one; what is not known is not different.
+    # The cached result may come from an entry without a restart digest. A missing digest is not a mismatch.
     elif (
         restart is not None
         and result.restart not in (None, restart)
@@ -219,7 +221,9 @@ def _is_unchanged_probe_of_0_1_0(resource: Resource, node: Node, recorded: str) 
 
 
 def compare_fence_device(resource: Resource, agent: str | None, node: Node) -> Digests:
-    """Compares a fence device with the definition under which the node was unfenced."""
+    """Return a fence device's current digests, with `match` set by comparing them with those of the node's last
+    unfencing.
+    """
     result = _cached(resource, "stonith-on", 0, node, None, True)
     recorded = node.attributes.get("#digests-all")
     if recorded is None:

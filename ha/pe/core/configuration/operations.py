@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the configuration says of an operation: its entry, meta-attributes, timeout, and reaction to failure."""
+"""Looks up the configuration of an operation: its <op> element, meta-attributes, timeout, parameters and on-fail."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ha.pe.model.enums import Requires
 from ha.pe.model.roles import Role
 
 DEFAULT_TIMEOUT_MS = 20_000
-"""Timeout of an operation that names none."""
+"""The timeout of an operation that has none configured."""
 
 _STOP_ON_FAIL_REFUSED = ("standby", "demote", "stop")
 _PROMOTED_NAMES = ("promoted", "master")
@@ -40,7 +40,10 @@ def _exact(resource: Resource, task: str, interval: int, include_disabled: bool)
 
 
 def find_operation(resource: Resource, task: str, interval: int, include_disabled: bool = True) -> Element | None:
-    """The configured operation with this name and interval; "migrate" stands for both ends of a migration."""
+    """Return the resource's <op> element with this name and interval, or None.
+
+    An operation named "migrate" is the fallback for both migrate_to and migrate_from.
+    """
     found = _exact(resource, task, interval, include_disabled)
     if found is None and task in ("migrate_to", "migrate_from"):
         found = _exact(resource, "migrate", 0, include_disabled)
@@ -66,7 +69,7 @@ def _most_frequent_monitor(resource: Resource) -> Element | None:
 def operation_meta(
     resource: Resource, place: Place | None, task: str, interval: int, config: Element | None
 ) -> dict[str, str]:
-    """A fresh copy of the meta-attributes of an operation: `timeout` in ms always, `interval` in ms if recurring."""
+    """Return a copy of the operation's meta-attributes. It has `timeout` in ms, and `interval` in ms if recurring."""
     if is_fencing_class(resource):
         return _read_meta(resource, place, task, interval, config)
     key = (task if config is not None else f"{task}?", interval)
@@ -157,7 +160,7 @@ def _recurs_when_promoted(operation: Element) -> bool:
 
 
 def _inherit_promoted_monitor(resource: Resource, meta: dict[str, str]) -> None:
-    # A demote that names no reaction takes the one of the monitor of the promoted role.
+    # A demote without on-fail inherits it from the monitor for the promoted role.
     for operation in resource.operations:
         on_fail = operation.get("on-fail")
         if on_fail is None or operation.get("name") != "monitor" or not _recurs_when_promoted(operation):
@@ -167,7 +170,9 @@ def _inherit_promoted_monitor(resource: Resource, meta: dict[str, str]) -> None:
 
 
 def requirement(resource: Resource, task: str) -> Requires:
-    """What must hold before the resource may be started or promoted; nothing for other tasks."""
+    """Return what the task requires of the cluster: quorum, fencing or nothing. Only start and promote require
+    anything.
+    """
     if task.lower() not in ("start", "promote"):
         return Requires.NOTHING
     if resource.needs_fencing:
@@ -188,7 +193,7 @@ _ON_FAIL_WORDS = {
 
 
 def reaction(resource: Resource, task: str, interval: int, value: str | None) -> OnFail:
-    """The reaction to a failure of this operation: the configured one if it makes sense, else the default."""
+    """Return the reaction to a failure of this operation: the on-fail `value` if valid here, else the default."""
     cluster = resource.cluster
     word = None if value is None else value.lower()
     chosen = _ON_FAIL_WORDS.get(word) if word is not None else None
@@ -220,7 +225,7 @@ def role_after_failure(resource: Resource, task: str, on_fail: OnFail) -> Role:
 
 
 def parameters(resource: Resource, place: Place | None) -> dict[str, str]:
-    """The instance attributes of a resource as they are on a node (rules may ask for the node's attributes)."""
+    """Return the resource's instance attributes as they apply on a node. Rules can make them differ between nodes."""
     cache = resource.parameter_cache
     name = "" if place is None else place.node.name
     known = cache.get(name)
@@ -240,7 +245,7 @@ def parameters(resource: Resource, place: Place | None) -> dict[str, str]:
 
 
 def operation_parameters(resource: Resource, config: Element | None, place: Place | None) -> dict[str, str]:
-    """The instance attributes of one operation's own."""
+    """Return the instance attributes that are set on the <op> element `config` itself, as they apply on a node."""
     values: dict[str, str] = {}
     given = resource.cluster.rule_input()
     if place is not None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 1b: one resource from its definition: template, meta-attributes, flags, and what its kind adds."""
+"""Stage 1b: builds one resource from its XML definition, its template and its meta-attributes."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ha.pe.model.enums import MultiplyActive
 from ha.pe.model.roles import Role, parse_role
 
 INSTANCE_NUMBER = "clone"
-"""The attribute by which a clone tells its instances their number."""
+"""The XML attribute that a clone sets on each copy of its child to give it an instance number."""
 
 _MULTIPLY_ACTIVE = {
     "stop_only": MultiplyActive.STOP,
@@ -26,7 +26,7 @@ _MULTIPLY_ACTIVE = {
 
 
 def contains_remote_connection(element: Element) -> bool:
-    """Whether a definition is that of a connection to a remote node."""
+    """Return True if the element defines an ocf:pacemaker:remote resource, which is the connection to a remote node."""
     return (
         (element.get("type") or "").lower() == "remote"
         and (element.get("class") or "").lower() == "ocf"
@@ -35,7 +35,7 @@ def contains_remote_connection(element: Element) -> bool:
 
 
 def unpack_resource(cluster: Cluster, element: Element, parent: Resource | None) -> Resource | None:
-    """The resource that `element` defines, with everything inside it; None if the definition is unusable."""
+    """Create the resource that `element` defines, with all its members. Return None if the definition is invalid."""
     id = element.get("id")
     kind = cluster.kind_of(str(element.tag))
     if id is None or kind is None:
@@ -154,7 +154,7 @@ def _read_meta(resource: Resource) -> None:
 
 
 def _read_flags(resource: Resource) -> bool:
-    """Sets the flags; whether the resource is the connection of a guest."""
+    """Set the resource's flags from its meta-attributes. Return True if it is the connection to a guest node."""
     cluster, meta, xml = resource.cluster, resource.meta, resource.xml
     resource.managed = not cluster.in_maintenance
     critical = meta.get("critical")
@@ -235,7 +235,7 @@ def _read_requires(resource: Resource, value: str | None) -> None:
 
 
 def target_role(resource: Resource) -> Role | None:
-    """The role that target-role limits the resource to; None where it does not limit it."""
+    """Return the highest role that the resource's target-role allows, or None if target-role does not restrict it."""
     value = resource.meta.get("target-role")
     if value is None or value.lower() in ("started", "default"):
         return None
@@ -248,12 +248,12 @@ def target_role(resource: Resource) -> Role | None:
 
 
 def is_disabled(resource: Resource) -> bool:
-    """Whether target-role keeps the resource from its full role."""
+    """Return True if the resource's target-role is Stopped, or is Unpromoted in a promotable clone."""
     role = parse_role(resource.meta.get("target-role"))
     return role is Role.STOPPED or (role is Role.UNPROMOTED and resource.top.promotable)
 
 
 def flag_value(meta: dict[str, str], name: str, default: bool) -> bool:
-    """A boolean meta-attribute, with the default for what is absent or no boolean."""
+    """Return a boolean meta-attribute, or `default` if it is absent or not a valid boolean."""
     value = boolean(meta.get(name))
     return default if value is None else value

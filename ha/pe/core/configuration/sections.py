@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 1a: options, nodes, resources and tags from the configuration section."""
+"""Stage 1a: reads the options, nodes, resources and tags from the CIB's configuration section."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ha.pe.model.pledges import in_force, pledges_within, policy_within
 
 
 def read_configuration(cluster: Cluster) -> None:
-    """Fills the cluster from everything but the status section."""
+    """Read the CIB's options, nodes, resources and tags into the cluster."""
     root = cluster.document.root
     cluster.quorate = is_true(root.get("have-quorum"))
     cluster.rsc_defaults = cluster.document.section("rsc_defaults")
@@ -33,7 +33,11 @@ def read_configuration(cluster: Cluster) -> None:
 
 
 def _manage_all_but(resources: list[Resource], spared: frozenset[str]) -> None:
-    """Others take over the rest, whatever is configured here. `spared` are primitives; no pledge knows a bundle's."""
+    """Make every resource managed unless it contains a primitive whose id is in `spared`.
+
+    The other partition will take these resources over, so they must stop here whatever the configuration says. Bundles
+    are skipped, because stop commitments do not list their primitives.
+    """
     for resource in resources:
         if not resource.is_bundle and spared.isdisjoint(part.get("id") for part in resource.xml.iter("primitive")):
             _manage(resource)
@@ -84,7 +88,7 @@ def _quorum_policy(cluster: Cluster) -> str:
     if policy in ("ignore", "freeze", "demote"):
         return policy
     if policy in ("fence", "suicide") and cluster.fencing_enabled:
-        # A partition that never had quorum does not shoot itself.
+        # A partition that never had quorum does not fence its own nodes.
         panic = integer(cluster.document.root.get("no-quorum-panic"))
         return "fence" if panic or cluster.quorate else "stop"
     return "stop"
@@ -112,7 +116,7 @@ def create_node(cluster: Cluster, id: str, name: str, remote: bool, score: int) 
 
 
 def apply_startup_fencing(cluster: Cluster, node: Node) -> None:
-    """A node of which nothing is known yet counts as unsafe, if startup-fencing says so."""
+    """Mark the node as unclean if startup-fencing is on. Reading the node's status clears the mark again."""
     if node.is_remote_kind and node.remote is None:
         return
     node.unclean = cluster.startup_fencing
@@ -133,7 +137,10 @@ def _read_nodes(cluster: Cluster, section: Element | None) -> None:
 
 
 def read_node_attributes(cluster: Cluster, element: Element | None, node: Node, overwrite: bool) -> None:
-    """Adds permanent attributes and capacities; with `overwrite` transient ones, which win."""
+    """Add the attributes and capacities in `element` to the node.
+
+    Set `overwrite` for transient attributes, which take precedence over permanent ones.
+    """
     attributes = node.attributes
     attributes["#uname"] = node.name
     attributes["#id"] = node.id
@@ -166,7 +173,7 @@ def read_node_attributes(cluster: Cluster, element: Element | None, node: Node, 
 
 
 def _read_remote_nodes(cluster: Cluster, resources: Element) -> list[Element]:
-    """Creates the nodes that resources stand for; returns the connection resources implied by guests."""
+    """Create the remote and guest nodes that the resources define. Return the guests' connection definitions."""
     implied: list[Element] = []
     for element in resources:
         if contains_remote_connection(element):
@@ -219,7 +226,7 @@ def connection_definition(
     address: str | None,
     port: str | None,
 ) -> Element:
-    """The definition of the connection resource that a guest node implies."""
+    """Return the XML definition of the connection resource that a guest node implies."""
     agent = {"provider": "pacemaker", "type": "remote", "class": "ocf"}
     primitive = cluster.document.root.makeelement("primitive", {"id": name, **agent})
     meta = {"internal_rsc": "true", "container": container, "allow-migrate": migratable, "is-managed": managed}
@@ -275,7 +282,7 @@ def _link_launcher(cluster: Cluster, resource: Resource) -> None:
 
 
 def link_remote_node(cluster: Cluster, resource: Resource) -> None:
-    """Ties a connection resource to the node it stands for."""
+    """If the resource is a remote connection, record it as the connection of the node with the same name."""
     if not resource.is_remote_connection:
         return
     node = cluster.node(resource.id)

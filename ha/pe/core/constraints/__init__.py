@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Constraints, unpacked: who they are about, and what they ask."""
+"""Reads location, colocation, order and ticket constraints, including their resource sets and tags."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 3c: colocation constraints: unpacked, and kept per resource in the order in which they count."""
+"""Stage 3c: reads colocation constraints, and keeps each resource's colocations in the order in which they apply."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from ha.pe.model.cluster import Cluster, Colocation, Resource
 from ha.pe.model.roles import Role, parse_role
 
 UNAME = "#uname"
-"""The node attribute by which a place is a node."""
+"""The attribute that holds a node's name. Colocations compare it unless they name another attribute."""
 
 
-# The order in which colocations count ------------------------------------------------------------------------------
+# The order in which colocations apply ------------------------------------------------------------------------------
 
 
 def _kind_order(resource: Resource) -> tuple[bool, bool, bool]:
@@ -56,12 +56,12 @@ def _primary(colocation: Colocation) -> Resource:
 
 
 def add_this_with(found: list[Colocation], colocation: Colocation) -> None:
-    """Adds a colocation of the list's owner with another resource, by the other's importance."""
+    """Insert a colocation into `found`, which is sorted by the priority of the primary resources."""
     _insert(found, colocation, _primary)
 
 
 def add_with_this(found: list[Colocation], colocation: Colocation) -> None:
-    """Adds a colocation of another resource with the list's owner, by the other's importance."""
+    """Insert a colocation into `found`, which is sorted by the priority of the dependent resources."""
     _insert(found, colocation, _dependent)
 
 
@@ -69,8 +69,8 @@ def _add_list(found: list[Colocation], more: list[Colocation], whose: Callable[[
     if not found:
         found.extend(more)
         return
-    # Pacemaker counts the first of the added ones as often as there are ones to add; where several lists are
-    # joined (members of groups, instances), equal decisions need the same.
+    # When Pacemaker merges two lists, it inserts the first new colocation once for each new colocation. This
+    # affects group members and instances, so we must do the same to reach the same decisions.
     for _ in more:
         _insert(found, more[0], whose)
 
@@ -84,21 +84,21 @@ def add_with_this_list(found: list[Colocation], more: list[Colocation]) -> None:
 
 
 def this_with_colocations(resource: Resource) -> list[Colocation]:
-    """All colocations of a resource with others, its parents' that concern it included."""
+    """Return the colocations in which the resource is the dependent, including those inherited from its parents."""
     found: list[Colocation] = []
     resource.collect_this_with(resource, found)
     return found
 
 
 def with_this_colocations(resource: Resource) -> list[Colocation]:
-    """All colocations of others with a resource, its parents' that concern it included."""
+    """Return the colocations in which the resource is the primary, including those inherited from its parents."""
     found: list[Colocation] = []
     resource.collect_with_this(resource, found)
     return found
 
 
 def has_influence(colocation: Colocation, resource: Resource | None = None) -> bool:
-    """Whether the dependent's wishes may move the primary (or the instance of it that is given)."""
+    """Return True if the dependent's scores may affect where the primary, or its instance `resource`, is placed."""
     if resource is None:
         resource = colocation.primary
     if colocation.dependent.remote_nesting_allowed and not resource.failed and len(resource.active) == 1:
@@ -110,7 +110,7 @@ def has_influence(colocation: Colocation, resource: Resource | None = None) -> b
 
 
 def constraint_role(text: str | None) -> Role | None:
-    """The role a colocation or ticket is limited to: UNKNOWN for none. None for a word that is no role."""
+    """Parse the role of a colocation or ticket constraint. Return UNKNOWN for any role, and None for invalid text."""
     role = parse_role(text)
     if role is Role.UNKNOWN and text is not None:
         return None
@@ -129,11 +129,11 @@ def new_colocation(
     explicit: bool = False,
     influence: bool = False,
 ) -> None:
-    """Adds a colocation; a mandatory separation also orders the one's stop before the other's start."""
+    """Add a colocation to the cluster. With -INFINITY, also order each resource's stop before the other's start."""
     if dependent is None or primary is None or score == 0:
         return
     if primary.is_bundle and dependent.is_within(primary):
-        # It runs nowhere else. Each would wait for the other's place; Pacemaker's scheduler runs out of stack.
+        # The dependent can only run in that bundle anyway, and assigning them would recurse without end.
         return
     roles = (constraint_role(dependent_role), constraint_role(primary_role))
     if roles[0] is None or roles[1] is None:
@@ -170,7 +170,7 @@ def _influence(resource: Resource, text: str | None) -> bool:
 
 
 def unpack_colocation(cluster: Cluster, constraint: Element) -> None:
-    """Reads one rsc_colocation."""
+    """Read one rsc_colocation element and add its colocations to the cluster. Skip it if it is invalid."""
     score = scores.parse(constraint.get("score"))
     if score is None:
         return
@@ -244,7 +244,7 @@ def _colocate_within(cluster: Cluster, resource_set: ResourceSet, score: int, in
 def _colocate_between(
     cluster: Cluster, id: str, dependents: ResourceSet, primaries: ResourceSet, score: int, influence: str | None
 ) -> None:
-    # Of a sequential set only the end that touches the other set takes part.
+    # In a sequential set, only the member next to the other set is colocated with it.
     first = dependents.members[:1] if dependents.sequential else dependents.members
     second = primaries.members[-1:] if primaries.sequential else primaries.members
     for whole, part in ((dependents, first), (primaries, second)):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stages 2, 3b and 4: health as preferences, and location constraints: unpacked, and applied to the tables of nodes."""
+"""Stages 2, 3b and 4: reads location constraints, derives more from node health, and applies them to score tables."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ _CLASSES = {
     "[:alnum:]": "A-Za-z0-9", "[:alpha:]": "A-Za-z", "[:digit:]": "0-9", "[:lower:]": "a-z", "[:upper:]": "A-Z",
     "[:xdigit:]": "0-9A-Fa-f", "[:space:]": r"\s", "[:blank:]": r" \t", "[:punct:]": r"!-/:-@\[-`{-~",
 }  # fmt: skip
-"""Of the patterns that POSIX has, which a CIB is written for; Python would take their letters one by one."""
+"""Python's equivalent of each POSIX character class. An rsc-pattern may use them, but `re` does not support them."""
 _DISCOVERY = {"always": Discovery.ALWAYS, "never": Discovery.NEVER, "exclusive": Discovery.EXCLUSIVE}
 
 
 def new_location(id: str, resource: Resource, score: int, discovery: str | None, node: Node | None) -> Location:
-    """Adds a location constraint, of one node if one is given."""
+    """Add a location constraint for the resource and return it. If `node` is given, it has `score` for that node."""
     mode = _DISCOVERY.get((discovery or "always").lower(), Discovery.ALWAYS)
     if mode is Discovery.EXCLUSIVE:
         resource.exclusive_discovery = True
@@ -38,7 +38,7 @@ def new_location(id: str, resource: Resource, score: int, discovery: str | None,
 
 
 def apply_node_health(cluster: Cluster) -> None:
-    """Adds a location preference for every resource on every node that is not simply healthy."""
+    """Add a location constraint for every resource on each node whose health score is not 0."""
     strategy = cluster.option("node-health-strategy")
     if strategy.lower() == "none":
         return
@@ -54,7 +54,7 @@ def apply_node_health(cluster: Cluster) -> None:
 
 
 def location_role(text: str | None) -> Role | None:
-    """The role a location constraint is limited to: UNKNOWN for none. None for a word that is no role."""
+    """Parse the role of a location constraint. Return UNKNOWN if it applies to any role, and None for invalid text."""
     if text is None:
         return Role.UNKNOWN
     role = parse_role(text)
@@ -64,7 +64,7 @@ def location_role(text: str | None) -> Role | None:
 
 
 def unpack_location(cluster: Cluster, constraint: Element) -> None:
-    """Reads one rsc_location."""
+    """Read one rsc_location element and add its constraints to the cluster. Skip it if it is invalid."""
     if has_sets(constraint):
         for resource_set in read_sets(cluster, constraint):
             if not resource_set.id or not _apply_to(
@@ -103,7 +103,7 @@ def _for_pattern(cluster: Cluster, constraint: Element, pattern: str) -> None:
         pattern = pattern.replace(name, letters)
     try:
         expression = re.compile(pattern[1:] if inverted else pattern)
-    except (re.error, OverflowError):  # the latter of a{99999999999}
+    except (re.error, OverflowError):  # OverflowError is raised for a{99999999999}
         return
     for resource in cluster.resources:
         match = expression.search(resource.id)
@@ -171,15 +171,18 @@ def _for_rule(constraint: Element, rule: Element, resource: Resource, discovery:
 
 
 def attribute_for(resource: Resource, node: Node, name: str) -> str | None:
-    """A node attribute, of the guest's present host where the resource asks for that."""
+    """Return a node attribute as the resource sees it.
+
+    With container-attribute-target=host, a guest node's attribute is read from its current host.
+    """
     target = resource.meta.get("container-attribute-target")
     return node_attribute(node, name, target, assigned=False)
 
 
 def node_attribute(node: Node, name: str, target: str | None, assigned: bool) -> str | None:
-    """A node attribute; with target "host", a guest's attribute is that of its container's host.
+    """Return a node attribute. If `target` is "host" and the node is a guest, read the attribute from its host instead.
 
-    The host is the container's present one or, with `assigned`, the one it is going to.
+    The host is the node to which the container is assigned if `assigned` is True, and otherwise its current node.
     """
     if target is None or not node.is_guest or target.lower() != "host":
         return node.attributes.get(name)
@@ -192,16 +195,16 @@ def node_attribute(node: Node, name: str, target: str | None, assigned: bool) ->
 
 
 def apply_locations(cluster: Cluster) -> None:
-    """Applies all location constraints, the newest first."""
+    """Apply all location constraints to the resources' score tables, newest first."""
     for location in reversed(cluster.locations):
         location.resource.apply_location(location)
 
 
 def apply_to_table(resource: Resource, location: Location) -> None:
-    """Adds one constraint to one resource's own table."""
+    """Add a location constraint's scores to the resource's own score table, but not to those of its children."""
     if location.role > Role.UNKNOWN and location.role is not resource.next_role:
         return
-    # The last node first: with utilization the order in which nodes enter the table may tell equal ones apart.
+    # Go backwards, as Pacemaker does: with utilization, the order of insertion can break ties between nodes.
     for candidate in reversed(location.candidates):
         entry = resource.allowed.get(candidate.node.id)
         fresh = entry is None

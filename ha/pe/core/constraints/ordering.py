@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 3d: ordering constraints: unpacked into relations between tasks of resources."""
+"""Stage 3d: reads order constraints, and turns them into orderings between the tasks of resources."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class Kind(Enum):
 
 
 class Symmetry(Enum):
-    """ASYMMETRIC orders one way only; INVERSE is the way back of a symmetric ordering."""
+    """The direction of an ordering. A SYMMETRIC one implies an INVERSE one for stopping; an ASYMMETRIC one does not."""
 
     ASYMMETRIC = auto()
     SYMMETRIC = auto()
@@ -86,7 +86,7 @@ def _flags(kind: Kind, first_task: str | None, symmetry: Symmetry) -> int:
 
 
 def unpack_ordering(cluster: Cluster, constraint: Element) -> None:
-    """Reads one rsc_order."""
+    """Read one rsc_order element and add its orderings to the cluster. Skip it if it is invalid."""
     kind = _kind(constraint.get("kind"), constraint.get("score"))
     symmetry = _symmetry(constraint.get("kind"), constraint.get("score"), constraint.get("symmetrical"), kind, None)
     if has_sets(constraint):
@@ -140,7 +140,7 @@ def _order_pair(cluster: Cluster, constraint: Element, kind: Kind, symmetry: Sym
 
 
 def _minimum_instances(first: Resource, constraint: Element) -> int:
-    """How many instances of a clone are enough; 0 if that is not restricted."""
+    """Return how many instances of the clone `first` must be runnable for this constraint, or 0 for no minimum."""
     if not first.is_clone:
         return 0
     minimum = first.meta.get("clone-min")
@@ -229,7 +229,7 @@ def _order_between(cluster: Cluster, firsts: ResourceSet, thens: ResourceSet, ki
     flags = _flags(kind, first_task, symmetry)
     if not require_all:
         return _order_after_any(cluster, firsts, first_task, thens, then_task, flags)
-    # Of a sequential set only the end that touches the other set takes part.
+    # In a sequential set, only the member next to the other set is ordered with it.
     first_ids, then_ids = firsts.members, thens.members
     if boolean(firsts.get("sequential")) is True:
         first_ids = first_ids[:1] if inverse else first_ids[-1:]

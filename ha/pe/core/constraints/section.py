@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 3: all constraints, in document order."""
+"""Stage 3: reads all constraints of the configuration, in document order."""
 
 from __future__ import annotations
 
@@ -30,7 +30,10 @@ def read_constraints(cluster: Cluster) -> None:
 
 
 def _is_active(cluster: Cluster, constraint: Element) -> bool:
-    """Evaluate a constraint's lifetime. That of a location is evaluated later, when the resource and node are known."""
+    """Return True if the constraint's lifetime rules apply now.
+
+    A location constraint always passes. Its lifetime is evaluated later, when the resource and node are known.
+    """
     if constraint.tag == "rsc_location" or constraint.find("lifetime") is None:
         return True
     given = cluster.rule_input()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 3a: who a constraint is about: ids, tags, templates, and resource sets."""
+"""Stage 3a: resolves the ids, tags, templates and resource sets in a constraint to resources."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ class ResourceSet:
 
     @property
     def sequential(self) -> bool:
-        """Whether the order of the members matters (it does unless said otherwise)."""
+        """True if the order of the members matters, which is the default."""
         return boolean(self.attributes.get("sequential")) is not False
 
 
 def constrained_resource(cluster: Cluster, id: str | None) -> Resource | None:
-    """The resource a constraint means. The history name of an instance stands for its whole clone."""
+    """Return the resource that a constraint names, or None. An instance's history name means its whole clone."""
     resource = cluster.find(id)
     if resource is not None and resource.id != id:
         return resource.top
@@ -38,28 +38,28 @@ def constrained_resource(cluster: Cluster, id: str | None) -> Resource | None:
 
 
 def tagged(cluster: Cluster, id: str) -> list[str] | None:
-    """The ids behind a template (all that use it) or tag; None if there is no such, or nobody uses it."""
+    """Return the ids of the resources that have this tag or use this template, or None if there are none."""
     if id in cluster.templates:
         return cluster.templates[id] or None
     return cluster.tags.get(id)
 
 
 def is_known(cluster: Cluster, id: str | None) -> bool:
-    """Whether a constraint may name this id."""
+    """Return True if `id` names a resource, a tag, or a template that is in use."""
     if id is None:
         return False
     return constrained_resource(cluster, id) is not None or tagged(cluster, id) is not None
 
 
 def members_of_tag(cluster: Cluster, id: str | None) -> list[str] | None:
-    """What a tag stands for, unless the id is that of a resource."""
+    """Return the resource ids that a tag or template stands for. Return None if `id` is a resource or is unknown."""
     if id is None or constrained_resource(cluster, id) is not None:
         return None
     return tagged(cluster, id)
 
 
 def read_sets(cluster: Cluster, constraint: Element) -> Iterator[ResourceSet]:
-    """The sets of a constraint in order; it ends early at a reference that leads nowhere."""
+    """Yield the constraint's resource sets in order, with tags expanded. Stop at an id-ref that cannot be resolved."""
     elements = children(constraint, "resource_set")
     expand = all(
         is_known(cluster, reference.get("id"))
@@ -85,10 +85,11 @@ def has_sets(constraint: Element) -> bool:
 def pair_of_sets(
     cluster: Cluster, constraint: Element, names: tuple[str, str], moved: tuple[tuple[str, str], tuple[str, str]]
 ) -> list[ResourceSet] | None:
-    """Two sets in place of two ids of which one is a tag; [] if both are resources, None if one is neither.
+    """Convert a constraint between two ids, at least one of them a tag, into two resource sets.
 
-    `names` are the attributes with the ids; `moved` gives for each which attribute of the constraint becomes which
-    of the set.
+    Return [] if no conversion is needed, and None if an id is unknown. `names` are the constraint's attributes that
+    hold the ids. For each id, `moved` names an attribute of the constraint and the attribute of the set that it is
+    copied to.
     """
     ids = [constraint.get(name) for name in names]
     if ids[0] is None or ids[1] is None:

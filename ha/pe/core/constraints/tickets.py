@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 3e: what depends on the tickets of a multi-site cluster."""
+"""Stage 3e: reads ticket constraints, and applies their loss-policy to resources whose ticket is not granted."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _POLICIES = {"freeze": LossPolicy.FREEZE, "demote": LossPolicy.DEMOTE, "stop": L
 
 
 def unpack_ticket(cluster: Cluster, constraint: Element) -> None:
-    """Reads one rsc_ticket, and bans, stops or freezes what lacks the ticket."""
+    """Read one rsc_ticket element. If its ticket is missing or in standby, apply its loss-policy to its resources."""
     name = constraint.get("ticket")
     if name is None:
         return
@@ -66,14 +66,14 @@ def _enforce(resource: Resource, dependency: TicketDependency) -> None:
         return
     ticket, policy = dependency.ticket, dependency.loss_policy
     if not ticket.granted and resource.active:
-        _take_away(resource, dependency)
+        _apply_loss_policy(resource, dependency)
         return
     concerned = dependency.role is not Role.PROMOTED or policy is LossPolicy.STOP
     if concerned and (not ticket.granted or ticket.standby):
         ban_everywhere(resource, f"{dependency.id}: no ticket {ticket.id}")
 
 
-def _take_away(resource: Resource, dependency: TicketDependency) -> None:
+def _apply_loss_policy(resource: Resource, dependency: TicketDependency) -> None:
     cause = f"{dependency.id}: ticket {dependency.ticket.id} was lost"
     policy = dependency.loss_policy
     if policy is LossPolicy.STOP:
@@ -86,13 +86,13 @@ def _take_away(resource: Resource, dependency: TicketDependency) -> None:
             ban_everywhere(resource, cause)
             for node in resource.active:
                 fence_node(resource.cluster, node, "deadman ticket was lost")
-        elif not any(pledge.binds for pledge in resource.cluster.pledges.values()):  # else others count on stops (P1)
+        elif not any(pledge.binds for pledge in resource.cluster.pledges.values()):  # others rely on our stops
             resource.managed = False
             resource.blocked = True
 
 
 def require_promotion_tickets(clone: Resource) -> None:
-    """Nothing is promoted without the ticket for it."""
+    """Prevent all promotions if the clone's promoted role needs a ticket that is missing or in standby."""
     for dependency in clone.tickets:
         ticket = dependency.ticket
         if dependency.role is Role.PROMOTED and (not ticket.granted or ticket.standby):

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The transition graph: what belongs into it, why, and its text."""
+"""Builds the transition graph: selects its actions and inputs, removes deadlocks, and writes the XML."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Why an action is in the graph, in words: what the engine told while it decided, else what the task itself says."""
+"""Explains why an action is in the graph, from the reasons that the scheduler reported and from the action's task."""
 
 from __future__ import annotations
 
@@ -9,23 +9,23 @@ from ha.pe.model.action import PSEUDO
 from ha.pe.model.cluster import Action, Resource
 from ha.pe.model.roles import Role
 
-_MARKS = (
+_PSEUDO_ACTION_CAUSES = (
     ("load_stopped_", "a node's capacity must be freed before it is reused"),
     ("maintenance_nodes", "the maintenance mode of a node changed"),
     ("one-or-more:", "an ordering waits for any of several resources"),
     ("clone-one-or-more:", "an ordering waits for enough instances of a clone"),
 )
-"""The marks of the cluster's own in the graph, by how their names begin."""
+"""The explanation for each cluster-wide pseudo-action, by the prefix of its name."""
 
 
-def causes_of(action: Action, told: Sequence[str]) -> list[str]:
-    """What caused an action of a decision, the most telling first; never nothing.
+def causes_of(action: Action, reported: Sequence[str]) -> list[str]:
+    """Return at least one reason why the action was scheduled, with the most specific first.
 
-    `told` is what a reporter heard about it (`Reasons.causes`). Raises KeyError for a task that the engine does not
-    plan.
+    `reported` is the result of `Reasons.causes` for the action. Raise KeyError for a task that the scheduler never
+    creates.
     """
     found = [] if action.reason is None else [action.reason]
-    found.extend(cause for cause in told if cause not in found)
+    found.extend(cause for cause in reported if cause not in found)
     own = _own_cause(action)
     if own not in found:
         found.append(own)
@@ -47,7 +47,7 @@ def _cluster_cause(action: Action) -> str:
         return "the node must be unfenced before it runs resources" if unfencing else "the node is not safe"
     if action.task == "do_shutdown":
         return "the node is shutting down"
-    for beginning, words in _MARKS:
+    for beginning, words in _PSEUDO_ACTION_CAUSES:
         if action.uuid.startswith(beginning):
             return words
     raise KeyError(action.uuid)

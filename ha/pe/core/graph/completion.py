@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The last stage before writing: every graph comes to an end.
+"""Removes deadlocks from the transition graph, so that every transition can complete. An extension.
 
-Orderings can wait in a ring (two constraints that contradict each other, a probe on a guest that is restarted), or for
-what is not in the graph. Pacemaker's transition then stands still until its timer gives up, and the next is the same.
-Here a ring is opened where that is harmless: at a probe, or where the order is mere advice. What waits in vain all
-the same is held back: it becomes unrunnable, so that it is reported as blocked.
+Problem. Orderings can form a cycle, for example from contradictory constraints or a probe on a guest that restarts. An
+action can also wait for one that is not in the graph. Pacemaker's transition then stalls until it times out, and the
+next transition is the same.
+
+Rule. A cycle is broken where that is harmless: after a probe, or at an optional ordering. Any action that still cannot
+get its inputs is marked unrunnable and left out, so that it is reported as blocked.
 """
 
 from __future__ import annotations
@@ -14,7 +16,9 @@ from ha.pe.model.cluster import Action, Relation, Resource
 
 
 class Synapse:
-    """An action of the graph, what is written of it (before and behind its number), and what it waits for."""
+    """An action in the graph, with the `inputs` that it waits for. `lead` and `text` are its XML before and after its
+    id.
+    """
 
     __slots__ = ("action", "inputs", "lead", "priority", "text")
 
@@ -27,23 +31,23 @@ class Synapse:
 
 
 def completable(synapses: list[Synapse]) -> list[Synapse]:
-    """The synapses that can all be done, in the same order; the inputs of some are fewer."""
+    """Return the synapses that can run to completion, in their original order. Inputs are removed to break cycles."""
     stuck = _stuck(synapses)
     if not stuck:
         return synapses
     concerned = _tied_to(stuck, synapses)
     whole = synapses
     while stuck:
-        ring = _ring(stuck)
-        opened = ring is not None and _open(ring)
+        cycle = _find_cycle(stuck)
+        opened = cycle is not None and _break_cycle(cycle)
         if not opened:
-            synapses = _without_one_hold_up(synapses, stuck, ring)
+            synapses = _without_one_deadlock(synapses, stuck, cycle)
         stuck = _stuck(synapses)
     return synapses if synapses is whole else _without_idle(synapses, concerned)
 
 
 def _tied_to(stuck: dict[int, Synapse], synapses: list[Synapse]) -> set[int]:
-    """The ids of all that waits for each other with them, or is about the same outermost resources."""
+    """Return the ids of all actions connected to the stuck ones, by orderings or a shared outermost resource."""
     tied: dict[int, list[int]] = {}
     of_resource: dict[Resource, int] = {}
     for synapse in synapses:
@@ -58,7 +62,7 @@ def _tied_to(stuck: dict[int, Synapse], synapses: list[Synapse]) -> set[int]:
 
 
 def _stuck(synapses: list[Synapse]) -> dict[int, Synapse]:
-    """Those that never get their turn, by the action's id, in the order of the graph."""
+    """Return the synapses whose inputs can never all complete, by action id, in graph order."""
     waiting: dict[int, int] = {}
     followers: dict[int, list[Synapse]] = {}
     ready: list[Synapse] = []
@@ -80,10 +84,10 @@ def _stuck(synapses: list[Synapse]) -> dict[int, Synapse]:
     return {synapse.action.id: synapse for synapse in synapses if waiting.get(synapse.action.id)}
 
 
-def _ring(stuck: dict[int, Synapse]) -> list[tuple[Synapse, Relation]] | None:
-    """One ring of synapses, each with the input that makes it wait for the next; None if there is none.
+def _find_cycle(stuck: dict[int, Synapse]) -> list[tuple[Synapse, Relation]] | None:
+    """Return one cycle among the stuck synapses, found by depth-first search, or None if there is no cycle.
 
-    Follows what each waits for, and leaves what leads to nothing.
+    Each element is a synapse with the input by which it waits for the next one.
     """
     finished: set[int] = set()
     for start in stuck.values():
@@ -110,9 +114,9 @@ def _ring(stuck: dict[int, Synapse]) -> list[tuple[Synapse, Relation]] | None:
     return None
 
 
-def _open(ring: list[tuple[Synapse, Relation]]) -> bool:
-    """Takes the most harmless input out of a ring; whether there was one."""
-    best = min(ring, key=lambda link: _harm(link[0].action, link[1]))
+def _break_cycle(cycle: list[tuple[Synapse, Relation]]) -> bool:
+    """Remove the least harmful input from a cycle. Return False if none of its inputs may be removed."""
+    best = min(cycle, key=lambda link: _harm(link[0].action, link[1]))
     if _harm(best[0].action, best[1]) > _MOST_HARM:
         return False
     best[0].inputs.remove(best[1])
@@ -123,10 +127,12 @@ _MOST_HARM = 2
 
 
 def _harm(then: Action, relation: Relation) -> int:
-    """0 and 1 for the order after a probe, 2 for advice, 3 for what must not be broken."""
+    """Rate the harm of dropping an ordering: 0 or 1 if it follows a probe, 2 if it is optional, and 3 if it must be
+    kept.
+    """
     first = relation.action
     if first.task == "monitor" and first.meta.get("interval", "0") == "0":
-        # Of two probes the one that has nothing to do with what waits; a resource's own start needs to know.
+        # Prefer to drop the wait for another resource's probe, because a start needs its own probe's result.
         same = first.resource is not None and first.resource is then.resource
         return 1 if same and then.task != "stop" else 0
     if relation.flags in (ORDERED, IF_REQUIRED_ON_SAME_NODE) and first.resource is not then.resource:
@@ -134,13 +140,17 @@ def _harm(then: Action, relation: Relation) -> int:
     return 3
 
 
-def _without_one_hold_up(
-    synapses: list[Synapse], stuck: dict[int, Synapse], ring: list[tuple[Synapse, Relation]] | None
+def _without_one_deadlock(
+    synapses: list[Synapse], stuck: dict[int, Synapse], cycle: list[tuple[Synapse, Relation]] | None
 ) -> list[Synapse]:
-    """Holds back a ring that cannot be opened, else all that waits for what is not there; and all that waits for it."""
+    """Return the synapses without one cause of deadlock and everything that waits for it. Mark those actions
+    unrunnable.
+
+    The cause is the unbreakable `cycle` or, if that is None, the actions that have an input missing from the graph.
+    """
     held: set[int] = set()
-    if ring is not None:
-        held.update(synapse.action.id for synapse, _ in ring)
+    if cycle is not None:
+        held.update(synapse.action.id for synapse, _ in cycle)
     else:
         known = {synapse.action.id for synapse in synapses}
         held.update(
@@ -153,7 +163,7 @@ def _without_one_hold_up(
             if id not in held and any(relation.action.id in held for relation in synapse.inputs):
                 held.add(id)
         growing = len(held) > before
-    assert held, "what is stuck waits in a ring or for what is not there"
+    assert held, "a stuck action must be in a cycle or have a missing input"
     for id in held:
         stuck[id].action.clear(RUNNABLE)
     held |= _announcements(synapses, held)
@@ -161,14 +171,15 @@ def _without_one_hold_up(
 
 
 def _announces(action: Action) -> bool:
-    """Whether an action is a notification or a mark, and so changes nothing by itself."""
+    """Return True if the action is a notification or a pseudo-action other than fencing, and so has no effect."""
     return action.task != "stonith" and (action.task == "notify" or action.has(PSEUDO))
 
 
 def _without_idle(synapses: list[Synapse], concerned: set[int]) -> list[Synapse]:
-    """Leaves out those of the `concerned` notifications and marks of resources that no work comes before or after.
+    """Return the synapses without the `concerned` notifications and pseudo-actions that no real action precedes or
+    follows.
 
-    Else they would be all that is left to do, and be done again by each transition.
+    Otherwise they would be the only work left, and every transition would repeat them.
     """
     before = {s.action.id: [relation.action.id for relation in s.inputs] for s in synapses}
     after: dict[int, list[int]] = {}
@@ -195,7 +206,10 @@ def _reached(starts: list[int], steps: dict[int, list[int]]) -> set[int]:
 
 
 def _announcements(synapses: list[Synapse], held: set[int]) -> set[int]:
-    """The notifications and marks that only announce what is held back; else they would be repeated for ever."""
+    """Return the ids of the notifications and pseudo-actions that lead only to the blocked actions in `held`.
+
+    They must be left out too, or every transition would repeat them.
+    """
     followers: dict[int, list[int]] = {}
     for synapse in synapses:
         for relation in synapse.inputs:

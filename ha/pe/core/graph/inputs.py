@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What belongs into the graph: actions, and which of an action's inputs."""
+"""Selects which actions go into the transition graph, and which of their inputs."""
 
 from __future__ import annotations
 
@@ -27,7 +27,11 @@ _MERE_ORDER = THEN_IMPLIES_FIRST_GRAPHED | FIRST_IMPLIES_THEN_GRAPHED | ORDERED
 
 
 def belongs_in_graph(action: Action) -> bool:
-    """Whether an action is to be done: runnable, required (or wanted as a mark), managed, on a usable node."""
+    """Return True if the action goes into the graph.
+
+    It must be runnable, be required or flagged ALWAYS_IN_GRAPH, and have a usable node if it needs one. For an
+    unmanaged resource, only monitors and other recurring operations qualify.
+    """
     if not action.has(RUNNABLE):
         return False
     if action.has(OPTIONAL) and not action.has(ALWAYS_IN_GRAPH):
@@ -54,7 +58,9 @@ def _differs(one: Node | None, other: Node | None) -> bool:
 
 
 def input_belongs(action: Action, relation: Relation) -> bool:
-    """Whether an action has to wait for an input. What never will, is marked so."""
+    """Return True if `action` must wait for this input in the graph. Clear the flags of a relation that can never
+    apply.
+    """
     first = relation.action
     flags = relation.flags
     if relation.graphed:
@@ -106,7 +112,7 @@ def _load_belongs(action: Action, relation: Relation) -> bool:
 
 
 def would_loop(origin: Action, action: Action, relation: Relation) -> bool:
-    """Whether an input of `action` waits, directly or not, for `origin`."""
+    """Return True if this input of `action` waits for `origin`, directly or indirectly."""
     seen: set[int] = set()
     waiting = [(action, relation)]
     while waiting:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The text of a transition graph.
+"""Numbers the synapses of a transition graph, and joins them into its XML text.
 
-Synapses stand by resource, in the order in which resources are decided, and are numbered as they stand; so the text
-of one resource's actions depends on the others in nothing but its numbers (`incremental.scheduler` relies on it).
+Synapses are grouped by resource, in the order of assignment, and numbered by position. The text for one resource
+therefore depends on the others only through its numbers, which `incremental.scheduler` relies on.
 """
 
 from __future__ import annotations
@@ -11,13 +11,7 @@ from collections.abc import Iterable, Mapping
 
 
 class Written:
-    """A synapse ready to be written, but for its numbers.
-
-    `top` is the outermost resource ("" for an action of no resource), `action` the id of the action within its
-    decision, `lead` and `text` what stands before and behind its number; `triggers` are the same of its inputs.
-    Actions with equal ids from different decisions are told apart by `group`. `probe` is what a probe asks: the ids
-    of a resource and of a node.
-    """
+    """A synapse whose XML is complete except for the action numbers, which `graph_text` fills in."""
 
     __slots__ = ("action", "group", "lead", "priority", "probe", "text", "top", "triggers")
 
@@ -32,22 +26,28 @@ class Written:
         probe: tuple[str, str] | None,
     ) -> None:
         self.top = top
+        """The id of the action's outermost resource, or "" if it belongs to no resource."""
         self.action = action
+        """The action's id within the scheduler run that created it."""
         self.priority = priority
         self.lead = lead
+        """The action's XML up to its number. `text` is the XML after the number."""
         self.text = text
         self.triggers = triggers
+        """The action id, lead and text of each input."""
         self.probe = probe
+        """For a probe, the ids of its resource and its node."""
         self.group = 0
+        """Identifies the scheduler run, since actions from different runs can have the same id."""
 
 
 def in_order(synapses: Iterable[Written], ranks: Mapping[str, int]) -> list[Written]:
-    """By the rank of their resource; what belongs to none goes last."""
+    """Return the synapses sorted by the rank of their outermost resource. Those without a resource come last."""
     return sorted(synapses, key=lambda written: ranks.get(written.top, len(ranks)))
 
 
 def graph_text(head: str, synapses: list[Written]) -> bytes:
-    """The whole graph, in UTF-8; `head` is its start tag without the bracket."""
+    """Return the whole graph as UTF-8 XML. `head` is its start tag without the closing bracket."""
     if not synapses:
         return f"{head}/>\n".encode()
     numbers = {(written.group, written.action): str(number) for number, written in enumerate(synapses, 1)}

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 12: the transition graph: what is done, and after what.
+"""Stage 12: writes the actions as a transition graph in Pacemaker's format.
 
-The format is Pacemaker's: a synapse per action, with the actions that must be done before it as inputs.
+The graph has one synapse per action. Its inputs are the actions that must complete first.
 """
 
 from __future__ import annotations
@@ -24,24 +24,24 @@ from ha.pe.model.action import ADDED_TO_GRAPH, ALWAYS_IN_GRAPH, DEDUPLICATED, PS
 from ha.pe.model.cluster import FEATURE_SET, Action, Cluster, Node, Relation, Resource
 
 _ATTRIBUTE_NAME = re.compile(r"[A-Za-z_][-A-Za-z0-9_.]{0,4095}")
-"""What every reader of the graph takes; libxml2 refuses names of more than 50,000 letters."""
+"""The XML attribute names that every reader of the graph accepts. libxml2 rejects names over 50,000 characters."""
 _FENCING = ("off", "reboot")
 
 
 class GraphWriter:
-    """Writes one graph, action by action."""
+    """Converts the actions of one scheduled cluster into synapses."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
         self.synapses: list[Synapse] = []
         self._resources: dict[Resource, str] = {}
         self._triggers: dict[int, tuple[int, str, str]] = {}
-        """Of each action its number, and what is written before and behind that where others wait for it."""
+        """For each action id: the id again, and the XML before and after the action's number when it is an input."""
 
     # The graph -------------------------------------------------------------------------------------------------
 
     def write(self) -> list[Written]:
-        """All synapses, in order."""
+        """Return all synapses of the graph, in their final order."""
         cluster = self.cluster
         for resource in cluster.resources:
             resource.add_to_graph(self.add)
@@ -53,7 +53,7 @@ class GraphWriter:
         return in_order([_written(synapse, self._triggers) for synapse in completable(self.synapses)], ranks)
 
     def head(self) -> str:
-        """The start tag, without its bracket."""
+        """Return the graph's start tag without the closing bracket."""
         cluster = self.cluster
         attributes = {
             "cluster-delay": cluster.option("cluster-delay"),
@@ -71,7 +71,7 @@ class GraphWriter:
         return "<transition_graph" + _attributes(attributes)
 
     def add(self, action: Action) -> None:
-        """Adds an action's synapse, if the action belongs into the graph and is not there yet."""
+        """Add a synapse for the action, if it belongs in the graph and has none yet."""
         if not action.has(DEDUPLICATED):
             _merge_inputs(action)
             action.set(DEDUPLICATED)
@@ -104,7 +104,7 @@ class GraphWriter:
         return lead, f"{text}>{''.join(inner)}</{tag}>"
 
     def _resource(self, resource: Resource) -> str:
-        """The element that names it, the same in all its actions."""
+        """Return the XML element that identifies the resource in each of its actions."""
         known = self._resources.get(resource)
         if known is None:
             known = f"<{resource.xml.tag}{_attributes(_resource_identity(resource))}/>"
@@ -163,8 +163,10 @@ class GraphWriter:
         return ["<downed>", *(f"<node{_attributes({'id': id})}/>" for id in ids), "</downed>"]
 
     def _guests_on(self, host: Node) -> list[Node]:
-        """Where no node is of the remote kind, as when <nodes> lists every guest as a member, none goes down with its
-        host."""
+        """Return the guest nodes that run on `host`, and so go down when it is fenced.
+
+        Return [] if the cluster has no remote nodes, which happens when <nodes> lists every guest as a member.
+        """
         if not self.cluster.have_remote_nodes:
             return []
         connections = (r.id for r in host.running if r.is_remote_connection and r.launcher is not None)
@@ -195,7 +197,7 @@ def _maintenance_changed(node: Node) -> bool:
 
 @lru_cache(maxsize=4096)
 def _is_attribute_name(name: str) -> bool:
-    """Whether XML takes it for an attribute. Other names of parameters are written as numbered ones are."""
+    """Return True if a parameter's name can be an XML attribute name. Others are written as <param> elements."""
     return _ATTRIBUTE_NAME.fullmatch(name) is not None
 
 
@@ -205,12 +207,12 @@ def _attributes(attributes: dict[str, str]) -> str:
 
 @lru_cache(maxsize=65_536)
 def _attribute(name: str, value: str) -> str:
-    """Kept, for the actions of one resource on all nodes have most in common."""
+    """Format one XML attribute. The result is cached, because a resource's actions share most of their attributes."""
     return f' {name}="{xml_attribute(value)}"'
 
 
 def _merge_inputs(action: Action) -> None:
-    """Sorts the inputs by action and merges those from the same action."""
+    """Sort the action's inputs by action id, and merge multiple inputs from the same action into one."""
     merged: list[Relation] = []
     latest_first = list(reversed(action.before))
     latest_first.sort(key=lambda relation: relation.action.id)
@@ -233,9 +235,9 @@ def _tag(action: Action) -> str:
 
 
 def _identity(action: Action) -> tuple[str, str, str]:
-    """(the element's name, what is written before its number, the attributes behind it by which it is known).
+    """Return the action's element name, its XML up to its number, and the identifying attributes after the number.
 
-    Its place is noted in its meta, too.
+    As a side effect, add the action's node to its meta-attributes.
     """
     tag = _tag(action)
     lead = f'<{tag} mode="cib" id="' if action.task == "lrm_delete" else f'<{tag} id="'
@@ -267,7 +269,7 @@ def _history_key(action: Action, history_id: str) -> str:
 def _locks(action: Action, resource: Resource) -> bool:
     if resource.lock_node is None or action.node is not resource.lock_node:
         return False
-    # On the way down only the stop carries the lock; on the way up, the start.
+    # While the node shuts down, only the stop carries the lock. After its return, every action does.
     return not (resource.lock_node.shutdown and action.task != "stop")
 
 
@@ -290,7 +292,7 @@ def _resource_identity(resource: Resource) -> dict[str, str]:
 
 
 def write_graph(cluster: Cluster) -> tuple[str, list[Written]]:
-    """(the start tag without its bracket, the synapses in order) of a cluster that was decided."""
+    """Return the graph of a scheduled cluster: its start tag without the closing bracket, and its synapses in order."""
     writer = GraphWriter(cluster)
     head = writer.head()
     return head, writer.write()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Actions of a clone or bundle as a whole: they stand for those of its instances, and pass orderings on to them."""
+"""The pseudo-actions of a whole clone or bundle, which summarize its instances' actions and pass orderings on."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from ha.pe.model.roles import Role
 
 
 class InstanceStates:
-    """What the instances of a collection are about to do."""
+    """Records whether any instance of a clone or bundle is active, starting, stopping or restarting."""
 
     __slots__ = ("active", "restarting", "starting", "stopping")
 
@@ -52,7 +52,7 @@ class InstanceStates:
 
 
 def create_instance_actions(collection: Resource, instances: list[Resource]) -> tuple[Action, Action, Action, Action]:
-    """Creates the actions of all instances, and the marks (start, running, stop, stopped) of the collection."""
+    """Create all instances' actions. Return the collection's pseudo-actions start, running, stop and stopped."""
     states = InstanceStates()
     for instance in instances:
         instance.create_actions()
@@ -71,7 +71,7 @@ def create_instance_actions(collection: Resource, instances: list[Resource]) -> 
 
 
 def instance_task(action: Action) -> str:
-    """The task of instances that a task of the collection stands for; '' for one that no collection has."""
+    """Return the instances' task that matches a collection's action, such as start for running, or "" if none."""
     resource = action.resource
     assert resource is not None
     task = action.task
@@ -85,7 +85,10 @@ def instance_task(action: Action) -> str:
 
 
 def collective_flags(action: Action, instances: list[Resource], node: Place | None) -> int:
-    """The flags of a collection's action: optional if all instances' are, runnable if any is (on `node`)."""
+    """Return the flags of a collection's action: optional if it is for all instances, and runnable if it is for any.
+
+    If `node` is given, only the instances' actions on that node count.
+    """
     task = instance_task(action)
     flags = OPTIONAL | RUNNABLE | PSEUDO
     any_runnable = False
@@ -117,7 +120,10 @@ def _interleaves(first: Action, then: Action) -> bool:
 
 
 def _action_of(action: Action, instance: Resource, task: str, node: Place | None, as_first: bool) -> Action | None:
-    """An instance's action; of a bundle's container, the action inside where that is what counts."""
+    """Return the instance's action for `task`, for use in an interleaved ordering, or None if it has none.
+
+    For a bundle's container, some tasks are ordered by the action of the resource inside it instead.
+    """
     inside: Resource | None = None
     if (as_first and action.task not in ("stop", "stopped")) or (
         not as_first and action.task in ("promote", "promoted", "demote", "demoted")
@@ -156,7 +162,10 @@ def _update_interleaved(first: Action, then: Action, node: Place | None, mask: i
 
 
 def update_ordered_instances(first: Action, then: Action, node: Place | None, flags: int, mask: int, kind: int) -> int:
-    """Carries one rule to the instances of a collection: pairwise if interleaved, else to each."""
+    """Apply the ordering rule `kind` to the instances of `then`'s collection. Return flags for the changed ends.
+
+    If the collections are interleaved, each instance is ordered only after its partner on the same node.
+    """
     if then.resource is None:
         return 0
     if _interleaves(first, then):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How instances are distributed over the nodes: so many in all, and so many on each."""
+"""Assigns the instances of a clone or bundle to nodes, within the limits in total and per node."""
 
 from __future__ import annotations
 
@@ -62,7 +62,9 @@ def _save_tables(resource: Resource, saved: list[tuple[Resource, CandidateTable]
 
 
 def _assign_in_place(instance: Resource, current: Node, max_per_node: int, free: int) -> bool:
-    """Keeps an instance on its node, if colocations do not send it elsewhere; whether it stays."""
+    """Try to assign an instance to its current node. Return False, leaving it unassigned, if that is not its best
+    choice.
+    """
     parent = instance.parent
     assert parent is not None
     if not available(instance.allowed.get(current.id), True):
@@ -86,7 +88,7 @@ def _assign_in_place(instance: Resource, current: Node, max_per_node: int, free:
         if chosen is None:
             instance.unassigned = True
             break
-        # The node it wants may be kept for an instance to come: try the next.
+        # Reserve the node that it prefers for a later instance, and try again.
         reserved += 1
         unassign(instance)
         chosen = None
@@ -113,7 +115,7 @@ def _preferred_node(instance: Resource, optimal_per_node: int) -> Node | None:
 
 
 def assign_instances(collection: Resource, instances: list[Resource], max_total: int, max_per_node: int) -> None:
-    """Places up to `max_total` instances: first those that can stay, then the others; bans the rest."""
+    """Assign up to `max_total` instances, beginning with those that can stay on their nodes. Ban the remaining ones."""
     usable = 0
     for entry in collection.allowed.values():
         entry.count = 0

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Notifications of clones: before and after each task, every instance is told what happens to the others.
+"""Clone notifications: before and after a start, stop, promote or demote, the instances get a notify action.
 
-For each task of the clone there are four marks: pre, confirmed-pre, post, confirmed-post. Between pre and
-confirmed-pre (and between post and confirmed-post) the instances' notify actions run.
+Each task of the clone has four pseudo-actions: pre, confirmed-pre, post and confirmed-post. The notify actions run
+between pre and confirmed-pre, and again between post and confirmed-post.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ from ha.pe.model.node import by_name
 from ha.pe.model.roles import Role
 
 _TASKS = ("start", "stop", "promote", "demote")
-_NOTHING = " "
-"""How an empty list is told."""
+_EMPTY_LIST = " "
+"""The value that an agent receives for an empty list."""
 
 Named = tuple[Resource, "Node | None"]
 
 
 class Notification:
-    """The marks of one task, and who is told what."""
+    """The notifications for one task of a clone: its four pseudo-actions, and the instance lists passed to agents."""
 
     __slots__ = (
         "active", "allowed", "by_task", "inactive", "keys", "post", "post_done", "pre", "pre_done", "promoted",
@@ -47,7 +47,7 @@ class Notification:
 
 
 class CloneNotifications:
-    """The notifications of one clone."""
+    """The notifications for one clone's start, stop, promote and demote."""
 
     __slots__ = ("clone", "demote", "promote", "start", "stop")
 
@@ -58,25 +58,25 @@ class CloneNotifications:
         self.promote: Notification | None = None
         self.demote: Notification | None = None
 
-    def weave_start_and_stop(self, start: Action, started: Action, stop: Action, stopped: Action) -> None:
+    def add_start_and_stop(self, start: Action, started: Action, stop: Action, stopped: Action) -> None:
         if self.start is None:
-            self.start = create_marks(self.clone, "start", start, started)
+            self.start = create_pseudo_actions(self.clone, "start", start, started)
         if self.stop is None:
-            self.stop = create_marks(self.clone, "stop", stop, stopped)
+            self.stop = create_pseudo_actions(self.clone, "stop", stop, stopped)
             if self.start is not None and self.stop is not None:
                 order_actions(self.stop.post_done, self.start.pre, ORDERED)
 
-    def create_promotion_marks(self, promoting: bool, demoting: bool) -> None:
-        """Creates the clone's promote and demote marks, with their notifications."""
+    def add_promote_and_demote(self, promoting: bool, demoting: bool) -> None:
+        """Create the clone's promote and demote pseudo-actions, and those for their notifications."""
         for task, happens in (("promote", promoting), ("demote", demoting)):
-            mark = resource_mark(self.clone, task, not happens, True)
+            pseudo = resource_mark(self.clone, task, not happens, True)
             done = resource_mark(self.clone, task + "d", not happens, True)
             done.priority = INFINITY
             if task == "promote":
                 if self.promote is None:
-                    self.promote = create_marks(self.clone, task, mark, done)
+                    self.promote = create_pseudo_actions(self.clone, task, pseudo, done)
             elif self.demote is None:
-                self.demote = create_marks(self.clone, task, mark, done)
+                self.demote = create_pseudo_actions(self.clone, task, pseudo, done)
                 self._order_promotion()
 
     def _order_promotion(self) -> None:
@@ -92,48 +92,50 @@ class CloneNotifications:
         order_actions(self.demote.post_done, self.stop.pre, ORDERED)
 
     def create(self) -> None:
-        """Creates the notify actions of the instances, now that it is known what they do."""
+        """Create the notify actions of the instances. Call this once all their other actions are final."""
         for notification in (self.start, self.stop, self.promote, self.demote):
             if notification is not None:
                 _collect(self.clone, True, notification)
-                _name_everyone(self.clone, notification)
+                _set_notify_variables(self.clone, notification)
                 _create_actions(self.clone, notification)
 
 
-# Marks -------------------------------------------------------------------------------------------------------------
+# Pseudo-actions ----------------------------------------------------------------------------------------------------
 
 
-def _mark(resource: Resource, about: Action, task: str, kind: str, told: str, operation: str) -> Action:
-    mark = make_action(resource, notify_key(resource.id, kind, about.task), task, None, about.has(OPTIONAL))
-    mark.set(PSEUDO)
-    mark.meta["notify_key_type"] = kind
-    mark.meta["notify_key_operation"] = about.task
-    mark.meta["notify_type"] = told
-    mark.meta["notify_operation"] = operation
-    return mark
+def _pseudo_action(resource: Resource, about: Action, task: str, kind: str, notify_type: str, operation: str) -> Action:
+    pseudo = make_action(resource, notify_key(resource.id, kind, about.task), task, None, about.has(OPTIONAL))
+    pseudo.set(PSEUDO)
+    pseudo.meta["notify_key_type"] = kind
+    pseudo.meta["notify_key_operation"] = about.task
+    pseudo.meta["notify_type"] = notify_type
+    pseudo.meta["notify_operation"] = operation
+    return pseudo
 
 
-def create_marks(resource: Resource, task: str, action: Action | None, complete: Action | None) -> Notification | None:
-    """The marks around a task of a clone that wants notifications."""
+def create_pseudo_actions(
+    resource: Resource, task: str, action: Action | None, complete: Action | None
+) -> Notification | None:
+    """Create the notification pseudo-actions before `action` and after `complete`. Return None if notify is off."""
     if not resource.notify:
         return None
     result = Notification(task)
     if action is not None:
-        result.pre = _mark(resource, action, "notify", "pre", "pre", task)
-        result.pre_done = _mark(resource, action, "notified", "confirmed-pre", "pre", task)
+        result.pre = _pseudo_action(resource, action, "notify", "pre", "pre", task)
+        result.pre_done = _pseudo_action(resource, action, "notified", "confirmed-pre", "pre", task)
         result.pre.set(RUNNABLE)
         result.pre_done.set(RUNNABLE)
         order_actions(result.pre, result.pre_done, ORDERED)
         order_actions(result.pre_done, action, ORDERED)
     if complete is not None:
-        result.post = _mark(resource, complete, "notify", "post", "post", task)
-        result.post_done = _mark(resource, complete, "notified", "confirmed-post", "post", task)
-        for mark in (result.post, result.post_done):
-            mark.priority = INFINITY
+        result.post = _pseudo_action(resource, complete, "notify", "post", "post", task)
+        result.post_done = _pseudo_action(resource, complete, "notified", "confirmed-post", "post", task)
+        for pseudo in (result.post, result.post_done):
+            pseudo.priority = INFINITY
             if complete.has(RUNNABLE):
-                mark.set(RUNNABLE)
+                pseudo.set(RUNNABLE)
             else:
-                mark.clear(RUNNABLE)
+                pseudo.clear(RUNNABLE)
         order_actions(complete, result.post, FIRST_IMPLIES_THEN)
         order_actions(result.post, result.post_done, FIRST_IMPLIES_THEN)
     if action is not None and complete is not None:
@@ -141,7 +143,7 @@ def create_marks(resource: Resource, task: str, action: Action | None, complete:
     return result
 
 
-# Who is told -------------------------------------------------------------------------------------------------------
+# Instance lists ----------------------------------------------------------------------------------------------------
 
 
 def _collect(resource: Resource, activity: bool, notification: Notification) -> None:
@@ -174,7 +176,7 @@ def _collect(resource: Resource, activity: bool, notification: Notification) -> 
 
 
 def _strings(entries: list[Named]) -> tuple[str, str]:
-    """(resources, their nodes), each resource once."""
+    """Return the resource ids and their node names as two space-separated lists, with each resource once."""
 
     def key(entry: Named) -> tuple[str, bool, str]:
         return entry[0].id, entry[1] is None, "" if entry[1] is None else entry[1].id
@@ -185,7 +187,7 @@ def _strings(entries: list[Named]) -> tuple[str, str]:
         if node is not None and (not resources or resources[-1] != resource.id):
             resources.append(resource.id)
             nodes.append(node.name)
-    return " ".join(resources) or _NOTHING, " ".join(nodes) or _NOTHING
+    return " ".join(resources) or _EMPTY_LIST, " ".join(nodes) or _EMPTY_LIST
 
 
 def _resources_only(entries: list[Named]) -> str:
@@ -193,11 +195,11 @@ def _resources_only(entries: list[Named]) -> str:
     for id in sorted(resource.id for resource, _ in entries):
         if not names or names[-1] != id:
             names.append(id)
-    return " ".join(names) or _NOTHING
+    return " ".join(names) or _EMPTY_LIST
 
 
 def _node_names(nodes: list[Node]) -> str:
-    return " ".join(node.name for node in nodes) or _NOTHING
+    return " ".join(node.name for node in nodes) or _EMPTY_LIST
 
 
 def _host_names(nodes: list[Node]) -> str:
@@ -211,17 +213,17 @@ def _host_names(nodes: list[Node]) -> str:
                 host = node.remote.launcher.current_node
         if host is not None:
             names.append(host.name)
-    return " ".join(names) or _NOTHING
+    return " ".join(names) or _EMPTY_LIST
 
 
-def _name_everyone(resource: Resource, notification: Notification) -> None:
+def _set_notify_variables(resource: Resource, notification: Notification) -> None:
     keys = notification.keys
     required = False
     for task in ("stop", "start", "demote", "promote"):
         entries = notification.by_task[task]
         keys[f"notify_{task}_resource"], keys[f"notify_{task}_uname"] = _strings(entries)
         if task == notification.task:
-            required = keys["notify_stop_resource"] != _NOTHING if task == "stop" else bool(entries)
+            required = keys["notify_stop_resource"] != _EMPTY_LIST if task == "stop" else bool(entries)
     for names, entries in (
         (("active",), notification.active),
         (("unpromoted", "slave"), notification.unpromoted),
@@ -239,31 +241,31 @@ def _name_everyone(resource: Resource, notification: Notification) -> None:
         keys["notify_all_hosts"] = _host_names(nodes_of_all)
     keys["notify_all_uname"] = _node_names(nodes_of_all)
     if required:
-        for mark in (notification.pre, notification.pre_done, notification.post, notification.post_done):
-            if mark is not None:
-                mark.clear(OPTIONAL)
+        for pseudo in (notification.pre, notification.pre_done, notification.post, notification.post_done):
+            if pseudo is not None:
+                pseudo.clear(OPTIONAL)
 
 
 # Notify actions ----------------------------------------------------------------------------------------------------
 
 
-def _tell(
-    resource: Resource, place: Place, mark: Action | None, done: Action | None, notification: Notification
+def _notify(
+    resource: Resource, place: Place, pseudo: Action | None, done: Action | None, notification: Notification
 ) -> Action | None:
-    if mark is None or done is None or not place.node.online or not mark.has(RUNNABLE):
+    if pseudo is None or done is None or not place.node.online or not pseudo.has(RUNNABLE):
         return None
-    key = notify_key(resource.id, mark.meta.get("notify_type"), mark.meta.get("notify_operation"))
-    action = make_action(resource, key, mark.task, place, mark.has(OPTIONAL))
-    for name, value in mark.meta.items():
+    key = notify_key(resource.id, pseudo.meta.get("notify_type"), pseudo.meta.get("notify_operation"))
+    action = make_action(resource, key, pseudo.task, place, pseudo.has(OPTIONAL))
+    for name, value in pseudo.meta.items():
         action.meta.setdefault(name, value)
     action.meta.update(notification.keys)
-    order_actions(mark, action, ORDERED)
+    order_actions(pseudo, action, ORDERED)
     order_actions(action, done, ORDERED)
     return action
 
 
-def _tell_after(resource: Resource, place: Place, notification: Notification) -> None:
-    action = _tell(resource, place, notification.post, notification.post_done, notification)
+def _notify_after(resource: Resource, place: Place, notification: Notification) -> None:
+    action = _notify(resource, place, notification.post, notification.post_done, notification)
     if action is not None:
         action.priority = INFINITY
     if notification.post_done is None:
@@ -285,22 +287,22 @@ def _create_actions(resource: Resource, notification: Notification) -> None:
     if task != "stop" and not notification.by_task[task]:
         return
     if resource.orig_role is not Role.STOPPED and task in ("stop", "demote"):
-        _tell_where_active(resource, notification)
+        _notify_where_active(resource, notification)
     if resource.next_role is not Role.STOPPED and task in ("start", "promote"):
-        _tell_where_assigned(resource, notification)
+        _notify_where_assigned(resource, notification)
 
 
-def _tell_where_active(resource: Resource, notification: Notification) -> None:
+def _notify_where_active(resource: Resource, notification: Notification) -> None:
     stop = newest_action(resource, "stop")
     for node in resource.active:
         if stop is not None and stop.has(PSEUDO) and (node.unclean or node.remote_reset):
             continue
-        _tell(resource, node, notification.pre, notification.pre_done, notification)
+        _notify(resource, node, notification.pre, notification.pre_done, notification)
         if notification.task == "demote" or stop is None or stop.has(OPTIONAL):
-            _tell_after(resource, node, notification)
+            _notify_after(resource, node, notification)
 
 
-def _tell_where_assigned(resource: Resource, notification: Notification) -> None:
+def _notify_where_assigned(resource: Resource, notification: Notification) -> None:
     start = newest_action(resource, "start")
     if start is not None and start.node is not None and start.node.remote is not None:
         remote_start = newest_action(start.node.remote, "start")
@@ -310,13 +312,13 @@ def _tell_where_assigned(resource: Resource, notification: Notification) -> None
     if place is None:
         return
     if notification.task != "start" or start is None or start.has(OPTIONAL):
-        _tell(resource, place, notification.pre, notification.pre_done, notification)
-    _tell_after(resource, place, notification)
+        _notify(resource, place, notification.pre, notification.pre_done, notification)
+    _notify_after(resource, place, notification)
 
 
 def order_notifications_after_fencing(stop: Action, resource: Resource, fencing: Action) -> None:
-    """Tells the other instances that one is gone once its node has been fenced."""
-    notification = create_marks(resource, "stop", None, fencing)
+    """Create the notify actions that inform the other instances of a stop that is implied by fencing."""
+    notification = create_pseudo_actions(resource, "stop", None, fencing)
     if notification is None:
         return
     _collect(resource, False, notification)

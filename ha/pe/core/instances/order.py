@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The order in which instances get their places.
+"""Sorts the instances of a clone or bundle into the order in which they are assigned to nodes.
 
-Instances of an anonymous clone are alike, so it matters only which nodes get one; but their numbers appear in
-operation keys and must come out the same every time.
+The instances of an anonymous clone are interchangeable, but their numbers appear in operation keys, so the order must
+be deterministic.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from ha.pe.model.table_order import merge_sorted
 
 
 def instance_number(resource: Resource) -> int:
-    """The number of an instance, from its id."""
+    """Return the number at the end of an instance's id."""
     id = resource.id
     position = id.rfind(":")
     if position < 0:
@@ -27,7 +27,7 @@ def instance_number(resource: Resource) -> int:
 
 
 def _allowed_node(resource: Resource, node: Node | None) -> tuple[Node | None, bool]:
-    """(the node if it may run there, whether it is not kept from its node)."""
+    """Return (None, False) if the resource is not allowed on `node`, and otherwise (node, True)."""
     if node is None:
         return None, True
     entry = resource.allowed.get(node.id)
@@ -37,12 +37,12 @@ def _allowed_node(resource: Resource, node: Node | None) -> tuple[Node | None, b
 
 
 def _by_truth(one: bool, other: bool) -> int:
-    """The one that is true goes first."""
+    """Compare two booleans for sorting, with True first."""
     return int(other) - int(one)
 
 
 def compare_instances(one: Resource, other: Resource) -> int:
-    """Which of two instances is to be placed first."""
+    """Return a negative number if `one` is to be assigned before `other`, a positive one if after, and 0 for a tie."""
     node, active, _ = active_nodes(one)
     other_node, other_active, _ = active_nodes(other)
     if active and other_active and active != other_active:
@@ -74,12 +74,12 @@ def _compare_by_colocations(one: Resource, other: Resource) -> int:
     node, other_node = one.current_node, other.current_node
     assert node is not None
     assert other_node is not None
-    score, other_score = _wished_score(one, node), _wished_score(other, other_node)
+    score, other_score = _colocation_score(one, node), _colocation_score(other, other_node)
     return (other_score > score) - (other_score < score)
 
 
-def _wished_score(instance: Resource, node: Node) -> int:
-    """What the relations of an instance say of its present node."""
+def _colocation_score(instance: Resource, node: Node) -> int:
+    """Return the score that the instance's colocations give to `node`."""
     table: CandidateTable = {node.id: candidate_of(node)}
     for colocation in this_with_colocations(instance):
         factor = scores.factor_of(colocation.score)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Promotable clones: which instances get the promoted role.
+"""Chooses which instances of a promotable clone are promoted.
 
-The promotion score of an instance is a node attribute that its agent sets. Location constraints and colocations that
-are about the promoted role join in; then the best instances are promoted.
+An instance's promotion score is a node attribute that its agent sets. Location and colocation constraints for the
+promoted role are added to it, and the instances with the highest scores are promoted.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from ha.pe.model.table_order import merge_sorted
 
 
 def _member_on(resource: Resource, base: str, node: Node | None) -> Resource | None:
-    """The part cloned from `base`, if it is active on the node (any part, without a node)."""
+    """Return the part of `resource` cloned from the id `base`, or None. With `node`, it must be active there."""
     if base in (resource.id, resource.xml_id) and (node is None or node in resource.active):
         return resource
     for child in resource.children:
@@ -47,7 +47,7 @@ def _member_on(resource: Resource, base: str, node: Node | None) -> Resource | N
 
 
 def _score_counts(resource: Resource, node: Node) -> bool:
-    """Whether a score on the node is meant for this instance, and it may go there."""
+    """Return True if the node's promotion score applies to this instance, and the instance is allowed on the node."""
     base = base_name(resource.id)
     top = resource.top
     applies = False
@@ -74,7 +74,7 @@ def _attribute(resource: Resource, node: Node, name: str) -> str | None:
 
 
 def promotion_score(resource: Resource, node: Node) -> tuple[int, bool]:
-    """(the promotion score on a node, whether nothing set one); that of a group is the sum of its members'."""
+    """Return the resource's promotion score on the node, and True if none is set. A group sums its members' scores."""
     if resource.children:
         total, is_default = 0, True
         for child in resource.children:
@@ -95,7 +95,7 @@ def promotion_score(resource: Resource, node: Node) -> tuple[int, bool]:
 
 
 def add_promotion_scores(clone: CloneBase) -> None:
-    """Lets promotion scores draw instances to the nodes that have them."""
+    """Add each positive promotion score to the instances' node scores, so that they prefer nodes that have one."""
     if clone.promotion_scores_added:
         return
     clone.promotion_scores_added = True
@@ -114,7 +114,7 @@ def add_promotion_scores(clone: CloneBase) -> None:
 
 
 def assign_roles(clone: CloneBase) -> None:
-    """Decides which of the placed instances are promoted."""
+    """Set the next role of each instance, after the instances have been assigned to nodes."""
     for entry in clone.allowed.values():
         entry.count = 0
     for instance in clone.children:
@@ -145,10 +145,10 @@ def _set_priority(clone: CloneBase, instance: Resource) -> None:
     if next_role in (Role.STARTED, Role.UNKNOWN):
         score, is_default = promotion_score(instance, place.node)
         instance.priority = -1 if is_default else score
-        _tell(instance, instance.priority, "no promotion score" if is_default else "promotion score")
+        _report_score(instance, instance.priority, "no promotion score" if is_default else "promotion score")
     elif next_role in (Role.UNPROMOTED, Role.STOPPED):
         instance.priority = MINUS_INFINITY
-        _tell(instance, MINUS_INFINITY, f"role {next_role.text}")
+        _report_score(instance, MINUS_INFINITY, f"role {next_role.text}")
     _apply_promoted_locations(instance, instance.locations, place)
     _apply_promoted_locations(instance, clone.locations, place)
     for colocation in this_with_colocations(instance):
@@ -156,10 +156,10 @@ def _set_priority(clone: CloneBase, instance: Resource) -> None:
     instance.promotion_priority = instance.priority
     if next_role is Role.PROMOTED:
         instance.promotion_priority = INFINITY
-        _tell(instance, INFINITY, "role Promoted")
+        _report_score(instance, INFINITY, "role Promoted")
 
 
-def _tell(instance: Resource, score: int, cause: str) -> None:
+def _report_score(instance: Resource, score: int, cause: str) -> None:
     instance.cluster.reporter.promotion_term(instance, score, score, cause, True)
 
 
@@ -194,16 +194,16 @@ def _sort_by_promotion(clone: CloneBase) -> None:
         place = instance.location(assigned=True)
         if not instance.managed and instance.next_role is Role.PROMOTED:
             instance.promotion_priority = INFINITY
-            _tell(instance, INFINITY, "not managed")
+            _report_score(instance, INFINITY, "not managed")
         elif place is None:
             instance.promotion_priority = MINUS_INFINITY
-            _tell(instance, MINUS_INFINITY, "no place")
+            _report_score(instance, MINUS_INFINITY, "no place")
         elif instance.promotion_priority >= 0:
-            # Where the cluster is not symmetric, an unmanaged instance may be on a node the clone has no opinion of.
+            # In an asymmetric cluster, an unmanaged instance may be on a node that the clone has no score for.
             entry = clone.allowed.get(place.node.id)
             if entry is not None:
                 instance.promotion_priority = entry.score
-                _tell(instance, entry.score, f"score of {clone.id}")
+                _report_score(instance, entry.score, f"score of {clone.id}")
     clone.children[:] = merge_sorted(clone.children, _compare)
     clone.updating_nodes = False
 
@@ -238,7 +238,7 @@ def _compare(one: Resource, other: Resource) -> int:
 
 
 def _place_to_promote(clone: CloneBase, resource: Resource) -> Candidate | None:
-    """The entry in the clone's table where the instance may be promoted, if it may."""
+    """Return the clone's score table entry for the instance's node, or None if it cannot be promoted there."""
     for child in resource.children:
         if _place_to_promote(clone, child) is None:
             return None
@@ -257,7 +257,7 @@ def _place_to_promote(clone: CloneBase, resource: Resource) -> Candidate | None:
 
 
 def _set_role(clone: CloneBase, instance: Resource, promoted: int) -> int:
-    """Sets the next role of an instance; 1 if it is promoted, else 0."""
+    """Set an instance's next role, given the number `promoted` so far. Return 1 if it is promoted, and otherwise 0."""
     entry: Candidate | None = None
     if instance.promotion_priority >= 0 and (promoted < clone.promoted_max or not clone.managed):
         entry = _place_to_promote(clone, instance)
@@ -292,7 +292,7 @@ def _next_promoted(resource: Resource) -> None:
 
 
 def update_dependent_with_promotable(clone: CloneBase, dependent: Resource, colocation: Colocation) -> None:
-    """Draws (or binds) a resource without a place to the instances that will have the role it asks for."""
+    """Apply a colocation to an unassigned dependent, using the nodes where the clone will have the required role."""
     places: list[Place] = []
     for instance in clone.children:
         place = instance.location(assigned=True)
@@ -312,7 +312,11 @@ def update_dependent_with_promotable(clone: CloneBase, dependent: Resource, colo
 
 
 def update_promotable_dependent(clone: CloneBase, dependent: Resource, colocation: Colocation) -> int:
-    """Adds to the promotion priority of a placed instance if one with the role it asks for is there."""
+    """Apply a colocation to an assigned instance's promotion priority, and return the change.
+
+    The colocation's score is added if the clone has an instance in the required role on the same node. If it has none,
+    a mandatory colocation forbids the promotion.
+    """
     instance = find_compatible_instance(dependent, clone, colocation.primary_role, False, colocation.node_attribute)
     if instance is not None:
         dependent.priority = scores.add(dependent.priority, colocation.score)
@@ -329,7 +333,7 @@ def update_promotable_dependent(clone: CloneBase, dependent: Resource, colocatio
 
 
 def check_for_role_change(resource: Resource, demoting: bool, promoting: bool) -> tuple[bool, bool]:
-    """(whether anything is demoted, whether anything is promoted), carried on from earlier resources."""
+    """Return the pair (demoting, promoting), with each set to True if the resource has such a required action."""
     if resource.children:
         for child in resource.children:
             demoting, promoting = check_for_role_change(child, demoting, promoting)
@@ -350,7 +354,7 @@ RESTART_ORDER = (
     ("running", "promote"),
     ("demote", "demoted"),
 )
-"""The order of the tasks of a promotable clone (or bundle) as a whole."""
+"""The (first, then) pairs that order the pseudo-actions of a promotable clone or bundle."""
 
 
 def order_promotable_instances(clone: CloneBase) -> None:

@@ -24,7 +24,10 @@ _CHILD_SCORE = 500
 
 
 class Replica:
-    """One container and what belongs to it; `child` is the instance inside, `node` the node the container is."""
+    """One container of a bundle with its related resources.
+
+    `child` is the instance that runs inside the container, and `node` is the guest node that the container provides.
+    """
 
     __slots__ = ("address", "child", "connection", "container", "ip", "node", "number")
 
@@ -88,7 +91,7 @@ def create_parts(bundle: Resource, definition: BundleDefinition, replica: Replic
 
 
 def _connect(bundle: Resource, definition: BundleDefinition, replica: Replica, child: Resource) -> bool:
-    """Creates the node that the container is, and the connection to it."""
+    """Create the replica's guest node and the connection resource for it. Return False if that resource is invalid."""
     cluster = bundle.cluster
     name = f"{definition.prefix}-{replica.number}"
     if cluster.find(name) is not None:
@@ -137,7 +140,7 @@ def assign_replica(replica: Replica, prefer: Node | None, stop_if_fail: bool) ->
     connection = replica.connection
     if connection is not None:
         if host is not None and host.node.is_remote_kind:
-            # The container is on a remote node, so the connection goes where that one's is.
+            # The container is on a remote node, so both connections must run on the same cluster node.
             colocations.new_colocation(
                 "#replica-remote-with-host-remote", None, INFINITY, connection, host.node.remote, influence=True
             )

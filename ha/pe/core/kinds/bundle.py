@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Bundle: containers, each with an address, a connection to a remote daemon inside, and an instance of a primitive."""
+"""The bundle: a set of containers, each with an address, a remote connection, and an instance of a primitive."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ _OUTSIDE_TASKS = frozenset(("stop", "stopped", "start", "running", "monitor", "d
 
 
 class Bundle(Collection):
-    """`child` is the clone of what runs inside, if anything does."""
+    """Runs replicas of a container. `child` is the clone of the primitive inside them, if there is one."""
 
     is_bundle = True
     has_instances = True
@@ -58,7 +58,7 @@ class Bundle(Collection):
     # State -----------------------------------------------------------------------------------------------------
 
     def is_active(self, all_members: bool) -> bool:
-        # The first part that decides the question does.
+        # One inactive part settles "all", and one active part settles "any".
         for replica in self.replicas:
             for part in (replica.ip, replica.child, replica.container, replica.connection):
                 if part is not None:
@@ -77,7 +77,7 @@ class Bundle(Collection):
         return [replica.container for replica in self.replicas]
 
     def hosts(self) -> list[Node]:
-        """Of the containers, replica by replica."""
+        """Return the nodes on which the bundle's containers are active, in replica order."""
         return list(dict.fromkeys(node for container in self.instances() for node in container.active))
 
     @property
@@ -194,8 +194,11 @@ class Bundle(Collection):
     def colocated_resources(self, origin: Resource | None, found: list[Resource]) -> list[Resource]:
         return colocation_scores.colocated_by_constraint(self, origin, found)
 
-    def _concerns(self, origin: Resource) -> bool:
-        """Whether the bundle's colocations are about `origin`: itself, its containers, or roles inside them."""
+    def _colocations_apply_to(self, origin: Resource) -> bool:
+        """Return True if the bundle's colocations apply to `origin`.
+
+        They apply to the bundle itself, to its containers, and to the promotion of the instances inside them.
+        """
         if origin is self or origin.replica_container:
             return True
         child = self.child
@@ -206,11 +209,11 @@ class Bundle(Collection):
         return not origin.unassigned
 
     def collect_with_this(self, origin: Resource, found: list[Colocation]) -> None:
-        if self._concerns(origin):
+        if self._colocations_apply_to(origin):
             colocations.add_with_this_list(found, self.with_this)
 
     def collect_this_with(self, origin: Resource, found: list[Colocation]) -> None:
-        if self._concerns(origin):
+        if self._colocations_apply_to(origin):
             colocations.add_this_with_list(found, self.this_with)
 
     def add_colocated_node_scores(
@@ -238,7 +241,7 @@ class Bundle(Collection):
             self.replicas[0].container.add_utilization(origin, together, total)
 
     def lock_to_shutdown_node(self) -> None:
-        # Containers are alike; the others take over.
+        # Replicas are interchangeable, so they are never locked to a node.
         pass
 
     # Actions ---------------------------------------------------------------------------------------------------
@@ -310,7 +313,7 @@ class Bundle(Collection):
         return created
 
     def _order_starts_after_probe(self, probed: Replica) -> None:
-        # Another replica may be found where one is about to be started.
+        # The probe may find this replica on the node where another one is about to start.
         for replica in self.replicas:
             if replica is not probed:
                 new_ordering(
@@ -365,7 +368,7 @@ class Bundle(Collection):
 
 
 def _host_of(place: Place | None) -> Place | None:
-    """The place itself; of a node that is a container, where the container goes."""
+    """Return `place`, or, if it is a bundle node, the place to which that node's container is assigned."""
     if place is not None and place.node.is_bundle_node:
         assert place.node.remote is not None
         assert place.node.remote.launcher is not None

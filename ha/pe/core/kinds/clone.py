@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Clone: a resource or group in several instances; promotable, if instances may have the promoted role."""
+"""The clone: a primitive or group that runs in several instances. A promotable clone can promote some of them."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from ha.pe.model.roles import Role
 
 
 class Clone(CloneBase):
-    """`clone_max` instances, `clone_node_max` per node, of `definition`; of these `promoted_max` get promoted."""
+    """Runs `clone_max` instances of `definition`, at most `clone_node_max` per node, and promotes `promoted_max`."""
 
     __slots__ = ("clone_max", "clone_node_max", "definition", "notifications", "total")
 
@@ -35,7 +35,7 @@ class Clone(CloneBase):
 
     @property
     def child_id(self) -> str:
-        """The id of what is cloned."""
+        """The id of the primitive or group that is cloned."""
         return self.definition.get("id") or ""
 
     # State -----------------------------------------------------------------------------------------------------
@@ -73,7 +73,7 @@ class Clone(CloneBase):
         return all(self.create_instance() is not None for _ in range(max(1, self.clone_max)))
 
     def create_instance(self) -> Resource | None:
-        """One more instance; beyond clone-max it counts as removed."""
+        """Add and return an instance, or None if its definition is invalid. Beyond clone-max, it is marked removed."""
         removed = self.total >= self.clone_max
         element = copy.deepcopy(self.definition)
         element.set(INSTANCE_NUMBER, str(self.total))
@@ -188,7 +188,7 @@ class Clone(CloneBase):
             self.children[0].add_utilization(origin, together, total)
 
     def lock_to_shutdown_node(self) -> None:
-        # Instances are alike; the others take over.
+        # Instances are interchangeable, so they are never locked to a node.
         pass
 
     # Actions ---------------------------------------------------------------------------------------------------
@@ -218,13 +218,13 @@ class Clone(CloneBase):
     def create_actions(self) -> None:
         self.notifications = notifications.CloneNotifications(self)
         start, started, stop, stopped = collective_actions.create_instance_actions(self, self.children)
-        self.notifications.weave_start_and_stop(start, started, stop, stopped)
+        self.notifications.add_start_and_stop(start, started, stop, stopped)
         if self.promotable:
             demoting = promoting = False
             for instance in self.children:
                 instance.create_actions()
                 demoting, promoting = promotion.check_for_role_change(instance, demoting, promoting)
-            self.notifications.create_promotion_marks(promoting, demoting)
+            self.notifications.add_promote_and_demote(promoting, demoting)
             for instance in self.children:
                 instance.priority = self.priority
 
@@ -240,7 +240,7 @@ class Clone(CloneBase):
         return self._instance_to_probe(node).create_probe(node)
 
     def _instance_to_probe(self, node: Node) -> Resource:
-        # Any instance would do: take one known there, else one that goes there.
+        # Any instance would do. Prefer one that was probed on the node, then one that is assigned to it.
         for instance in self.children:
             if _probed_on(instance, node):
                 return instance

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Group: primitives that run together, started in line and stopped in reverse."""
+"""The group: primitives that run on one node, start in sequence and stop in reverse order."""
 
 from __future__ import annotations
 
@@ -36,12 +36,12 @@ from ha.pe.model.cluster import Action, Candidate, CandidateTable, Colocation, L
 from ha.pe.model.collection import Collection
 from ha.pe.model.roles import Role
 
-_MARKS = ("start", "running", "stop", "stopped")
-_PROMOTION_MARKS = ("demote", "demoted", "promote", "promoted")
+_PSEUDO_TASKS = ("start", "running", "stop", "stopped")
+_PROMOTION_PSEUDO_TASKS = ("demote", "demoted", "promote", "promoted")
 
 
 class Group(Collection):
-    """`ordered` and `colocated` are true unless the configuration says otherwise."""
+    """A group of primitives. Its members are `ordered` and `colocated` unless its meta-attributes turn that off."""
 
     is_group = True
     __slots__ = ("colocated", "ordered")
@@ -130,7 +130,7 @@ class Group(Collection):
         return colocation_scores.colocated_by_constraint(self, origin, found)
 
     def collect_with_this(self, origin: Resource, found: list[Colocation]) -> None:
-        # Others are with the group as a whole: that is, with its last member.
+        # A colocation with the whole group is a colocation with its last member.
         if origin is not self and origin is not self.last_member:
             return
         colocations.add_with_this_list(found, self.with_this)
@@ -155,7 +155,7 @@ class Group(Collection):
             if member is origin:
                 break
             if not member.managed:
-                # The first member does not follow; the next one must.
+                # An unmanaged earlier member will not move, so apply the group's mandatory colocations directly.
                 for colocation in self.this_with:
                     if colocation.score == INFINITY:
                         colocations.add_this_with(found, colocation)
@@ -213,13 +213,13 @@ class Group(Collection):
             member.internal_constraints()
             self._tie_to_group(member, previous, promotable)
             if not self.ordered:
-                self._start_freely(member, promotable)
+                self._order_unsequenced_start(member, promotable)
             elif previous is None:
                 order_starts(self, member, NONE)
                 if promotable:
                     order_tasks(self, "promote", member, "promote", NONE)
             else:
-                _in_line(previous, member, promotable)
+                _order_in_sequence(previous, member, promotable)
             if member.active:
                 if (
                     self.ordered
@@ -251,7 +251,7 @@ class Group(Collection):
         order_starts(self, member, THEN_IMPLIES_FIRST_GRAPHED)
         order_tasks(member, "start", self, "running", complete)
 
-    def _start_freely(self, member: Resource, promotable: bool) -> None:
+    def _order_unsequenced_start(self, member: Resource, promotable: bool) -> None:
         implies = FIRST_IMPLIES_THEN | UNRUNNABLE_FIRST_BLOCKS | THEN_IMPLIES_FIRST_GRAPHED
         order_starts(self, member, implies)
         if promotable:
@@ -260,8 +260,8 @@ class Group(Collection):
     def create_actions(self) -> None:
         for member in self.children:
             member.create_actions()
-        marks = _MARKS + (_PROMOTION_MARKS if is_true(self.meta.get("promotable")) else ())
-        for task in marks:
+        tasks = _PSEUDO_TASKS + (_PROMOTION_PSEUDO_TASKS if is_true(self.meta.get("promotable")) else ())
+        for task in tasks:
             resource_mark(self, task, True, True)
 
     def create_probe(self, node: Node) -> bool:
@@ -269,7 +269,7 @@ class Group(Collection):
 
     def _sum_up_flags(self, action: Action, node: Place | None) -> int:
         flags = OPTIONAL | RUNNABLE | PSEUDO
-        # A group has no migration of its own that its members' would add up to.
+        # Other tasks, such as migration, have no equivalent for a whole group.
         task = TASK_BEGUN.get(action.task, action.task) if action.task in KNOWN_TASKS else ""
         for member in self.children:
             found = newest_action(member, task, node)
@@ -289,7 +289,7 @@ class Group(Collection):
         changed = relations.update_ordered_actions(first, then, flags, mask, kind)
         assert then.resource is not None
         if then.task in TASK_BEGUN:
-            # No member has what says that all are done.
+            # Pseudo-actions such as "running" exist only for the group, not for its members.
             return changed
         for member in then.resource.children:
             found = newest_action(member, then.task, node)
@@ -309,12 +309,12 @@ class Group(Collection):
         pass
 
 
-def _in_line(previous: Resource, member: Resource, promotable: bool) -> None:
-    """A member starts after the one before it, and stops before it."""
+def _order_in_sequence(previous: Resource, member: Resource, promotable: bool) -> None:
+    """Order `member` to start after `previous` and to stop before it, and likewise for promotion and demotion."""
     order_starts(previous, member, FIRST_IMPLIES_THEN | UNRUNNABLE_FIRST_BLOCKS)
     order_stops(member, previous, ORDERED | INTERMEDIATE_STOP)
     if member.active and not previous.active:
-        # Out of line: it stops until the one before it runs.
+        # The member is active out of sequence, so it must stop before the previous one starts.
         order_tasks(member, "stop", previous, "start", THEN_IMPLIES_FIRST | UNRUNNABLE_FIRST_BLOCKS)
     if promotable:
         order_tasks(previous, "promote", member, "promote", FIRST_IMPLIES_THEN | UNRUNNABLE_FIRST_BLOCKS)

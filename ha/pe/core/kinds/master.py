@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Master: a promotable clone by its older name."""
+"""The <master> element, which is the older name for a promotable clone."""
 
 from __future__ import annotations
 

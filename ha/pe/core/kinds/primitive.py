@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Primitive: a single resource with an agent."""
+"""The primitive: a single resource that one agent manages."""
 
 from __future__ import annotations
 
@@ -30,9 +30,9 @@ from ha.pe.model.node import any_available, by_name, copy_table
 from ha.pe.model.roles import Role
 
 _UNIQUE_CLASSES = ("ocf", "stonith")
-"""Agent classes that can tell instances on one node apart."""
+"""The agent classes that can tell several instances on one node apart."""
 LIMITS = ("memory-max", "cpu-quota", "tasks-max")
-"""Meta attributes for the LRM (`ha.lrm.model.limits`)."""
+"""The meta-attributes that set resource limits, which the lrmd enforces (`ha.lrm.model.limits`)."""
 _NESTED_REMOTE_SCORE = 10_000
 
 
@@ -70,7 +70,7 @@ class Primitive(Resource):
         if not self.unassigned:
             return self.assigned
         if self.assigning:
-            # A loop of colocations: whoever began it goes on without us.
+            # The colocations form a loop. The outer call for this resource will finish its assignment.
             return None
         self.assigning = True
         self._apply_colocations()
@@ -82,7 +82,7 @@ class Primitive(Resource):
         if cluster.wants_tables:
             cluster.reporter.table("pcmk__primitive_assign", self)
         if cluster.fencing_enabled and not cluster.have_fencing:
-            # Nothing may be done where fencing is wanted and there is no device for it.
+            # Fencing is enabled but there is no fence device, so no resource can be managed safely.
             self.managed = False
         if not self.managed:
             set_next_role(self, self.orig_role, "unmanaged")
@@ -105,12 +105,12 @@ class Primitive(Resource):
         for mandatory in (True, False):
             for colocation in this_with:
                 if (abs(colocation.score) >= INFINITY) is mandatory:
-                    self._follow(colocation)
+                    self._colocate_with_primary(colocation)
             for colocation in with_this:
                 if (abs(colocation.score) >= INFINITY) is mandatory:
                     colocation_scores.add_dependent_scores(colocation, self)
 
-    def _follow(self, colocation: Colocation) -> None:
+    def _colocate_with_primary(self, colocation: Colocation) -> None:
         primary = colocation.primary
         backup: CandidateTable | None = None
         if colocation.dependent_role >= Role.PROMOTED or MINUS_INFINITY < colocation.score < 0:
@@ -264,7 +264,7 @@ class Primitive(Resource):
 
 
 def contained_connection(resource: Resource) -> Resource | None:
-    """The connection of the guest node that a resource contains, if it does."""
+    """Return the connection resource of the guest node that runs inside `resource`, or None if there is none."""
     if not resource.cluster.have_remote_nodes:
         return None
     return next((launched for launched in resource.launched if launched.is_remote_connection), None)

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which node a resource gets: everything that enters its scores, and the choice."""
+"""Computes each resource's node scores, and assigns the resource to the best node."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 7: choosing places: the order of nodes, giving a resource its node, taking it back."""
+"""Stage 7: ranks nodes and resources, and assigns each resource to a node."""
 
 from __future__ import annotations
 
@@ -18,7 +18,11 @@ from ha.pe.model.table_order import merge_sorted, walked
 
 
 def sort_places(cluster: Cluster, places: list[Candidate], active: Node | None) -> list[Candidate]:
-    """Best first: by score, free capacity (strategy balanced), fewest resources (not minimal), present place, name."""
+    """Return the candidates sorted with the best node first.
+
+    The criteria are: highest score, most free capacity (only for placement-strategy=balanced), fewest resources and
+    being the `active` node (neither for placement-strategy=minimal), and finally the name.
+    """
     strategy = cluster.placement_strategy
     minimal = strategy == "minimal"
 
@@ -45,14 +49,14 @@ def sort_places(cluster: Cluster, places: list[Candidate], active: Node | None) 
 
 
 def sort_table(cluster: Cluster, table: CandidateTable, active: Node | None) -> list[Candidate]:
-    """The entries of a table, best first."""
+    """Return the entries of a score table, with the best node first."""
     if cluster.placement_strategy != "balanced":
         return sort_places(cluster, list(table.values()), active)
     return sort_places(cluster, [table[id] for id in reversed(walked(table))], active)
 
 
 def assign_best_node(resource: Resource, prefer: Node | None, stop_if_fail: bool) -> bool:
-    """Gives a resource the preferred node if that is as good as any, else the best; whether it got one."""
+    """Assign the resource to its best node, or to `prefer` if that scores as high. Return True if it got a node."""
     most_free = ban_insufficient_capacity(resource)
     if prefer is None:
         prefer = most_free
@@ -72,7 +76,7 @@ def assign_best_node(resource: Resource, prefer: Node | None, stop_if_fail: bool
 
 
 def _stay_if_equal(resource: Resource, places: list[Candidate]) -> Candidate:
-    # Of equally good nodes the one it runs on; instances of a unique clone spread instead.
+    # Among nodes of equal score, prefer the current one. Instances of a unique clone are spread out instead.
     best = places[0]
     usable = [place for place in places[:2] if available(place) and place.score == best.score >= 0]
     if len(usable) < 2:
@@ -90,10 +94,10 @@ def _stay_if_equal(resource: Resource, places: list[Candidate]) -> Candidate:
 
 
 def assign_resource(resource: Resource, place: Place | None, force: bool, stop_if_fail: bool) -> bool:
-    """Gives a resource (everything in it) a place, or none; whether that is a change.
+    """Assign the resource and its members to `place`, or to no node. Return True if the assignment changed.
 
-    Unless `force`, a place that is unusable is refused. Without a place, and with `stop_if_fail`, its next role is
-    stopped and what was planned for it is adapted.
+    An unavailable or banned node counts as no node, unless `force` is set. With no node and `stop_if_fail`, the next
+    role becomes Stopped and the existing actions are adjusted to that.
     """
     if resource.children:
         changed = False
@@ -138,7 +142,7 @@ def _adapt_to_stop(resource: Resource) -> None:
 
 
 def unassign(resource: Resource) -> None:
-    """Takes back the place of a resource (of everything in it)."""
+    """Undo the assignment of the resource and its members, and give the capacity back to their nodes."""
     resource.unassigned = True
     if resource.children:
         for child in resource.children:
@@ -152,7 +156,7 @@ def unassign(resource: Resource) -> None:
 
 
 def top_allowed(resource: Resource, place: Place | None) -> Candidate | None:
-    """A node's entry in the table of the collection a resource is an instance of (its own, if of none)."""
+    """Return the node's entry in the score table of the resource's parent, or in its own table if it has no parent."""
     if place is None:
         return None
     table = resource.allowed if resource.parent is None else resource.parent.allowed
@@ -163,10 +167,10 @@ def top_allowed(resource: Resource, place: Place | None) -> Candidate | None:
 
 
 def sort_resources(cluster: Cluster) -> None:
-    """Puts the resources into the order of assignment: priority, score on the present node, score on any node."""
+    """Sort the resources for assignment: by priority, then by score on their current node, then on each other node."""
     nodes = sort_places(cluster, [candidate_of(node) for node in cluster.nodes], None)
 
-    def wishes(resource: Resource) -> CandidateTable:
+    def merged_scores(resource: Resource) -> CandidateTable:
         table = resource.add_colocated_node_scores(None, None, None, 1.0, Select.THIS_WITH)
         return {} if table is None else table
 
@@ -177,7 +181,7 @@ def sort_resources(cluster: Cluster) -> None:
     def compare(one: Resource, other: Resource) -> int:
         if one.priority != other.priority:
             return -1 if one.priority > other.priority else 1
-        tables = (wishes(one), wishes(other))
+        tables = (merged_scores(one), merged_scores(other))
         current = [resource.current_node if resource.active else None for resource in (one, other)]
         scores = (score_on(tables[0], current[0]), score_on(tables[1], current[1]))
         if scores[0] != scores[1]:
@@ -192,7 +196,7 @@ def sort_resources(cluster: Cluster) -> None:
 
 
 def assign_all(cluster: Cluster) -> None:
-    """Assigns remote connections first, so that their nodes are usable, then everything else in order."""
+    """Assign all resources to nodes. Remote connections go first, because that makes their nodes available."""
     if cluster.placement_strategy != "default":
         sort_resources(cluster)
     _show_capacities(cluster, "Original")

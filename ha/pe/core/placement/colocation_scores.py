@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How colocations work during assignment: on node scores, on promotion priorities, and through chains.
+"""Applies colocations to node scores and promotion priorities during assignment.
 
-A resource adds to another's table by `factor`: its best score among the nodes that share the colocation's attribute
-value, scaled; then it lets its own relations add theirs by their share of the factor. `updating_nodes` breaks loops;
-the work is thrown away if it would leave no usable node.
+Problem. A primary is assigned before its dependents, but should get a node on which they can run too.
+
+Rule. Each dependent's scores, multiplied by a `factor`, are added to the primary's score table. For each node, the
+dependent's best score among the nodes with the same value of the colocation's attribute counts. The dependent's own
+dependents follow recursively, with the factor scaled by their colocation's score. An addition that would leave no
+usable node is discarded. The flag `updating_nodes` breaks loops.
 """
 
 from __future__ import annotations
@@ -40,7 +43,7 @@ class Affects(Enum):
 
 
 def role_resource(resource: Resource) -> Resource:
-    """Whose role counts: that of what a bundle's container contains."""
+    """Return the resource whose role counts in a colocation: for a bundle's container, the instance inside it."""
     if resource.replica_container:
         inside = resource.resource_in_container()
         if inside is not None:
@@ -49,7 +52,10 @@ def role_resource(resource: Resource) -> Resource:
 
 
 def affects(dependent: Resource, primary: Resource, colocation: Colocation, preview: bool) -> Affects:
-    """What a colocation has a say in now: with `preview`, as if nothing were assigned."""
+    """Return whether the colocation now affects the dependent's location, its role, or nothing.
+
+    With `preview`, do not require that the primary is assigned and the dependent is not.
+    """
     if not preview and primary.unassigned:
         return Affects.NOTHING
     dependent_role = role_resource(dependent)
@@ -73,7 +79,7 @@ def affects(dependent: Resource, primary: Resource, colocation: Colocation, prev
 
 
 def apply_to_scores(dependent: Resource, primary: Resource, colocation: Colocation) -> None:
-    """Adds the colocation to the dependent's table, now that the primary has its place (or has none)."""
+    """Apply a colocation to the dependent's score table, after the primary has been assigned to a node or to none."""
     value: str | None = None
     place = primary.assigned
     if place is not None:
@@ -95,7 +101,7 @@ def apply_to_scores(dependent: Resource, primary: Resource, colocation: Colocati
 
 
 def apply_to_priority(dependent: Resource, primary: Resource, colocation: Colocation) -> int:
-    """Adds the colocation to the dependent's promotion priority; the change is returned."""
+    """Apply a colocation to the dependent's promotion priority, and return the amount that was added."""
     if dependent.assigned is None:
         return 0
     place = primary.assigned
@@ -117,7 +123,7 @@ def apply_to_priority(dependent: Resource, primary: Resource, colocation: Coloca
 
 
 def apply_directly(dependent: Resource, primary: Resource, colocation: Colocation) -> int:
-    """Applies a colocation between two resources as they are; the change of a promotion priority is returned."""
+    """Apply a colocation to exactly these two resources. Return the change in the dependent's promotion priority."""
     effect = affects(dependent, primary, colocation, False)
     if effect is Affects.ROLE:
         return apply_to_priority(dependent, primary, colocation)
@@ -150,8 +156,8 @@ def _add_matching_scores(
                 or not _allowed_on_one(colocation.dependent)
             )
         ):
-            # That the other does not want a node does not make this one want it, unless the other must stay away
-            # and this one is free to move.
+            # Two negatives must not attract the primary to a node that the dependent avoids, unless the dependent has
+            # only one possible node and the primary is free to move.
             continue
         if entry.score == UNUSABLE:
             continue
@@ -173,7 +179,10 @@ def add_colocated_scores(
     factor: float,
     select: int,
 ) -> CandidateTable | None:
-    """`table` with the wishes of `source` added (its own table, if none is given); what every kind starts from."""
+    """Return `table` plus `factor` times the scores of `source` and of the resources colocated with it.
+
+    If `table` is None, start from the score table of `source`. All kinds use this for `add_colocated_node_scores`.
+    """
     if source.updating_nodes:
         return table
     if table is not None and factor == 1.0 and select == Select.ACTIVE:
@@ -225,7 +234,7 @@ def _add_relations(
 
 
 def add_dependent_scores(colocation: Colocation, primary: Resource) -> None:
-    """Adds the wishes of a dependent to its primary's table."""
+    """Add the dependent's node scores to the primary's score table, if the colocation has influence."""
     if not has_influence(colocation):
         return
     select = int(Select.ACTIVE)
@@ -242,7 +251,7 @@ def add_dependent_scores(colocation: Colocation, primary: Resource) -> None:
 
 
 def intersect_nodes(dependent: Resource, colocation: Colocation, places: list[Place], merge_scores: bool) -> None:
-    """Bans the dependent from all nodes but those of `places`."""
+    """Ban the dependent from all nodes but `places`. With `merge_scores`, add the scores of those that are."""
     by_id: dict[str, Place] = {}
     for place in places:
         by_id.setdefault(place.node.id, place)
@@ -256,7 +265,7 @@ def intersect_nodes(dependent: Resource, colocation: Colocation, places: list[Pl
 
 
 def report_change(resource: Resource, after: CandidateTable, cause: str) -> None:
-    """Reports what the table of a resource is about to become, entry by entry."""
+    """Report to the reporter each score that differs between the resource's current table and the table `after`."""
     cluster = resource.cluster
     if not cluster.wants_tables:
         return
@@ -264,13 +273,13 @@ def report_change(resource: Resource, after: CandidateTable, cause: str) -> None
         known = resource.allowed[key].score
         if known != entry.score:
             term = max(MINUS_INFINITY, min(INFINITY, entry.score - known))
-            # A wish passed on along a chain may replace an infinity, which nothing can be added to.
+            # A score passed along a chain can replace an infinity. No addition expresses that, so report a reset.
             fresh = scores.add(known, term) != entry.score
             cluster.reporter.score(resource, entry.node, entry.score if fresh else term, entry.score, cause, fresh)
 
 
 def colocated_by_constraint(resource: Resource, origin: Resource | None, found: list[Resource]) -> list[Resource]:
-    """`found` with a resource and all that is mandatorily colocated with it, newest first."""
+    """Return `found` with the resource, and all that have a mandatory colocation with it, added at the front."""
     if origin is None:
         origin = resource
     if any(known is resource for known in found):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Node health: what the attributes #health... say under the option node-health-strategy."""
+"""Evaluates the #health attributes of nodes according to the option node-health-strategy."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ _COLOURS = ("red", "yellow", "green")
 
 
 def read_health_colours(cluster: Cluster) -> None:
-    """The scores that the words red, yellow and green stand for under the strategy."""
+    """Set the scores that red, yellow and green stand for under the cluster's node-health-strategy."""
     strategy = cluster.option("node-health-strategy").lower()
     colours = dict.fromkeys(_COLOURS, 0)
     if strategy == "migrate-on-red":
@@ -24,7 +24,7 @@ def read_health_colours(cluster: Cluster) -> None:
 
 
 def node_health(cluster: Cluster, node: Node, base: int) -> int:
-    """The sum of a node's health attributes, on top of `base`."""
+    """Return `base` plus the scores of all the node's #health attributes."""
     total = base
     for name, value in node.attributes.items():
         if name.startswith("#health"):
@@ -35,7 +35,7 @@ def node_health(cluster: Cluster, node: Node, base: int) -> int:
 
 
 def health_grade(cluster: Cluster, node: Node) -> int:
-    """1 for a healthy node, 0 for a yellow one, -1 for a red one (for the status display)."""
+    """Return the node's health for the status display: 1 for green, 0 for yellow, and -1 for red."""
     if cluster.option("node-health-strategy").lower() == "none":
         return 1
     grade = 1

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which instance of a clone belongs with a resource: the one on the same node (or with the same attribute value)."""
+"""Finds the instance of a clone or bundle that shares a node, or a node attribute's value, with another resource."""
 
 from __future__ import annotations
 
@@ -10,7 +10,11 @@ from ha.pe.model.roles import Role
 
 
 def instance_matches(instance: Resource, place: Place, role: Role, current: bool, attribute: str | None) -> bool:
-    """Whether an instance has (or will have) that role at that place, and is not blocked."""
+    """Return True if the instance is not blocked, is at `place`, and has `role`, where UNKNOWN matches any role.
+
+    `current` selects the current node and role instead of the assigned ones. With `attribute`, nodes match by its
+    value.
+    """
     if role is not Role.UNKNOWN and role is not instance.state(current):
         return False
     if instance.any_within("blocked"):
@@ -26,7 +30,10 @@ def instance_matches(instance: Resource, place: Place, role: Role, current: bool
 def find_compatible_instance(
     resource: Resource, collection: Resource, role: Role, current: bool, attribute: str | None
 ) -> Resource | None:
-    """The instance of `collection` for `resource`: where that is; if it is nowhere, at its best node that has one."""
+    """Return the instance of `collection` that is on the same node as `resource`, or None if there is none.
+
+    If the resource has no node, try its allowed nodes from best to worst.
+    """
     place = resource.location(current=current, assigned=not current)
     if place is not None:
         return _on(collection, place, role, current, attribute)

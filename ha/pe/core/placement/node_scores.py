@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The one place where a score enters a resource's table of nodes."""
+"""Adds scores and bans to a resource's score table, and reports each change with its cause."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from ha.pe.model.enums import Discovery
 from ha.pe.model.node import candidate_of
 
 SYMMETRIC_DEFAULT = "symmetric-cluster"
-"""The cause of the 0 that every node gets where resources may run anywhere by default."""
+"""The cause reported for the score 0 that every node gets in a symmetric cluster."""
 NODE_STATE = "node state"
-"""The cause of what a table starts from: 0, or -INFINITY for a node that is down or leaving, or is a container."""
+"""The cause reported for a node's initial score: 0, or -INFINITY if it is offline, shutting down or a bundle node."""
 
 
 def add_node_score(resource: Resource, place: Place, score: int, cause: str) -> None:
-    """Adds `score` for one node, to everything inside the resource as well."""
+    """Add `score` on one node to the score tables of the resource and all its members."""
     if cause == SYMMETRIC_DEFAULT and (resource.exclusive_discovery or place.discovery is Discovery.NEVER):
         return
     for child in resource.children:
@@ -30,7 +30,7 @@ def add_node_score(resource: Resource, place: Place, score: int, cause: str) -> 
 
 
 def add_score_everywhere(resource: Resource, score: int, cause: str) -> None:
-    """Adds `score` for all nodes. A ban from everywhere also takes back the place already given."""
+    """Add `score` on every node to the resource and its members. -INFINITY also cancels the resource's assignment."""
     for node in resource.cluster.nodes:
         add_node_score(resource, node, score, cause)
     if score == MINUS_INFINITY:
@@ -42,7 +42,7 @@ def ban_everywhere(resource: Resource, cause: str) -> None:
 
 
 def replace_by_ban(resource: Resource, cause: str) -> None:
-    """Forgets every opinion of the nodes and bans them all."""
+    """Replace the resource's score table with one that bans every node."""
     resource.allowed = {}
     for node in resource.cluster.nodes:
         entry = resource.allowed[node.id] = candidate_of(node)
@@ -51,6 +51,6 @@ def replace_by_ban(resource: Resource, cause: str) -> None:
 
 
 def ban_node(resource: Resource, entry: Candidate, cause: str) -> None:
-    """Bans one node in the table of the resource alone."""
+    """Set one entry of the resource's score table to -INFINITY, without changing the tables of its members."""
     entry.score = MINUS_INFINITY
     resource.cluster.reporter.score(resource, entry.node, MINUS_INFINITY, MINUS_INFINITY, cause)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Utilization: what resources take of the capacities of nodes (option placement-strategy)."""
+"""Tracks the node capacity that resources use, and bans nodes that have too little (option placement-strategy)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ha.pe.model.table_order import walked
 
 
 def compare_capacities(one: Node, other: Node) -> int:
-    """Below 0 if `one` has more left, above 0 if `other` has, counted over all kinds of capacity."""
+    """Return a negative number if `one` has more free capacity of more kinds, a positive one if `other` has, else 0."""
     result = 0
     for name, value in one.utilization.items():
         rest = other.utilization.get(name, 0)
@@ -30,7 +30,7 @@ def consume(node: Node, resource: Resource) -> None:
 
 
 def release(utilization: dict[str, int], resource: Resource) -> None:
-    """Adds what a resource takes: back to a node's capacity, or to a sum."""
+    """Add the resource's utilization values to `utilization`, which is a node's free capacity or a running total."""
     for name, value in resource.utilization.items():
         utilization[name] = utilization.get(name, 0) + value
 
@@ -40,7 +40,11 @@ def _suffices(node: Node, wanted: dict[str, int]) -> bool:
 
 
 def _shortage(node: Node, wanted: dict[str, int]) -> str:
-    """A node that declares none of a kind has none, though nothing may be missing: agents set kinds by themselves."""
+    """Describe which of the `wanted` capacities the node lacks.
+
+    An undeclared capacity is worded differently from an exhausted one: agents add utilization attributes to resources
+    by themselves, so the node may only be missing the declaration.
+    """
     missing = []
     for name, value in sorted(wanted.items()):
         if name not in node.utilization:
@@ -51,9 +55,10 @@ def _shortage(node: Node, wanted: dict[str, int]) -> str:
 
 
 def ban_insufficient_capacity(resource: Resource) -> Node | None:
-    """Bans the nodes too small for a resource and all that must be with it, if any node is big enough for that.
+    """Ban the nodes that lack the capacity for the resource plus everything that must run with it, and return None.
 
-    Otherwise bans those too small for it alone and returns the node with most left, which is then preferred.
+    If no node has that much, ban only the nodes that are too small for the resource alone, and return the node with the
+    most free capacity as the preferred one.
     """
     if resource.cluster.placement_strategy == "default":
         return None
@@ -90,7 +95,10 @@ def _load_stopped(resource: Resource, node: Node) -> Action:
 
 
 def order_stops_before_load(resource: Resource, nodes: list[Node]) -> None:
-    """Capacity is freed before it is taken again: stops come before starts and migrations onto a node."""
+    """Order the resource's stops before, and its starts and migrations after, each node's load_stopped pseudo-action.
+
+    This frees a node's capacity before it is used again.
+    """
     cluster = resource.cluster
     for node in resource.active:
         new_ordering(

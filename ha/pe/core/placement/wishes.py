@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a resource wishes of the nodes, as others that share a place with it hear it; and the sum of all its followers'.
+"""Computes the node scores that a resource passes on through a colocation, and caches their sums along chains.
 
-In a chain of colocations each resource hears all that follow it (`core.placement.colocation_scores`). While nothing of
-the chain has a place yet, each would hear nearly the same, one after another; so the sum is kept (`model.wishes`).
+Problem. In a chain of colocations, every resource adds the scores of all its direct and indirect dependents
+(`core.placement.colocation_scores`), which takes quadratic time.
+
+Rule. The sum for a resource and its dependents is cached (`model.score_sum`) until one of their score tables changes.
 """
 
 from __future__ import annotations
@@ -15,14 +17,13 @@ from ha.pe.model.cluster import Candidate, CandidateTable, Colocation, Place, Re
 from ha.pe.model.node import available, copy_table
 from ha.pe.model.wishes import Wishes, WishesOfAll
 
-# The values by which places are compared ---------------------------------------------------------------------------
+# Attribute values that colocations use -- ---------------------------------------------------------------------------
 
 
 def place_value(place: Place | None, attribute: str, resource: Resource | None) -> str | None:
-    """The value by which a colocation compares places: a node attribute, of the host where that is meant.
+    """Return the value of the node attribute that a colocation compares, read from a guest's host where that applies.
 
-    None also for the name of a remote node whose status was never read, as in Pacemaker: its attributes, #uname among
-    them, come with its status.
+    As in Pacemaker, even #uname is None for a remote node whose status was never read.
     """
     if place is None:
         return None
@@ -46,16 +47,19 @@ def same_value(one: str | None, other: str | None) -> bool:
 
 
 def folded_value(place: Place, attribute: str, resource: Resource | None) -> str | None:
-    """The value in lower case: places with equal ones are the same to a colocation."""
+    """Return `place_value` in lower case. A colocation treats nodes with equal results as the same location."""
     value = place_value(place, attribute, resource)
     return None if value is None else value.lower()
 
 
-# The wishes of one resource ----------------------------------------------------------------------------------------
+# The scores of one resource ----------------------------------------------------------------------------------------
 
 
 def has_own_preferences(colocation: Colocation, resource: Resource) -> bool:
-    """Whether a group's preferences, which are in its first member's table only, must be added for `resource`."""
+    """Return True if `resource` is the dependent of a configured colocation, and a group member other than the first.
+
+    Its group's location scores must then be added separately, as they are only in the first member's score table.
+    """
     group = resource.parent
     return (
         resource is colocation.dependent
@@ -67,7 +71,7 @@ def has_own_preferences(colocation: Colocation, resource: Resource) -> bool:
 
 
 def wishes_of(colocation: Colocation, resource: Resource) -> Wishes:
-    """What the other end of a colocation hears of `resource`."""
+    """Return the scores that `resource` contributes to the other resource of the colocation, by attribute value."""
     if not has_own_preferences(colocation, resource):
         return _best_scores(resource, colocation.node_attribute)
     assert resource.parent is not None
@@ -92,15 +96,18 @@ def _best_scores(resource: Resource, attribute: str) -> Wishes:
     return best
 
 
-# The wishes of all that follow -------------------------------------------------------------------------------------
+# Sums over all dependents ----- -------------------------------------------------------------------------------------
 
 
 def sum_with_followers(colocation: Colocation, resource: Resource) -> WishesOfAll[Resource] | None:
-    """What the other end of a colocation hears of a resource and all that follows it; None where it must ask each."""
+    """Return the cached sum of the scores of the resource and all its dependents.
+
+    Return None if they cannot be summed in advance. The caller must then add each resource's scores in turn.
+    """
     if colocation.node_attribute != UNAME or has_own_preferences(colocation, resource):
         return None
     if resource.wishes is None:
-        # What could not be added up is not tried again: each attempt may look at all that follows.
+        # Cache a failure too, because each attempt may visit all dependents.
         resource.wishes = _add_up(resource) or False
     return resource.wishes or None
 
@@ -109,7 +116,7 @@ def _add_up(resource: Resource) -> WishesOfAll[Resource] | None:
     if not resource.unassigned or resource.updating_nodes or resource.outermost.has_instances:
         return None
     if resource.cluster.have_remote_nodes:
-        # Their nodes become usable, or cease to be, while places are given.
+        # Remote nodes become available or unavailable during assignment, which would invalidate the sums.
         return None
     best = _best_scores(resource, UNAME)
     found: WishesOfAll[Resource] = WishesOfAll(best)
@@ -151,7 +158,7 @@ def _node_name(entry: Candidate) -> str:
 
 
 def forget_sums(resource: Resource) -> None:
-    """Must be called before the table of a resource changes, once sums may have been made."""
+    """Invalidate every cached sum that includes the resource's scores. Call this before changing its score table."""
     waiting = [resource]
     while waiting:
         changed = waiting.pop()

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the status says: the state of the nodes, and what the operation history makes of the resources."""
+"""Reads the CIB's status section: the state of each node, and each resource's state from its operation history."""

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Nodes that expect a resource by live migration: it may be there, although it was not when they last looked (P1).
+"""Handles the target of a live migration, where the resource may be active although its last probe found it stopped.
 
-Ours, not Pacemaker's, which infers this from the source's history and two nodes' clocks. The crmd's side, and the whole
-argument, is `ha.crm.core.migrations`.
+An extension that protects the single instance guarantee. The crmd marks the target's history before the migration
+begins. Pacemaker instead infers this from the source's history, by comparing the clocks of the two nodes.
 """
 
 from __future__ import annotations
@@ -14,21 +14,22 @@ from ha.pe.model.history import Recorded
 
 
 def read_arrival(resource: Resource, node: Node, last: Recorded) -> bool:
-    """Whether the resource has to be stopped there without a look. Else it is probed for, once it cannot come any more.
+    """Return True if the resource must be stopped on this migration target without being probed first.
 
-    `last` is the probe or stop that has left the node expecting it.
+    Otherwise a probe is requested, once no migration to the node is pending any more. `last` is the probe or stop that
+    marks the node as expecting the resource.
     """
     cluster = resource.cluster
     cluster.unsettled[resource.outermost.id] = None
-    has_to_go = resource.top.removed or cluster.stops_everything  # a surplus instance stands for the one that comes
-    if _is_on_its_way(resource, node, last.owner):
-        return has_to_go and last.task != "stop"
-    if not has_to_go:
+    must_stop = resource.top.removed or cluster.stops_everything  # a surplus instance stands in for the arrival
+    if _is_migration_pending(resource, node, last.owner):
+        return must_stop and last.task != "stop"
+    if not must_stop:
         cluster.arrivals.append((resource, node))
-    return has_to_go
+    return must_stop
 
 
-def _is_on_its_way(resource: Resource, target: Node, history_id: str) -> bool:
+def _is_migration_pending(resource: Resource, target: Node, history_id: str) -> bool:
     return any(
         (entry.get("operation"), entry.get("op-status")) == ("migrate_to", "-1")
         and is_same_node(entry.get("migrate_target"), target.name)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Fail counts: how often a resource failed on a node, and when that is forgotten."""
+"""Fail counts: how often a resource has failed on a node, and when those failures expire."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ha.pe.model.cluster import Action, Node, Resource
 
 
 def base_name(id: str) -> str:
-    """The id without the number of an instance."""
+    """Return a resource id without its instance number, such as "db" for "db:1"."""
     name, colon, number = id.rpartition(":")
     return name if colon and number.isdecimal() else id
 
@@ -31,12 +31,12 @@ def _count_pattern(resource: Resource) -> re.Pattern[str]:
 
 
 def _attributes(node: Node, resource: Resource) -> tuple[int, int]:
-    """(sum of the fail counts, latest failure in seconds since the epoch)."""
+    """Return the sum of the resource's fail counts on the node, and the Unix time of its last failure there."""
     count = latest = 0
     pattern: re.Pattern[str] | None = None
     own = base_name(resource.history_id or resource.id)
     for name, value in node.attributes.items():
-        # When much has failed there are thousands of names, for each of thousands of resources.
+        # Filter cheaply first: after mass failures, thousands of resources each look at thousands of names.
         if own not in name or not name.startswith(("fail-count-", "last-failure-")):
             continue
         if pattern is None:
@@ -54,7 +54,7 @@ def _attributes(node: Node, resource: Resource) -> tuple[int, int]:
 
 
 def has_fail_counts(node: Node) -> bool:
-    """Whether anything failed there that is not forgotten."""
+    """Return True if the node has a fail count attribute for any resource."""
     return any(name.startswith("fail-count-") for name in node.attributes)
 
 
@@ -65,10 +65,11 @@ def fail_count(
     effective: bool = False,
     with_launched: bool = False,
 ) -> tuple[int, int]:
-    """(fail count, time of the last failure) of a resource on a node; the time is 0 without a failure.
+    """Return the resource's fail count on the node, and the Unix time of its last failure, which is 0 without failures.
 
-    `effective` leaves out failures older than the failure timeout. A reaction "block" to the `operation` (or any
-    failed one) switches the timeout of the resource off. `with_launched` adds what the resource launched.
+    With `effective`, the count is 0 once failure-timeout has passed. With `with_launched`, failures of the resources
+    that it launched are included. As a side effect, the resource's failure-timeout is disabled if `operation`, or by
+    default any operation, failed with on-fail=block.
     """
     count, latest = _attributes(node, resource)
     if count > 0 and resource.failure_expiration_ms > 0 and _blocks(node, resource, operation):
@@ -114,7 +115,7 @@ def _blocks(node: Node, resource: Resource, operation: Element | None) -> bool:
 
 
 def history_entries(resource: Resource, node: Node, history_id: str) -> list[Element]:
-    """The operation history of a resource on a node, in document order."""
+    """Return the lrm_rsc_op elements of a resource on a node, in document order."""
     return lrm_entries(resource, node.name, history_id)
 
 
@@ -124,7 +125,7 @@ def lrm_entries(resource: Resource, node_name: str, history_id: str) -> list[Ele
 
 
 def lrm_resource(resource: Resource, node_name: str, history_id: str) -> Element | None:
-    """The history of one resource on one node, as an element."""
+    """Return the lrm_resource element that holds a resource's history on a node, or None if there is none."""
     cluster = resource.cluster
     if cluster.lrm_index is None:
         cluster.lrm_index = {}
@@ -151,7 +152,7 @@ def _is_failure_of(name: str, config: Element, operation: Element) -> bool:
 
 
 def clear_fail_count(resource: Resource, node: Node, reason: str) -> Action:
-    """The action that forgets a resource's failures on a node."""
+    """Create and return the action that clears the resource's fail count on the node."""
     action = make_action(resource, operation_key(resource.id, "clear_failcount"), "clear_failcount", node, False)
     action.meta["op_no_wait"] = "true"
     resource.cluster.reporter.action(action, "required", reason)
@@ -159,7 +160,10 @@ def clear_fail_count(resource: Resource, node: Node, reason: str) -> Action:
 
 
 def threshold_reached(resource: Resource, node: Node) -> Resource | None:
-    """The resource to ban from a node because it failed migration-threshold times there, if it did."""
+    """Return the resource to ban from the node if `resource` has reached its migration-threshold there, else None.
+
+    For an instance of an anonymous clone, the result is the whole clone.
+    """
     if resource.ban_after_failures == 0 or resource.ignore_failure:
         return None
     count, _ = fail_count(node, resource, effective=True, with_launched=True)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 1d: the operation history: what every resource is, and does, on every node."""
+"""Stage 1d: derives each resource's role, location and needed recovery from the operation history of each node."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from ha.pe.model.roles import Role
 
 
 def read_node_history(cluster: Cluster, state: Element, node: Node) -> None:
-    """Reads the operation history of one node."""
+    """Read the operation history in one node_state, and update the state of every resource that it mentions."""
     orphaned_launch = False
     histories = histories_of(cluster, state)
     for history in histories:
@@ -59,8 +59,8 @@ def _read_resource_history(cluster: Cluster, node: Node, history: ResourceHistor
             return None
     if cluster.shutdown_lock:
         _read_shutdown_lock(resource, node, entry)
-    if history.finds_nothing and _is_untroubled(resource):
-        _note_absence(resource, node)
+    if history.finds_nothing and _has_simple_state(resource):
+        _record_not_running(resource, node)
         return resource
     saved_role = resource.orig_role
     resource.orig_role = Role.UNKNOWN
@@ -70,16 +70,20 @@ def _read_resource_history(cluster: Cluster, node: Node, history: ResourceHistor
     if node.awaited and operations and (resource.orig_role is Role.UNKNOWN or findings.on_fail is not OnFail.IGNORE):
         cluster.roles_in_doubt.add(resource.top.id)
     if resource.orig_role <= Role.STOPPED:
-        _read_doubt(resource, node, history, findings)
-    _note_recurring(resource, node, history)
-    _conclude(resource, node, findings.on_fail)
+        _assume_active_if_in_doubt(resource, node, history, findings)
+    _record_recurring(resource, node, history)
+    _apply_resulting_state(resource, node, findings.on_fail)
     _limit_role(resource)
     resource.orig_role = max(resource.orig_role, saved_role)
     return resource
 
 
-def _read_doubt(resource: Resource, node: Node, history: ResourceHistory, findings: Findings) -> None:
-    """No result says that it is active there, and yet it may be (P1). Ours, not Pacemaker's."""
+def _assume_active_if_in_doubt(resource: Resource, node: Node, history: ResourceHistory, findings: Findings) -> None:
+    """Treat a resource as active on the node if it may be, although no result shows that it is.
+
+    That is the case on the target of a live migration, and on an unreachable node if its state there is unknown. This
+    extension protects the single instance guarantee.
+    """
     if node.out_of_reach:
         if history.arrival is not None or (history.operations and resource.orig_role is Role.UNKNOWN):
             set_active(resource)
@@ -94,17 +98,20 @@ def _limit_role(resource: Resource) -> None:
         set_next_role(resource, role, "target-role")
 
 
-def _is_untroubled(resource: Resource) -> bool:
-    """Whether no failure, and no migration, can make more of a probe than what it found."""
+def _has_simple_state(resource: Resource) -> bool:
+    """Return True if the resource has no failure, failure-timeout or migration that could change a probe's meaning."""
     return not resource.failed and resource.failure_expiration_ms == 0 and resource.migration_target is None
 
 
-def _note_absence(resource: Resource, node: Node) -> None:
-    """All that a probe comes to which found it not running: by far the most frequent history, on every other node."""
+def _record_not_running(resource: Resource, node: Node) -> None:
+    """Record that a probe found the resource not running on the node.
+
+    This is a fast path for by far the most common history, which a resource has on every node but its own.
+    """
     set_next_role(resource, Role.UNKNOWN, "not running")
     set_next_role(resource, Role.UNKNOWN, "clear past failures")
-    _note_probed(resource, node)
-    _note_inactive(resource, node)
+    _record_probed(resource, node)
+    _record_inactive(resource, node)
     _limit_role(resource)
     if resource.orig_role < Role.STOPPED:
         resource.orig_role = Role.STOPPED
@@ -142,7 +149,7 @@ def _find_resource(cluster: Cluster, node: Node, id: str) -> Resource | None:
 
 
 def _removed_resource(cluster: Cluster, entry: Element, id: str) -> Resource | None:
-    """A stand-in for a resource that is in the history but no longer in the configuration."""
+    """Create and return a resource for a history entry whose resource is no longer in the configuration."""
     element = entry.makeelement("primitive", {**attribute_values(entry), "id": id})
     resource = unpack_resource(cluster, element, None)
     if resource is None:
@@ -172,8 +179,8 @@ def _adopt_removed_launched(cluster: Cluster, histories: list[ResourceHistory]) 
             launcher.launched.append(resource)
 
 
-def _note_recurring(resource: Resource, node: Node, history: ResourceHistory) -> None:
-    """Notes the recurring operations that run now, as optional actions."""
+def _record_recurring(resource: Resource, node: Node, history: ResourceHistory) -> None:
+    """Create an optional action for each recurring operation that the history shows as running on the node."""
     if not node.online:
         return
     for index, recorded in enumerate(history.operations):
@@ -187,11 +194,11 @@ def _note_recurring(resource: Resource, node: Node, history: ResourceHistory) ->
         make_action(resource, operation_key(resource.id, task, interval), task, node, True)
 
 
-# What it amounts to ------------------------------------------------------------------------------------------------
+# The resulting state -----------------------------------------------------------------------------------------------
 
 
-def _note_probed(resource: Resource, node: Node) -> None:
-    """Its state there is known."""
+def _record_probed(resource: Resource, node: Node) -> None:
+    """Record that the resource's state on the node is known, so that it needs no probe there."""
     level: Resource | None = resource
     while level is not None:
         level.probed.setdefault(node.id, node)
@@ -200,7 +207,7 @@ def _note_probed(resource: Resource, node: Node) -> None:
         level = level.parent
 
 
-def _note_inactive(resource: Resource, node: Node) -> None:
+def _record_inactive(resource: Resource, node: Node) -> None:
     if resource.history_id is not None and ":" in resource.history_id:
         resource.cluster.index.set_history_id(resource, None)
     elif resource.actions:
@@ -208,14 +215,14 @@ def _note_inactive(resource: Resource, node: Node) -> None:
             stop.set(OPTIONAL)
 
 
-def _conclude(resource: Resource, node: Node, on_fail: OnFail) -> None:
+def _apply_resulting_state(resource: Resource, node: Node, on_fail: OnFail) -> None:
     known_active = resource.orig_role > Role.STOPPED
     if resource.orig_role is not Role.UNKNOWN:
-        _note_probed(resource, node)
+        _record_probed(resource, node)
     if known_active and not node.online and not node.maintenance and resource.managed:
         _fence_for(resource, node)
     reaction = OnFail.IGNORE if node.unclean else on_fail
-    _react(resource, node, reaction, known_active)
+    _apply_on_fail(resource, node, reaction, known_active)
     if resource.failed and resource.is_remote_connection:
         remote = resource.cluster.node(resource.id)
         if remote is not None and remote.unclean:
@@ -227,7 +234,7 @@ def _conclude(resource: Resource, node: Node, on_fail: OnFail) -> None:
         elif reaction is not OnFail.IGNORE:
             resource.failed = resource.stop_if_failed = True
     else:
-        _note_inactive(resource, node)
+        _record_inactive(resource, node)
     if (
         resource.orig_role is Role.STOPPED
         and resource.active
@@ -253,7 +260,7 @@ def _fence_for(resource: Resource, node: Node) -> None:
     fence_node(resource.cluster, node, reason)
 
 
-def _react(resource: Resource, node: Node, on_fail: OnFail, known_active: bool) -> None:
+def _apply_on_fail(resource: Resource, node: Node, on_fail: OnFail, known_active: bool) -> None:
     cluster = resource.cluster
     if on_fail is OnFail.DEMOTE:
         resource.failed = True
@@ -283,7 +290,7 @@ def _react(resource: Resource, node: Node, on_fail: OnFail, known_active: bool) 
 def _restart_container(resource: Resource, node: Node, known_active: bool) -> None:
     resource.failed = resource.stop_if_failed = True
     if resource.launcher is not None and resource.is_bundled:
-        # Where the container is may not be known yet.
+        # The container's node may not be known yet, so its stop is created later.
         resource.cluster.stop_needed.append(resource.launcher)
     elif resource.launcher is not None:
         stop_action(resource.launcher, node, False)

@@ -9,7 +9,10 @@ from ha.pe.model.history import Recorded
 
 
 class Entry:
-    """One operation of a resource that is known; exit code and execution are changed to what they amount to."""
+    """A recorded operation of a known resource on a node.
+
+    `exit_code` and `execution` start as recorded, and are rewritten as the result is interpreted.
+    """
 
     __slots__ = (
         "element", "execution", "exit_code", "expected_exit_code", "id", "interval_ms", "key", "masks_failure", "node",

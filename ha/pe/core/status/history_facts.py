@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the status section says of every resource on a node, before anybody asks what it means.
+"""Parses the operation history of a node, without interpreting it.
 
-These facts depend on nothing but the text. A worker that decides again and again keeps them (`ha.pe.incremental`), and
-works them out anew only where a diff has touched the text.
+The result depends only on the status section's XML. The incremental scheduler therefore caches it, and parses again
+only the parts that a diff has changed.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ from ha.pe.model.history import Recorded, ResourceHistory
 STATE_TASKS = frozenset((
     "monitor", "start", "stop", "promote", "demote", "migrate_to", "migrate_from", "asyncmon",
 ))  # fmt: skip
-"""Operations whose results tell something about the state of a resource."""
+"""The operations whose results affect the state of a resource."""
 _EXECUTIONS = {int(execution): execution for execution in Execution if execution is not Execution.CANCELLED}
 
 
 def histories_of(cluster: Cluster, state: Element) -> list[ResourceHistory]:
-    """The history of every resource on the node that a node_state is of, in document order."""
+    """Return the parsed history of every resource in a node_state, in document order. The result is cached."""
     known = cluster.histories.get(state)
     if known is None:
         entries = state.find("lrm/lrm_resources")
@@ -41,14 +41,16 @@ def histories_of(cluster: Cluster, state: Element) -> list[ResourceHistory]:
 
 
 def span_of(history: ResourceHistory) -> tuple[int, int]:
-    """(index where the present run of the resource begins, index of the last stop); -1 for none."""
+    """Return the indexes of the operation that last started the resource and of its last stop, each -1 if there is
+    none.
+    """
     if history.span is None:
         history.span = active_span([recorded.element for recorded in history.operations])
     return history.span
 
 
 def read_history(entry: Element) -> ResourceHistory:
-    """Of one lrm_resource."""
+    """Parse one lrm_resource element, and sort its operations from oldest to newest."""
     owner = entry.get("id") or ""
     operations = [_read_operation(operation, owner) for operation in sorted_operations(entry)]
     return ResourceHistory(entry, operations, len(operations) == 1 and _finds_nothing(operations[0]))
@@ -64,7 +66,7 @@ def _finds_nothing(recorded: Recorded) -> bool:
 
 
 def _read_operation(operation: Element, owner: str) -> Recorded:
-    """One operation; `execution` is None for an entry that cannot be used or tells nothing."""
+    """Parse one lrm_rsc_op element. The result's `execution` is None if the entry is unusable or irrelevant."""
     id = operation.get("id")
     task = operation.get("operation")
     interval_ms = integer(operation.get("interval")) or 0
@@ -88,18 +90,23 @@ def _read_operation(operation: Element, owner: str) -> Recorded:
 
 
 def expected_exit_code(operation: Element) -> int:
-    """The exit code the transition expected, from the entry's transition key; -1 where it does not say."""
+    """Return the exit code that the transition expected of the operation, or -1 if its transition key is missing or
+    invalid.
+    """
     key = parse_transition_key(operation.get("transition-key"))
     return -1 if key is None else key.target_rc
 
 
 def history_key(operation: Element) -> str:
-    """The operation key of an entry (older entries have it as their id)."""
+    """Return the operation key of a history entry. Older entries have it as their id."""
     return operation.get("operation_key") or operation.get("id") or ""
 
 
 def masks_probe_failure(operation: Element) -> bool:
-    """Whether a probe found that the agent cannot work on the node: as good as "not running", with a ban."""
+    """Return True if the entry is a probe which found that the agent cannot work on the node.
+
+    Such a result counts as "not running", and bans the resource from the node.
+    """
     exit_code = integer(operation.get("rc-code"))
     status = integer(operation.get("op-status"))
     if exit_code not in (NOT_INSTALLED, INVALID_PARAMETER) and status != Execution.NOT_INSTALLED:

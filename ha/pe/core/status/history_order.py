@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The order in which operations were done, as far as the history tells."""
+"""Determines the order in which the operations in the history were executed."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ def _transition(operation: Element) -> tuple[str, int] | None:
 
 
 def compare_operations(one: Element, other: Element) -> int:
-    """Whether `one` was done after (1), before (-1) or, as far as can be told, with (0) `other`."""
+    """Return 1 if `one` was executed after `other`, -1 if before, and 0 if the history does not show their order."""
     same_node = (one.get("on_node") or "").lower() == (other.get("on_node") or "").lower()
     if same_node and one.get("id") == other.get("id"):
         return 0
@@ -37,7 +37,7 @@ def compare_operations(one: Element, other: Element) -> int:
 
 
 def _compare_transitions(one: Element, other: Element, call: int, other_call: int) -> int:
-    # One of them is pending: which transition ordered it tells which is newer.
+    # One of them is pending and has no call id, so compare the transitions that requested them.
     first, second = _transition(one), _transition(other)
     if first is None or second is None:
         return 0
@@ -56,9 +56,9 @@ def _number(operation: Element, name: str) -> int:
 
 
 def sorted_operations(entry: Element) -> list[Element]:
-    """The operations of one resource's history, oldest first.
+    """Return the operations of an lrm_resource element, oldest first.
 
-    With one that is pending the comparison is no order: where each one ends up depends on the sort.
+    The comparison is not transitive if an operation is pending, so the sort algorithm must be the same as Pacemaker's.
     """
     operations = children(entry, "lrm_rsc_op")
     operations.reverse()
@@ -66,7 +66,11 @@ def sorted_operations(entry: Element) -> list[Element]:
 
 
 def active_span(operations: list[Element]) -> tuple[int, int]:
-    """(index where the present run of the resource begins, index of the last stop); -1 for none."""
+    """Return the indexes of the operation that last started the resource and of its last stop, each -1 if there is
+    none.
+
+    If there is no start, a promote, a demote or a successful monitor counts as one.
+    """
     start = stop = implied_start = implied_monitor = -1
     for index, operation in enumerate(operations):
         task = (operation.get("operation") or "").lower()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 1e: one entry of the operation history: was it a failure, did it expire, what is the resource's role now."""
+"""Stage 1e: interprets one history entry: whether it is a failure, whether that has expired, and the resulting role."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ from ha.pe.model.roles import Role
 
 
 class Findings:
-    """What the history of one resource on one node has told so far."""
+    """The last failure and the most severe on-fail reaction found so far in one resource's history on one node."""
 
     __slots__ = ("last_failure", "on_fail")
 
@@ -60,7 +60,7 @@ class Findings:
 
 
 def read_operation(resource: Resource, node: Node, recorded: Recorded, findings: Findings) -> None:
-    """Takes one entry into account: the resource's role, its failures, and what they call for."""
+    """Apply one history entry to the resource's role and failure state, and record any recovery in `findings`."""
     if recorded.execution is None:
         return
     entry = Entry(resource, node, recorded, recorded.execution)
@@ -74,7 +74,7 @@ def read_operation(resource: Resource, node: Node, recorded: Recorded, findings:
         return
     parent = resource if resource.unique else resource.top
     if entry.execution is Execution.PENDING:
-        _note_pending(entry, findings.last_failure)
+        _record_pending(entry, findings.last_failure)
     elif entry.execution is Execution.DONE:
         _update_role(entry, entry.exit_code, findings)
     elif entry.execution is Execution.NOT_INSTALLED:
@@ -82,7 +82,7 @@ def read_operation(resource: Resource, node: Node, recorded: Recorded, findings:
         if on_fail is OnFail.IGNORE:
             findings.on_fail = OnFail.BAN
         add_node_score(parent, node, MINUS_INFINITY, "not installed")
-        _note_failure(entry, on_fail, role, findings)
+        _apply_failure(entry, on_fail, role, findings)
     else:
         connection = node.remote if node.is_remote_kind else None
         if entry.execution is Execution.NOT_CONNECTED and connection is not None and connection.managed:
@@ -109,14 +109,14 @@ def _check_expiry(entry: Entry) -> bool:
     if entry.execution is Execution.NOT_INSTALLED:
         return False
     if entry.execution is Execution.PENDING and entry.element.get("crm-debug-origin") in (UNDER_WAY, ANNOUNCED):
-        return False  # ours, not Pacemaker's: it has not failed, and goes on however long it takes (P1)
+        return False  # an extension: a running operation must not expire, or the resource could start twice
     is_last_failure = entry.id.endswith(LAST_FAILURE)
     timeout_s = ms_to_s(resource.failure_expiration_ms)
     last_run = integer(entry.element.get("last-rc-change"))
     expired = False
     unexpired = 0
     if timeout_s > 0 and last_run is not None:
-        if is_last_failure or not _went_well(entry):
+        if is_last_failure or not _succeeded(entry):
             cluster.unsettled[resource.outermost.id] = None
         expired = cluster.now >= last_run + timeout_s and not _ignores_failure_timeout(entry)
         unexpired, last_failure = fail_count(node, resource, entry.element, effective=True)
@@ -142,15 +142,17 @@ def _check_expiry(entry: Entry) -> bool:
     if expired and is_probe(entry.task, entry.interval_ms) and entry.exit_code in (
         OK, NOT_RUNNING, RUNNING_PROMOTED, DEGRADED, DEGRADED_PROMOTED,
     ):  # fmt: skip
-        # The result of a probe is no failure, and stays true.
+        # Such a probe result is not a failure, so it does not expire.
         expired = False
     return expired
 
 
-def _went_well(entry: Entry) -> bool:
-    """Whether it ended as it was meant to, so that it makes no difference how long ago that was."""
-    well = (OK, NOT_RUNNING, RUNNING_PROMOTED)
-    return entry.execution is Execution.DONE and entry.exit_code == entry.expected_exit_code and entry.exit_code in well
+def _succeeded(entry: Entry) -> bool:
+    """Return True if the operation completed with the expected, healthy result, which never needs to expire."""
+    healthy = (OK, NOT_RUNNING, RUNNING_PROMOTED)
+    return (
+        entry.execution is Execution.DONE and entry.exit_code == entry.expected_exit_code and entry.exit_code in healthy
+    )
 
 
 def _parameters_changed(entry: Entry) -> bool:
@@ -181,7 +183,7 @@ def _drop_expired(entry: Entry, original_exit: int) -> bool:
     return False
 
 
-# What a result means -----------------------------------------------------------------------------------------------
+# Interpreting results ----------------------------------------------------------------------------------------------
 
 
 _NOT_DEGRADED = {DEGRADED: OK, DEGRADED_PROMOTED: RUNNING_PROMOTED}
@@ -256,33 +258,33 @@ _ROLE_AFTER = {"start": Role.STARTED, "stop": Role.STOPPED, "promote": Role.PROM
 
 
 def _update_role(entry: Entry, exit_code: int, findings: Findings) -> None:
-    """The role after an operation that went as `exit_code` says; a success may forgive past failures."""
+    """Update the resource's role as if the operation had returned `exit_code`. A success may clear earlier failures."""
     resource = entry.resource
-    forgives = False
+    clears_failures = False
     if exit_code == NOT_INSTALLED or entry.masks_failure:
         resource.orig_role = Role.STOPPED
     elif exit_code == NOT_RUNNING:
-        forgives = True
+        clears_failures = True
     elif entry.task == "monitor":
         last = findings.last_failure
-        forgives = last is not None and entry.key == history_key(last)
+        clears_failures = last is not None and entry.key == history_key(last)
         if resource.orig_role < Role.STARTED:
             set_active(resource)
     elif entry.task in _ROLE_AFTER:
         resource.orig_role = _ROLE_AFTER[entry.task]
-        forgives = True
+        clears_failures = True
     elif entry.task == "demote":
-        forgives = findings.on_fail is OnFail.DEMOTE
+        clears_failures = findings.on_fail is OnFail.DEMOTE
         resource.orig_role = Role.UNPROMOTED
     elif entry.task == "migrate_to":
         read_migration_source(entry)
     elif resource.orig_role < Role.STARTED:
         set_active(resource)
-    if forgives:
-        _forgive(resource, findings)
+    if clears_failures:
+        _clear_past_failures(resource, findings)
 
 
-def _forgive(resource: Resource, findings: Findings) -> None:
+def _clear_past_failures(resource: Resource, findings: Findings) -> None:
     if findings.on_fail in (OnFail.STOP, OnFail.BAN, OnFail.STANDBY_NODE, OnFail.FENCE_NODE):
         return
     if findings.on_fail is OnFail.RESET_REMOTE and resource.remote_reconnect_ms != 0:
@@ -298,7 +300,7 @@ def _mask_probe_failure(entry: Entry, findings: Findings) -> None:
     add_node_score(banned, entry.node, MINUS_INFINITY, "masked probe failure")
 
 
-def _note_pending(entry: Entry, last_failure: Element | None) -> None:
+def _record_pending(entry: Entry, last_failure: Element | None) -> None:
     resource = entry.resource
     if entry.element.get("crm-debug-origin") == UNDER_WAY and not entry.node.out_of_reach:
         resource.under_way += ((entry.task, entry.node),)
@@ -310,7 +312,7 @@ def _note_pending(entry: Entry, last_failure: Element | None) -> None:
     elif entry.task == "promote":
         resource.orig_role = Role.PROMOTED
     elif entry.task == "migrate_to" and entry.node.unclean:
-        # The target may have got it, and must be cleaned up.
+        # The resource may have reached the target, so stop it there.
         target = resource.cluster.node(entry.element.get("migrate_target"))
         if target is not None:
             stop_action(resource, target, False)
@@ -320,7 +322,10 @@ def _note_pending(entry: Entry, last_failure: Element | None) -> None:
 
 
 def _failure_is_newer(entry: Entry, last_failure: Element | None) -> bool:
-    """Whether the same operation, which is pending now, failed last. What has no time was long ago."""
+    """Return True if `last_failure` is the same operation as the pending `entry`, and is at least as recent.
+
+    An entry without a timestamp counts as oldest.
+    """
     if last_failure is None or entry.task != last_failure.get("operation"):
         return False
     if entry.interval_ms != integer(last_failure.get("interval")):
@@ -333,7 +338,7 @@ def _failure_is_newer(entry: Entry, last_failure: Element | None) -> bool:
 
 
 def record_failure(entry: Entry) -> None:
-    """Notes a failure for the status display, each operation once per node."""
+    """Add a failure to the list for the status display, once per operation and node. Offline nodes are skipped."""
     if not entry.node.online:
         return
     cluster = entry.resource.cluster
@@ -348,13 +353,17 @@ def _failure_handling(entry: Entry) -> tuple[OnFail, Role]:
     config = find_operation(resource, entry.task, entry.interval_ms)
     meta = operation_meta(resource, entry.node, entry.task, entry.interval_ms, config)
     on_fail = reaction(resource, entry.task, entry.interval_ms, meta.get("on-fail"))
-    if on_fail is OnFail.BLOCK and entry.task != "stop" and _is_pledged(entry):
+    if on_fail is OnFail.BLOCK and entry.task != "stop" and _is_committed_to_stop(entry):
         on_fail = OnFail.RESTART
     return on_fail, role_after_failure(resource, entry.task, on_fail)
 
 
-def _is_pledged(entry: Entry) -> bool:
-    """The nodes with quorum know of no block: they will start it (P1). Ours, not Pacemaker's."""
+def _is_committed_to_stop(entry: Entry) -> bool:
+    """Return True if a stop commitment obliges this partition to stop the entry's resource, despite on-fail=block.
+
+    An extension that prevents split brain: the partition with quorum does not know of the failure, and will start the
+    resource.
+    """
     pledges, primitive_id = entry.resource.cluster.pledges, entry.resource.xml.get("id") or ""
     own = pledges.get(entry.node.id)
     if own is not None and primitive_id in own.unmanaged:
@@ -371,14 +380,14 @@ def _handle_failure(entry: Entry, parent: Resource, findings: Findings) -> None:
         if on_fail is OnFail.RESTART_CONTAINER and findings.on_fail <= OnFail.RESTART:
             findings.on_fail = on_fail
         return
-    _note_failure(entry, on_fail, role, findings)
+    _apply_failure(entry, on_fail, role, findings)
     if entry.execution is Execution.ERROR_HARD:
         add_node_score(parent, entry.node, MINUS_INFINITY, "hard error")
     elif entry.execution is Execution.ERROR_FATAL:
         ban_everywhere(parent, "fatal error")
 
 
-def _note_failure(entry: Entry, on_fail: OnFail, role: Role, findings: Findings) -> None:
+def _apply_failure(entry: Entry, on_fail: OnFail, role: Role, findings: Findings) -> None:
     resource, node, task = entry.resource, entry.node, entry.task
     findings.last_failure = entry.element
     if resource.cluster.symmetric or entry.exit_code != NOT_INSTALLED:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which instance of an anonymous clone an entry of the history belongs to. The history does not tell."""
+"""Matches a history entry to an instance of an anonymous clone. The history does not record instance numbers."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from ha.pe.model.cluster import Cluster, Node, Resource
 
 
 def member_named(instance: Resource, base: str) -> Resource | None:
-    """The part of a clone instance (or the instance) that was cloned from the resource `base`."""
+    """Return the instance, or the member of it, that was cloned from the resource id `base`, or None."""
     if base in (instance.id, instance.xml_id):
         return instance
     for child in instance.children:
@@ -19,10 +19,10 @@ def member_named(instance: Resource, base: str) -> Resource | None:
 
 
 def find_anonymous_instance(cluster: Cluster, node: Node, clone: Resource, base: str) -> Resource | None:
-    """The instance of `clone` that the history of `base` on `node` is taken to be about.
+    """Return the instance of `clone` to which the history of the resource id `base` on `node` is attributed.
 
-    It is one already known on the node, else one known nowhere, else a new one (which counts as removed).
-    None if none can be made of the clone's definition, and for what a bundle has inside if the node is none of its own.
+    Prefer an instance that is already known on the node, then an inactive one, and otherwise create a surplus instance.
+    Return None if none can be created, or if the clone is in a bundle and `node` is not one of that bundle's nodes.
     """
     assert isinstance(clone, Clone)
     if clone.is_bundled:
@@ -37,7 +37,7 @@ def find_anonymous_instance(cluster: Cluster, node: Node, clone: Resource, base:
             if places[0].node is node:
                 chosen = member_named(instance, base)
                 if chosen is not None and chosen.active:
-                    # Several histories of one instance on one node: from when the clone was unique.
+                    # The node has several active instances, left from when the clone was globally unique.
                     skip_inactive = True
                     chosen = None
         elif not skip_inactive and inactive is None and not instance.blocked:

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Live migrations in the operation history: finished, under way, failed half-way.
+"""Interprets live migrations in the operation history: completed, in progress, or failed halfway.
 
-A migration leaves a migrate_to on the source and a migrate_from on the target, each naming both. Which of two nodes'
-entries is the later is told by their clocks, to the second, as in Pacemaker. That is not needed for one that was
-announced (see `arrivals`): then each node's last entry tells how it is there.
+A migration records a migrate_to on the source and a migrate_from on the target, each naming both nodes. As in
+Pacemaker, entries from different nodes are ordered by those nodes' clocks, to the second. A migration that the crmd
+announced (see `arrivals`) needs no clocks, because each node's last entry gives the resource's state there.
 """
 
 from __future__ import annotations
@@ -25,7 +25,11 @@ from ha.pe.model.roles import Role
 def _find(
     resource: Resource, task: str, node_name: str, other_node: str | None, exit_code: int | None
 ) -> Element | None:
-    """The operation with this name (and other end of the migration), if there is exactly one and it went so."""
+    """Return the resource's history entry for `task` on the node, or None unless there is exactly one.
+
+    If `other_node` is given, it must be the other end of the migration. If `exit_code` is given, the entry must have
+    it.
+    """
     peer = "migrate_target" if task == "migrate_to" else "migrate_source"
     found = [
         operation
@@ -49,7 +53,7 @@ def _unknown_on(resource: Resource, node_name: str) -> bool:
 
 
 def _state_change_after(resource: Resource, node_name: str, operation: Element | None) -> bool:
-    """Whether something other than a monitor was done there after `operation`."""
+    """Return True if the resource was started, stopped or migrated on the node after `operation`."""
     if operation is None:
         return False
     return any(
@@ -74,7 +78,9 @@ def _newer_state(resource: Resource, node_name: str, migrate_to: Element | None,
 
 
 def _ends(entry: Entry, source: Node | None, target: Node | None) -> tuple[str, str] | None:
-    """(source, target) of a migration, if they are told and fit the node the entry is from."""
+    """Return the source and target names in a migration entry, or None if they are missing or differ from the given
+    nodes.
+    """
     names = (entry.element.get("migrate_source"), entry.element.get("migrate_target"))
     if names[0] is None or names[1] is None:
         return None
@@ -85,7 +91,7 @@ def _ends(entry: Entry, source: Node | None, target: Node | None) -> tuple[str, 
 
 
 def read_migration_source(entry: Entry) -> None:
-    """A migrate_to that succeeded: the outcome depends on the migrate_from on the target."""
+    """Apply a successful migrate_to. The resource's state then depends on the migrate_from on the target node."""
     resource = entry.resource
     cluster = resource.cluster
     ends = _ends(entry, entry.node, None)
@@ -120,7 +126,7 @@ def read_migration_source(entry: Entry) -> None:
             assert node is not None
             add_running(resource, node, failed=True)
         else:
-            _lose(resource)
+            _require_full_recovery(resource)
         return
     if node is not None and node.online and _unknown_on(resource, target):
         return
@@ -132,7 +138,7 @@ def read_migration_source(entry: Entry) -> None:
             resource.migration_target = node
             resource.migration_source = origin
     elif not source_changed:
-        _lose(resource)
+        _require_full_recovery(resource)
 
 
 def _is_announced(entry: Entry) -> bool:
@@ -140,7 +146,11 @@ def _is_announced(entry: Entry) -> bool:
 
 
 def _last_on(resource: Resource, node_name: str, history_id: str) -> str:
-    """What a target has done last: ARRIVAL, or an operation that ended with 0, or "other"; "" if nothing is known."""
+    """Classify the resource's last operation on a migration target.
+
+    Return ARRIVAL if it marks the node as expecting the resource, its name if it returned 0, "other" if it returned
+    anything else, and "" if there is no result.
+    """
     for operation in lrm_entries(resource, node_name, history_id):
         if operation.get("id") == f"{history_id}_last_0" and operation.get("rc-code") != str(UNKNOWN_RESULT):
             if operation.get("crm-debug-origin") == ARRIVAL:
@@ -153,7 +163,7 @@ def _read_announced_source(entry: Entry, target: str) -> None:
     resource = entry.resource
     node, last = resource.cluster.node(target), _last_on(resource, target, entry.owner)
     if node is not None and node.online and entry.node.online and last in (ARRIVAL, "monitor", "migrate_from"):
-        # It is there. To want it elsewhere before the source has been cleaned up would mean a restart.
+        # Keep it on the target: moving it before the source has been cleaned up would need a restart.
         add_node_score(resource, node, INFINITY, "live migration")
     if last == "migrate_from":
         resource.orig_role = Role.STOPPED
@@ -162,20 +172,22 @@ def _read_announced_source(entry: Entry, target: str) -> None:
         return
     resource.orig_role = Role.STARTED
     if node is None or not node.online or last not in (ARRIVAL, "monitor", ""):
-        _lose(resource)
+        _require_full_recovery(resource)
     elif last:
         add_running(resource, node, failed=False)
-        if entry.node.online and not resource.cluster.stops_everything:  # else the target would not be stopped (P1)
+        if entry.node.online and not resource.cluster.stops_everything:  # otherwise the target would not be stopped
             resource.migration_source, resource.migration_target = entry.node, node
 
 
-def _lose(resource: Resource) -> None:
+def _require_full_recovery(resource: Resource) -> None:
     resource.failed = resource.stop_if_failed = True
     resource.migratable = False
 
 
 def read_failed_migration_source(entry: Entry) -> None:
-    """A migrate_to that failed: it may be active on both sides."""
+    """Apply a failed migrate_to. The resource counts as active on the source, and also on the target if it may be
+    there.
+    """
     resource = entry.resource
     ends = _ends(entry, entry.node, None)
     if ends is None:
@@ -199,7 +211,9 @@ def _may_have_arrived(entry: Entry, source: str, target: str) -> bool:
 
 
 def read_failed_migration_target(entry: Entry) -> None:
-    """A migrate_from that failed: the source may still have it."""
+    """Apply a failed migrate_from. The resource counts as active on the target, and also on the source if it may be
+    there.
+    """
     resource = entry.resource
     ends = _ends(entry, None, entry.node)
     if ends is None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stage 1c: the status section: tickets, and the state of every node; the operation history follows (`history`)."""
+"""Stage 1c: reads the tickets and node states from the status section, and then each node's operation history."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ from ha.pe.model.ticket import Ticket
 
 
 def read_status(cluster: Cluster) -> None:
-    """Reads node states first, then histories: those of remote nodes once their connection is known to be up."""
+    """Read the status section into the cluster: first tickets and node states, then the operation histories.
+
+    A remote node's history is read after that of its connection, which determines whether the node is online.
+    """
     status = cluster.document.section("status")
     if status is not None:
         for element in status:
@@ -41,7 +44,7 @@ def read_status(cluster: Cluster) -> None:
         if node.shutdown and node.remote is not None:
             set_next_role(node.remote, Role.STOPPED, "remote shutdown")
         if not node.unpacked:
-            judge_remote_node(node)
+            set_remote_online_state(node)
 
 
 def _read_ticket(cluster: Cluster, element: Element) -> None:
@@ -74,39 +77,44 @@ def _read_node_state(cluster: Cluster, element: Element) -> None:
         node.remote_fenced = bool(integer(element.get("node_fenced")) or 0)
         return
     read_node_attributes(cluster, element.find("transient_attributes"), node, overwrite=True)
-    _read_wishes(node)
+    _read_standby_and_maintenance(node)
     if cluster.pledges:
-        _keep_pledge(cluster, node)
+        _apply_commitment(cluster, node)
     node.unclean = False
     node.seen = True
     node.out_of_reach = bool(element.get("awaited"))
     if node.out_of_reach and not cluster.stops_everything:
-        # Ours, not Pacemaker's. Who has to stop everything cannot wait for it. It answers no probe.
+        # An extension: leave the unreachable node's resources alone, and send it no probes.
         node.awaited = node.maintenance = True
         node.probes_allowed = False
     elif node.out_of_reach:
-        node.maintenance = False  # else a guest that has come from there would be left alone here, too (P1)
-    _judge_node(cluster, element, node)
+        node.maintenance = False  # otherwise a guest that migrated here from that node would not be stopped
+    _set_online_state(cluster, element, node)
     if not cluster.quorate and node.online and cluster.no_quorum_policy == "fence":
         fence_node(cluster, node, "cluster does not have quorum")
 
 
-def _read_wishes(node: Node) -> None:
+def _read_standby_and_maintenance(node: Node) -> None:
     if is_true(node.attributes.get("standby")):
         node.standby = True
     if is_true(node.attributes.get("maintenance")):
         node.maintenance = True
 
 
-def _keep_pledge(cluster: Cluster, node: Node) -> None:
-    """The mode of the cluster may hold for some of its nodes only."""
+def _apply_commitment(cluster: Cluster, node: Node) -> None:
+    """Set the node's maintenance flag, unless its stop commitment obliges it to stop its resources.
+
+    As a result, the cluster's maintenance-mode may apply to only some of its nodes.
+    """
     pledge = cluster.pledges.get(node.id)
     is_wanted = node.maintenance or (cluster.flag("maintenance-mode") and not cluster.in_maintenance)
     node.maintenance = is_wanted and (pledge is None or not pledge.binds)
 
 
 def _member_since(cluster: Cluster, element: Element) -> int:
-    """When it joined the membership: a moment, 0 if it is out, -1 if it was never seen."""
+    """Return the Unix time at which the node joined the membership, 0 if it is not a member, or -1 if it was never
+    seen.
+    """
     text = element.get("in_ccm")
     if text is None:
         return -1
@@ -118,7 +126,9 @@ def _member_since(cluster: Cluster, element: Element) -> int:
 
 
 def _process_since(element: Element) -> int:
-    """When its processes joined: a moment (1 if it is not told), 0 if they are out."""
+    """Return the Unix time at which the node's crmd came online, 1 if it is online since an unknown time, or 0 if
+    offline.
+    """
     text = element.get("crmd")
     if text is None or text.lower() == "offline":
         return 0
@@ -127,7 +137,7 @@ def _process_since(element: Element) -> int:
     return max(0, integer(text) or 0)
 
 
-def _judge_node(cluster: Cluster, element: Element, node: Node) -> None:
+def _set_online_state(cluster: Cluster, element: Element, node: Node) -> None:
     node.shutdown = False
     if shutdown_requested(node):
         node.shutdown = True
@@ -206,8 +216,8 @@ def _is_online_with_fencing(cluster: Cluster, element: Element, node: Node) -> b
 # Remote nodes and histories ----------------------------------------------------------------------------------------
 
 
-def judge_remote_node(node: Node) -> None:
-    """A remote node is online if its connection, and the container that launches it, are up."""
+def set_remote_online_state(node: Node) -> None:
+    """Set a remote node's state: it is online if its connection, and its container if it has one, are running."""
     connection = node.remote
     if connection is None:
         node.online = False
@@ -253,7 +263,7 @@ def _read_histories(cluster: Cluster, status: Element, any_node: bool) -> bool:
         if node is None or node.unpacked or not _history_can_be_read(cluster, node, any_node):
             continue
         if node.is_remote_kind:
-            judge_remote_node(node)
+            set_remote_online_state(node)
             _read_remote_attributes(cluster, element, node)
         node.unpacked = True
         read_node_history(cluster, element, node)
@@ -269,7 +279,7 @@ def _read_remote_attributes(cluster: Cluster, element: Element, node: Node) -> N
     read_node_attributes(cluster, element.find("transient_attributes"), node, overwrite=True)
     if shutdown_requested(node):
         node.shutdown = True
-    _read_wishes(node)
+    _read_standby_and_maintenance(node)
     if node.remote is not None and not node.remote.managed:
         node.maintenance = True
     discovery = node.attributes.get("resource-discovery-enabled")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Where a resource runs: noting it, and what follows if it runs on several nodes."""
+"""Records where a resource is active, and applies its multiple-active policy if it is active on several nodes."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ha.pe.model.roles import Role
 
 
 def add_running(resource: Resource, node: Node, failed: bool) -> None:
-    """Notes that a resource, and all it is part of, runs on a node."""
+    """Record that the resource, and every resource that contains it, is active on the node."""
     if node in resource.active:
         return
     resource.active.append(node)
@@ -52,15 +52,18 @@ def _is_multiply_active(resource: Resource) -> bool:
     return (total if resource.needs_fencing else clean) > 1
 
 
-def _is_cut_off(resource: Resource) -> bool:
-    """Then what runs here is stopped in any case: the others count on it (P1). Ours, not Pacemaker's."""
+def _must_stop_after_partition(resource: Resource) -> bool:
+    """Return True if this partition has lost contact with other nodes and must stop everything.
+
+    multiple-active=block is then ignored, because the other partition relies on the stops. This is an extension.
+    """
     return any(node.is_beyond_the_cut for node in resource.cluster.nodes)
 
 
 def _apply_policy(resource: Resource) -> None:
     if resource.multiply_active is MultiplyActive.STOP:
         replace_by_ban(resource, "multiple-active=stop_only")
-    elif resource.multiply_active is MultiplyActive.BLOCK and not _is_cut_off(resource):
+    elif resource.multiply_active is MultiplyActive.BLOCK and not _must_stop_after_partition(resource):
         resource.managed = False
         resource.blocked = True
         parent = resource.parent

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Facts about a node that several stages ask for."""
+"""Checks whether a node has requested to shut down. Several stages need this."""
 
 from __future__ import annotations
 
@@ -7,5 +7,5 @@ from ha.pe.model.cluster import Node
 
 
 def shutdown_requested(node: Node) -> bool:
-    """Whether the node asked to leave the cluster in good order."""
+    """Return True if the node has requested a clean shutdown, through its "shutdown" attribute."""
     return node.attributes.get("shutdown", "0") != "0"
