@@ -35,7 +35,7 @@ class Excerpts:
         self._standby = _set_aside(cluster)
         self._histories: dict[Element, NodeHistory] = {}
         if families is not None:
-            families.settle(cluster, set(families.families))
+            families.record_decision(cluster, set(families.by_number))
             self._histories = {state: NodeHistory(state, families) for state in root.iterfind("status/node_state")}
 
     def cut(self, resource: str) -> EditedCib | None:
@@ -58,13 +58,13 @@ class Excerpts:
         cluster.turns.follow(families.turns_of_others(wanted), families.ranks)
         graph = decide_on(cluster).graph_xml
         has_moved = any(given != families.given.get(id) for id, given in cluster.turns.given.items())
-        if _set_aside(cluster) != self._standby or (has_moved and not families.always <= wanted):
+        if _set_aside(cluster) != self._standby or (has_moved and not families.always_scheduled <= wanted):
             raise ConcernsOthers(resource)
         return graph
 
     def _wanted(self, resource: str) -> set[int]:
         assert self._families is not None
-        return {self._families.number_of[resource], *self._families.fencers}
+        return {self._families.number_of[resource], *self._families.with_fence_devices}
 
 
 def _set_aside(cluster: Cluster) -> set[str]:

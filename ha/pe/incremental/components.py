@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Families: resources that constraints tie together, directly or by way of others, and nothing ties to the rest.
+"""Connected components: sets of resources that constraints link to each other, directly or indirectly, and to no
+others.
 
-What is decided for a family depends on its own definitions and history and on what all have in common (options, the
-states of nodes), as long as no node's state follows from a history. `find_components` checks that in a cluster
-that was just decided.
+Problem. A resource can be scheduled apart from others only if their decisions do not depend on each other.
+
+Rule. The decision for a component depends only on its own definitions and history, and on the shared inputs: cluster
+options and node states. This holds as long as no node's state is derived from a resource's history. `find_components`
+checks that condition in a cluster that has just been scheduled.
 """
 
 from __future__ import annotations
@@ -17,221 +20,246 @@ from ha.cib.language.element import Element, within
 from ha.pe.core.configuration.operations import is_probe
 from ha.pe.core.kinds import kind_of
 from ha.pe.core.status.failcounts import base_name
-from ha.pe.incremental.node_states import NodeState, concerns_some, state_of
-from ha.pe.incremental.options import Options, concerns_all, concerns_each_at_home, options_of
-from ha.pe.incremental.stable_placements import homes_of, unasked_of
+from ha.pe.incremental.node_states import NodeState, is_local_change, state_of
+from ha.pe.incremental.options import Options, has_global_change, has_local_change, options_of
+from ha.pe.incremental.stable_placements import relevant_nodes_of, unprobed_nodes_of
 from ha.pe.model.action import ADDED_TO_GRAPH, OPTIONAL, Action
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.heeded import PER_RESOURCE, attributes_named
 from ha.pe.model.resource import Resource
 from ha.pe.model.turns import Given
 
-CONSTRAINED = ("rsc", "with-rsc", "first", "then")
-"""Attributes of a constraint that name a resource, a template or a tag."""
-TOLD_APART = frozenset(("primitive", "group", "clone", "master"))
-"""Kinds of resources that are called in the history as in the configuration."""
+RESOURCE_REFERENCES = ("rsc", "with-rsc", "first", "then")
+"""The attributes of a constraint that name a resource, a template or a tag."""
+PLAIN_KINDS = frozenset(("primitive", "group", "clone", "master"))
+"""The kinds of resources that have the same ids in the operation history as in the configuration."""
 
-OF_NODES = frozenset(("do_shutdown", "stonith"))
-"""Tasks that are ordered with actions of many resources. While there are such, whatever is to be done is looked at."""
+NODE_TASKS = frozenset(("do_shutdown", "stonith"))
+"""Node actions that are ordered with the actions of many resources. While one is planned, all busy components are
+scheduled together.
+"""
 
 Values = tuple[object, ...]
 
 
-class Family(Struct):
-    """The elements of the configuration that define its resources and constrain them.
+class Component(Struct):
+    """The configuration elements that define and constrain the resources of one connected component.
 
-    A resource that was removed has none: its history says what it was.
+    A resource that was removed from the configuration has no elements, and is known only from its history.
     """
 
     resources: list[Element] = []
     constraints: list[Element] = []
 
 
-class Families(Struct):
-    """Those of one cluster, by number.
+class Components(Struct):
+    """The connected components of one cluster, and the cached results of the last decision for each."""
 
-    `number_of` knows every id that a resource, or an instance without its number, has; `ranks` the order in which the
-    outermost ones are decided. `always` are the families that every decision must look at: with them nodes are fenced,
-    their failures set a node aside, time alone changes what is decided for them, they choose by how many resources
-    each node has, or they were removed, and their place among the others follows from all histories. `shared` are the
-    elements beside resources and constraints of single families that every decision reads. `asking` are those that ask
-    for a node attribute, by its name; `heeded` the attributes that count for all. `unused` are names in constraints
-    that no resource has. `tied` are those that became one since they were told apart. `given` is what each outermost
-    resource's turn came to (`model.turns`), `homes` the nodes that matter to a family, `unasked`
-    those that have not told yet what it is there. For the `held` ones something would have to be done and cannot: a
-    node's shutdown waits for it, too. The `fencers` have fence devices.
-    """
-
-    families: dict[int, Family]
+    by_number: dict[int, Component]
     number_of: dict[str, int]
+    """The component of each resource id. Clone instances are listed without their instance numbers."""
     ranks: dict[str, int]
-    always: set[int]
+    """The position of each outermost resource in the order of placement."""
+    always_scheduled: set[int]
+    """The components that are part of every run: those with fence devices, with failures that put a node in standby,
+    with decisions that depend on the time or on the nodes' resource counts, or with removed resources, whose rank
+    depends on all histories.
+    """
     shared: list[Element]
-    heeded: set[str]
+    """The templates and pattern constraints, which every run reads."""
+    global_attributes: set[str]
+    """The node attributes on which all components depend."""
     unused: set[str]
+    """The ids that constraints refer to but no resource has."""
     options: Options
     nodes: dict[str, NodeState] = {}
-    homes: dict[int, set[str] | None] = {}
-    unasked: dict[int, set[str]] = {}
-    asking: dict[str, set[int]] = {}
+    """The state of each node at the last run, by node id."""
+    relevant_nodes: dict[int, set[str] | None] = {}
+    """The ids of the nodes on which each component's placement depends; None if it may depend on any
+    (`stable_placements`).
+    """
+    unprobed: dict[int, set[str]] = {}
+    """The ids of the nodes that have not reported each component's state yet."""
+    attribute_users: dict[str, set[int]] = {}
+    """The components whose rules use a node attribute, by the attribute's name."""
     attributes: dict[str, Values] = {}
-    tied: dict[int, set[int]] = {}
+    """The values of each of those attributes on all nodes, at the last run."""
+    connected: dict[int, set[int]] = {}
+    """The components that new constraints have linked to each component since the last full run."""
     given: dict[str, Given] = {}
-    held: set[int] = set()
-    fencers: set[int] = set()
+    """The placement that each outermost resource received in its turn (`ha.pe.model.turns`)."""
+    blocked: set[int] = set()
+    """The components that need an action which cannot run. A node's shutdown also waits for them."""
+    with_fence_devices: set[int] = set()
 
-    def of(self, history_id: str) -> int | None:
-        """The family that a name in the operation history, or of a fail count, belongs to."""
+    def number_for(self, history_id: str) -> int | None:
+        """Return the component of a resource id from the operation history or a fail count, or None if it
+        is unknown.
+        """
         number = self.number_of.get(history_id)
         return self.number_of.get(base_name(history_id)) if number is None else number
 
-    def ask(self, number: int, definition: Element) -> None:
-        """Notes which node attributes a definition of a family asks for."""
+    def index_attributes(self, number: int, definition: Element) -> None:
+        """Record which node attributes a resource or constraint of component `number` uses."""
         for name in attributes_named(definition):
-            self.asking.setdefault(name, set()).add(number)
+            self.attribute_users.setdefault(name, set()).add(number)
 
-    def tie(self, numbers: list[int]) -> None:
+    def connect(self, numbers: list[int]) -> None:
+        """Record that a new constraint links these components, so that they are scheduled together from now on."""
         for other in numbers[1:]:
-            self.tied.setdefault(numbers[0], set()).add(other)
-            self.tied.setdefault(other, set()).add(numbers[0])
+            self.connected.setdefault(numbers[0], set()).add(other)
+            self.connected.setdefault(other, set()).add(numbers[0])
 
-    def with_tied(self, numbers: set[int]) -> set[int]:
-        """These, and all that are one with them."""
+    def with_connected(self, numbers: set[int]) -> set[int]:
+        """Return these components and all that new constraints have linked to them, directly or indirectly."""
         found = set(numbers)
         waiting = list(numbers)
         while waiting:
-            more = self.tied.get(waiting.pop(), set()) - found
+            more = self.connected.get(waiting.pop(), set()) - found
             found |= more
             waiting.extend(more)
         return found
 
-    def rank(self, priorities: dict[str, int], removed: list[str]) -> None:
-        """Sorts the outermost resources anew: `priorities` has them in the order of the configuration.
+    def update_ranks(self, priorities: dict[str, int], removed: list[str]) -> None:
+        """Sort the outermost resources by priority. Ties keep the order of `priorities`, which is that of the
+        configuration.
 
-        Those that were removed from it come last, in the order in which the histories tell of them.
+        Resources that were `removed` from the configuration come last, in the order of the operation histories.
         """
         ordered = [*sorted(priorities, key=lambda id: -priorities[id]), *removed]
         self.ranks = {id: rank for rank, id in enumerate(ordered)}
 
     def turns_of_others(self, wanted: set[int]) -> Iterator[tuple[int, Given]]:
-        """The rank and outcome of each turn, but for these families'."""
+        """Yield the rank and cached placement of each outermost resource outside the `wanted` components."""
         for id, given in self.given.items():
             if self.number_of[id] not in wanted:
                 yield self.ranks[id], given
 
-    def missing(self, cluster: Cluster, looked_at: set[int], asked: set[int]) -> set[int] | None:
-        """Which families besides these a decision in this cluster concerns; None if it concerns all.
+    def also_affected(self, cluster: Cluster, scheduled: set[int], asked: set[int]) -> set[int] | None:
+        """Return the components beyond `scheduled` that must be part of this run, or None if a full run is needed.
 
-        For the `asked` ones all nodes were asked that have not told of them yet.
+        `cluster` is compared with the options and nodes of the last run. The components in `asked` have up-to-date
+        probes already.
         """
-        if not is_separable(cluster) or concerns_all(self.options, options_of(cluster)):
+        if not is_separable(cluster) or has_global_change(self.options, options_of(cluster)):
             return None
-        found = _to_look_at(cluster, self.number_of)
-        attributes = _attributes(cluster, self.asking)
-        for name, families in self.asking.items():
+        found = _always_scheduled(cluster, self.number_of)
+        attributes = _attributes(cluster, self.attribute_users)
+        for name, components in self.attribute_users.items():
             if attributes[name] != self.attributes.get(name):
-                found |= families
-        nodes = _node_states(cluster, self.heeded)
+                found |= components
+        nodes = _node_states(cluster, self.global_attributes)
         if list(nodes) != list(self.nodes):
             return None
         changed = {id for id, state in nodes.items() if state != self.nodes[id]}
         if changed:
-            if not all(concerns_some(self.nodes[id], nodes[id]) for id in changed):
+            if not all(is_local_change(self.nodes[id], nodes[id]) for id in changed):
                 return None
-            found |= self.at_home(changed) | (self.unsure_of(changed) - asked)
-        if concerns_each_at_home(self.options, options_of(cluster)):
-            found |= self.families.keys() - self.resting(_online(cluster))
-        return found - looked_at
+            found |= self.depending_on(changed) | (self.unprobed_on(changed) - asked)
+        if has_local_change(self.options, options_of(cluster)):
+            found |= self.by_number.keys() - self.idle(_online(cluster))
+        return found - scheduled
 
-    def concerned_at_home(self, cluster: Cluster) -> set[int]:
-        """The families that rest, if an option has changed that says anything to them."""
-        return self.resting(_online(cluster)) if concerns_each_at_home(self.options, options_of(cluster)) else set()
+    def idle_if_mode_changed(self, cluster: Cluster) -> set[int]:
+        """Return the idle components if maintenance-mode has changed since the last run, and an empty set otherwise."""
+        return self.idle(_online(cluster)) if has_local_change(self.options, options_of(cluster)) else set()
 
-    def resting(self, online: AbstractSet[str]) -> set[int]:
-        """Those that stay where they are, and of which each of the nodes `online` has told."""
-        told = {number for number, unasked in self.unasked.items() if unasked.isdisjoint(online)}
-        settled = {number for number, homes in self.homes.items() if homes is not None}
-        return (told & settled) - self.always - self.held - self.tied.keys()
+    def idle(self, online: AbstractSet[str]) -> set[int]:
+        """Return the components that have a stable placement, have been probed on all `online` nodes, and need no
+        action.
+        """
+        reported = {number for number, unprobed in self.unprobed.items() if unprobed.isdisjoint(online)}
+        settled = {number for number, relevant_nodes in self.relevant_nodes.items() if relevant_nodes is not None}
+        return (reported & settled) - self.always_scheduled - self.blocked - self.connected.keys()
 
-    def not_resting(self, cluster: Cluster) -> set[int]:
-        """Of the families in a cluster that was decided, those that do not stay where they are."""
-        found = _to_look_at(cluster, self.number_of) | _held(cluster, self.number_of)
+    def unstable(self, cluster: Cluster) -> set[int]:
+        """Return the components of a scheduled cluster that need actions or have no stable placement."""
+        found = _always_scheduled(cluster, self.number_of) | _blocked(cluster, self.number_of)
         found |= busy_in(cluster, self.number_of, with_recurring=False)
-        found.update(self.number_of[one.id] for one in cluster.resources if homes_of(one) is None)
+        found.update(self.number_of[one.id] for one in cluster.resources if relevant_nodes_of(one) is None)
         return found
 
     def fence_devices(self, cluster: Cluster) -> set[int]:
-        """The families in a cluster that have any."""
+        """Return the components of `cluster` that contain a fence device."""
         return {self.number_of[resource.id] for resource in cluster.resources if _has_fence_device(resource)}
 
-    def at_home(self, nodes: set[str]) -> set[int]:
-        """The families to which any of these nodes matters."""
-        return {n for n in self.families if (homes := self.homes.get(n)) is None or not homes.isdisjoint(nodes)}
+    def depending_on(self, nodes: set[str]) -> set[int]:
+        """Return the components whose placement may depend on one of these nodes."""
+        return {
+            n
+            for n in self.by_number
+            if (relevant_nodes := self.relevant_nodes.get(n)) is None or not relevant_nodes.isdisjoint(nodes)
+        }
 
-    def unsure_of(self, nodes: set[str]) -> set[int]:
-        """The families of which any of these nodes has not told yet."""
-        return {number for number, unasked in self.unasked.items() if not unasked.isdisjoint(nodes)}
+    def unprobed_on(self, nodes: set[str]) -> set[int]:
+        """Return the components whose state one of these nodes has not reported yet."""
+        return {number for number, unprobed in self.unprobed.items() if not unprobed.isdisjoint(nodes)}
 
-    def settle(self, cluster: Cluster, looked_at: set[int]) -> None:
-        """Takes over what a decision for these families came to."""
+    def record_decision(self, cluster: Cluster, scheduled: set[int]) -> None:
+        """Cache the results of a run in which the components `scheduled` were scheduled."""
         self.options = options_of(cluster)
-        self.nodes = _node_states(cluster, self.heeded)
-        self.attributes = _attributes(cluster, self.asking)
-        self.given = {id: given for id, given in self.given.items() if self.number_of[id] not in looked_at}
+        self.nodes = _node_states(cluster, self.global_attributes)
+        self.attributes = _attributes(cluster, self.attribute_users)
+        self.given = {id: given for id, given in self.given.items() if self.number_of[id] not in scheduled}
         self.given |= cluster.turns.given
-        self.always = (self.always - looked_at) | _to_look_at(cluster, self.number_of)
-        self.held = (self.held - looked_at) | _held(cluster, self.number_of)
-        self.fencers = self.fence_devices(cluster)
+        self.always_scheduled = (self.always_scheduled - scheduled) | _always_scheduled(cluster, self.number_of)
+        self.blocked = (self.blocked - scheduled) | _blocked(cluster, self.number_of)
+        self.with_fence_devices = self.fence_devices(cluster)
         busy = busy_in(cluster, self.number_of, with_recurring=False)
         read = {self.number_of[resource.id] for resource in cluster.resources}
-        for number in looked_at:
-            # Of a removed one nothing is known while its node is away, whose history is not read then.
-            self.homes[number] = None if number in busy or number not in read else set()
-            self.unasked[number] = set()
+        for number in scheduled:
+            # A removed resource is unknown while its node is offline, because that node's history is not read.
+            self.relevant_nodes[number] = None if number in busy or number not in read else set()
+            self.unprobed[number] = set()
         for resource in cluster.resources:
             number = self.number_of[resource.id]
-            homes, more = self.homes[number], homes_of(resource)
-            self.homes[number] = None if homes is None or more is None else homes | more
-            self.unasked[number] |= unasked_of(resource)
+            relevant_nodes, more = self.relevant_nodes[number], relevant_nodes_of(resource)
+            self.relevant_nodes[number] = None if relevant_nodes is None or more is None else relevant_nodes | more
+            self.unprobed[number] |= unprobed_nodes_of(resource)
 
 
-def find_components(cluster: Cluster) -> Families | None:
-    """The families of a cluster that was decided and written; None where one decides with an eye to another."""
+def find_components(cluster: Cluster) -> Components | None:
+    """Return the connected components of a cluster that has been scheduled and whose graph has been written.
+
+    Return None if the cluster cannot be split, because decisions may depend on resources of other components.
+    """
     section = cluster.document.section("resources")
     if section is None or not is_separable(cluster) or not _all_plain(cluster):
         return None
-    owners = _owners(cluster, section)
+    owners = _outermost_ids(cluster, section)
     if owners is None:
         return None
-    ties = _Ties()
+    sets = _DisjointSets()
     unused: set[str] = set()
-    constraints = list(_constraints(cluster, owners, ties, unused))
-    _tie_by_model(cluster, ties)
+    constraints = list(_constraints(cluster, owners, sets, unused))
+    _connect_by_model(cluster, sets)
     numbers: dict[str, int] = {}
-    families: dict[int, Family] = {}
+    components: dict[int, Component] = {}
     definitions = {element.get("id"): element for element in section}
     for top in dict.fromkeys(owners.values()):
-        number = numbers.setdefault(ties.find(top), len(families))
-        family = families.setdefault(number, Family())
+        number = numbers.setdefault(sets.find(top), len(components))
+        component = components.setdefault(number, Component())
         if top in definitions:
-            family.resources.append(definitions[top])
-    number_of = {id: numbers[ties.find(top)] for id, top in owners.items()}
+            component.resources.append(definitions[top])
+    number_of = {id: numbers[sets.find(top)] for id, top in owners.items()}
     for constraint, top in constraints:
-        families[numbers[ties.find(top)]].constraints.append(constraint)
+        components[numbers[sets.find(top)]].constraints.append(constraint)
     ranks = {resource.id: rank for rank, resource in enumerate(cluster.resources)}
     shared = [element for element in section if element.tag == "template"]
     shared += [element for element in _section_of_constraints(cluster) if element.get("rsc-pattern") is not None]
-    heeded = _heeded(cluster, shared)
-    found = Families(families, number_of, ranks, set(), shared, heeded, unused, options_of(cluster))
-    for number, family in families.items():
-        for definition in (*family.resources, *family.constraints):
-            found.ask(number, definition)
+    global_attributes = _global_attributes(cluster, shared)
+    found = Components(components, number_of, ranks, set(), shared, global_attributes, unused, options_of(cluster))
+    for number, component in components.items():
+        for definition in (*component.resources, *component.constraints):
+            found.index_attributes(number, definition)
     return found
 
 
-def _owners(cluster: Cluster, section: Element) -> dict[str, str] | None:
-    """The outermost resource of every id, by its own id; None where an id may mean more than one, or another resource
-    implies one (a guest's connection)."""
+def _outermost_ids(cluster: Cluster, section: Element) -> dict[str, str] | None:
+    """Map each resource id to the id of its outermost resource.
+
+    Return None if an id is ambiguous, or if a resource implies others, as a bundle or a guest node does.
+    """
     owners: dict[str, str] = {}
     for element in section:
         top = element.get("id")
@@ -249,29 +277,31 @@ def _owners(cluster: Cluster, section: Element) -> dict[str, str] | None:
     return owners
 
 
-# Whether it can be told --------------------------------------------------------------------------------------------
+# Whether a cluster can be split --------------------------------------------------------------------------------------
 
 
 def is_separable(cluster: Cluster) -> bool:
-    """Whether every node's state, and every choice, followed from the resource's own family."""
+    """Return True if no node's state depends on a resource, and no resource's placement on another component."""
     return not (
         cluster.have_remote_nodes
         or cluster.unfencing
         or cluster.shutdown_lock
         or cluster.placement_strategy != "default"
         or any(node.pending or node.score > 0 for node in cluster.nodes)
-        or (any(node.unclean for node in cluster.nodes) and not _fenced_by_themselves(cluster))
+        or (any(node.unclean for node in cluster.nodes) and not _is_fencing_independent(cluster))
         or any(resource.removed and not _is_simply_removed(resource) for resource in cluster.resources)
     )
 
 
 def _is_simply_removed(resource: Resource) -> bool:
-    """Whether what is in the history only was a resource by itself, not an instance of one, or inside a container."""
+    """Return True if a resource known only from the history was a plain one: not a clone instance, nor in
+    a container.
+    """
     return base_name(resource.id) == resource.id and not resource.removed_launched
 
 
-def _fenced_by_themselves(cluster: Cluster) -> bool:
-    """Whether the fencing of a node is the same whichever of the busy resources are looked at."""
+def _is_fencing_independent(cluster: Cluster) -> bool:
+    """Return True if a node is fenced in the same way whichever of the busy components are part of the run."""
     return not cluster.priority_fencing_ms and any(resource.any_within("managed") for resource in cluster.resources)
 
 
@@ -281,12 +311,16 @@ def _all_plain(cluster: Cluster) -> bool:
 
 
 def is_plain(definition: Element) -> bool:
-    """Whether a part of the configuration means the same in a year and wherever it is read, resource by resource."""
+    """Return True if a part of the configuration can be evaluated in an excerpt of the CIB and its result cached.
+
+    It must not depend on the date, use an id-ref or a special kind of resource, or have a rule on fail counts or on an
+    attribute name with a pattern.
+    """
     for element in within(definition, "date_expression", "expression", "rsc_colocation", "op", "nvpair"):
         names = (element.get("name"), *(name for name, _ in element.items()))
         if element.tag == "date_expression" or "interval-origin" in names:
             return False
-    if any(kind_of(tag) is not None for tag in {str(element.tag) for element in definition.iter("*")} - TOLD_APART):
+    if any(kind_of(tag) is not None for tag in {str(element.tag) for element in definition.iter("*")} - PLAIN_KINDS):
         return False
     for name in attributes_named(definition):
         if name.startswith(PER_RESOURCE) or "%" in name:
@@ -298,16 +332,16 @@ def _online(cluster: Cluster) -> set[str]:
     return {node.id for node in cluster.nodes if node.online}
 
 
-def _node_states(cluster: Cluster, heeded: set[str]) -> dict[str, NodeState]:
-    return {node.id: state_of(node, heeded) for node in cluster.nodes}
+def _node_states(cluster: Cluster, global_attributes: set[str]) -> dict[str, NodeState]:
+    return {node.id: state_of(node, global_attributes) for node in cluster.nodes}
 
 
 def _attributes(cluster: Cluster, names: Iterable[str]) -> dict[str, Values]:
     return {name: tuple(node.attributes.get(name) for node in cluster.nodes) for name in names}
 
 
-def _to_look_at(cluster: Cluster, number_of: dict[str, int]) -> set[int]:
-    """The families every decision must look at."""
+def _always_scheduled(cluster: Cluster, number_of: dict[str, int]) -> set[int]:
+    """Return the components of `cluster` that must be part of every run (`Components.always_scheduled`)."""
     found = {number_of[id] for id in cluster.unsettled}
     found.update(
         number_of[resource.id] for resource in cluster.resources if resource.removed or _has_fence_device(resource)
@@ -316,8 +350,10 @@ def _to_look_at(cluster: Cluster, number_of: dict[str, int]) -> set[int]:
 
 
 def busy_in(cluster: Cluster, number_of: dict[str, int], *, with_recurring: bool = True) -> set[int]:
-    """The families for which more is to be done than to ask nodes for them, and than to begin or end their recurring
-    operations, if these do not count."""
+    """Return the components that have actions other than probes in the transition graph.
+
+    Without `with_recurring`, starting or cancelling a recurring operation does not count either.
+    """
     return {
         number_of[action.resource.outermost.id]
         for action in cluster.actions
@@ -328,7 +364,8 @@ def busy_in(cluster: Cluster, number_of: dict[str, int], *, with_recurring: bool
     }
 
 
-def _held(cluster: Cluster, number_of: dict[str, int]) -> set[int]:
+def _blocked(cluster: Cluster, number_of: dict[str, int]) -> set[int]:
+    """Return the components that have a required action which could not be added to the transition graph."""
     return {
         number_of[action.resource.outermost.id]
         for action in cluster.actions
@@ -340,28 +377,28 @@ def _has_fence_device(resource: Resource) -> bool:
     return resource.fence_device or any(map(_has_fence_device, resource.children))
 
 
-# Which attributes of nodes they ask for ----------------------------------------------------------------------------
+# Node attributes -----------------------------------------------------------------------------------------------------
 
 
-def _heeded(cluster: Cluster, shared: list[Element]) -> set[str]:
-    """The attributes that count for all."""
+def _global_attributes(cluster: Cluster, shared: list[Element]) -> set[str]:
+    """Return the node attributes that options, defaults, templates and pattern constraints use."""
     configuration = cluster.document.root.find("configuration")
     assert configuration is not None
     sections = [section for section in configuration if section.tag not in ("resources", "constraints")]
     return set[str]().union(*map(attributes_named, (*sections, *shared)))
 
 
-# What ties them ----------------------------------------------------------------------------------------------------
+# Connections ---------------------------------------------------------------------------------------------------------
 
 
-class _Ties:
-    """Disjoint sets of names."""
+class _DisjointSets:
+    """A union-find structure over names."""
 
     def __init__(self) -> None:
         self._above: dict[str, str] = {}
 
     def find(self, name: str) -> str:
-        """The name that stands for the set of `name`."""
+        """Return the representative of the set that contains `name`."""
         top = name
         while (above := self._above.setdefault(top, top)) != top:
             top = above
@@ -369,7 +406,7 @@ class _Ties:
             self._above[name], name = top, self._above[name]
         return top
 
-    def tie(self, one: str, other: str) -> None:
+    def connect(self, one: str, other: str) -> None:
         self._above[self.find(one)] = self.find(other)
 
 
@@ -379,51 +416,60 @@ def _section_of_constraints(cluster: Cluster) -> Iterable[Element]:
 
 
 def _constraints(
-    cluster: Cluster, owners: dict[str, str], ties: _Ties, unused: set[str]
+    cluster: Cluster, owners: dict[str, str], sets: _DisjointSets, unused: set[str]
 ) -> Iterator[tuple[Element, str]]:
-    """Ties what a constraint names; (element, one of them) for each that names anything."""
+    """Connect the resources that each constraint names, and yield the constraint with one of its outermost resources.
+
+    Constraints that name no resource are skipped. Ids that match no resource are added to `unused`.
+    """
     for constraint in _section_of_constraints(cluster):
         named: list[str] = []
         for element in constraint.iter("*"):
-            ids = [element.get("id")] if element.tag == "resource_ref" else [element.get(name) for name in CONSTRAINED]
+            ids = (
+                [element.get("id")]
+                if element.tag == "resource_ref"
+                else [element.get(name) for name in RESOURCE_REFERENCES]
+            )
             for id in ids:
                 if id is not None:
-                    candidates = _meant(cluster, id)
+                    candidates = _resources_named(cluster, id)
                     named.extend(owners[candidate] for candidate in candidates if candidate in owners)
                     unused.update(candidate for candidate in candidates if candidate not in owners)
         for other in named[1:]:
-            ties.tie(named[0], other)
+            sets.connect(named[0], other)
         if named:
             yield constraint, named[0]
 
 
-def _meant(cluster: Cluster, id: str) -> list[str]:
-    """The resources that an id, or a tag or template of that name, may mean."""
+def _resources_named(cluster: Cluster, id: str) -> list[str]:
+    """Return all resource ids that `id` may stand for in a constraint, including the members of a tag or template."""
     candidates = [id, base_name(id), *cluster.tags.get(id, ()), *cluster.templates.get(id, ())]
     candidates.extend([base_name(candidate) for candidate in candidates[2:]])
     return candidates
 
 
-def _tie_by_model(cluster: Cluster, ties: _Ties) -> None:
-    """What kinds, histories and decisions tie besides."""
+def _connect_by_model(cluster: Cluster, sets: _DisjointSets) -> None:
+    """Connect the resources that the scheduler's model links implicitly: by colocation, ordered actions
+    or containment.
+    """
     for colocation in cluster.colocations:
-        ties.tie(colocation.dependent.outermost.id, colocation.primary.outermost.id)
+        sets.connect(colocation.dependent.outermost.id, colocation.primary.outermost.id)
     for ordering in cluster.orderings:
         ends = [resource.outermost.id for resource in (ordering.first_resource, ordering.then_resource) if resource]
         actions = (ordering.first_action, ordering.then_action)
-        ends.extend(_name(action) for action in actions if action and action.task not in OF_NODES)
+        ends.extend(_set_name(action) for action in actions if action and action.task not in NODE_TASKS)
         for other in ends[1:]:
-            ties.tie(ends[0], other)
+            sets.connect(ends[0], other)
     for action in cluster.actions:
-        name = _name(action)
+        name = _set_name(action)
         for relation in action.before:
-            if not {action.task, relation.action.task} & OF_NODES:
-                ties.tie(name, _name(relation.action))
+            if not {action.task, relation.action.task} & NODE_TASKS:
+                sets.connect(name, _set_name(relation.action))
     for resource in cluster.resources:
         for launched in resource.launched:
-            ties.tie(resource.id, launched.outermost.id)
+            sets.connect(resource.id, launched.outermost.id)
 
 
-def _name(action: Action) -> str:
-    # No id of a resource has a space: what belongs to none ties what it is ordered with.
+def _set_name(action: Action) -> str:
+    # An action without a resource links everything ordered with it. The space avoids clashes with resource ids.
     return f"action {action.id}" if action.resource is None else action.resource.outermost.id

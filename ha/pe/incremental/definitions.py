@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Resources and constraints as they were decided, and which families a change of them is about."""
+"""Finds the connected components that a change of the resources or constraints affects."""
 
 from __future__ import annotations
 
@@ -10,32 +10,34 @@ from lxml.etree import _Element as Element
 
 from ha.cib.language.parse import parse_own
 from ha.pe.core.configuration.resources import configured_priority
-from ha.pe.incremental.components import CONSTRAINED, Families, Family, is_plain
+from ha.pe.incremental.components import RESOURCE_REFERENCES, Component, Components, is_plain
 from ha.pe.incremental.state_changes import text_of
 from ha.pe.model.cluster import Cluster
 
 SECTIONS = ("resources", "constraints")
 _PARTS = ("primitive", "group", "clone", "master")
 _CONTAINMENT = ("container", "remote-node")
-"""Meta-attributes by which a definition makes something of another resource."""
+"""The meta-attributes by which a resource depends on another one, or implies one."""
 
 
 class Definitions:
-    """Of one tree."""
+    """The text of each resource and constraint of one CIB tree as of the last run, against which changes
+    are compared.
+    """
 
-    def __init__(self, families: Families, cluster: Cluster, root: Element) -> None:
-        """`cluster` is the one in which the families were found, `root` its tree."""
-        self._families = families
+    def __init__(self, components: Components, cluster: Cluster, root: Element) -> None:
+        """`cluster` is the scheduled cluster in which the components were found, and `root` is its tree."""
+        self._components = components
         self._texts: dict[str, dict[Element, bytes]] = {}
         for name in SECTIONS:
             section = root.find(f"configuration/{name}")
             self._texts[name] = {} if section is None else _texts(section)
         self._priorities, self._removed = _priorities(cluster)
 
-    def revise(self, section: Element, changed: AbstractSet[Element]) -> set[int] | None:
-        """Takes over a section in which these elements have changed.
+    def update(self, section: Element, changed: AbstractSet[Element]) -> set[int] | None:
+        """Apply a change of the resources or constraints to the components, and return the numbers of those affected.
 
-        Returns the families that is about, None if it may be about all.
+        Return None if the change may affect all components.
         """
         name = str(section.tag)
         before = self._texts[name]
@@ -45,86 +47,97 @@ class Definitions:
         now = {element: known.get(element) or text_of(element) for element in section}
         self._texts[name] = now
         if [element for element in before if element in now] != [element for element in now if element in before]:
-            return None  # Their order counts.
+            return None  # The order of the elements influences the decision.
         if name == "resources":
-            found = [self._dismiss_resource(text) for element, text in before.items() if element not in now]
-            found += [self._admit_resource(e, before.get(e)) for e, text in now.items() if before.get(e) != text]
+            found = [self._remove_resource(text) for element, text in before.items() if element not in now]
+            found += [self._add_resource(e, before.get(e)) for e, text in now.items() if before.get(e) != text]
         else:
-            found = [self._withdraw(element) for element, text in before.items() if now.get(element) != text]
-            found += [self._admit_constraint(element) for element, text in now.items() if before.get(element) != text]
+            found = [self._remove_constraint(element) for element, text in before.items() if now.get(element) != text]
+            found += [self._add_constraint(element) for element, text in now.items() if before.get(element) != text]
         return None if None in found else {number for number in found if number is not None}
 
-    def settle(self, cluster: Cluster) -> None:
-        """Takes over the priorities of resources that were read anew: they are decided in that order."""
+    def update_priorities(self, cluster: Cluster) -> None:
+        """Update the order of placement if the priorities of the resources in `cluster` have changed."""
         changed, removed = _priorities(cluster)
         if removed != self._removed or any(self._priorities.get(id) != value for id, value in changed.items()):
             self._priorities |= changed
             self._removed = removed
             ids = [element.get("id") or "" for element in self._texts["resources"]]
-            self._families.rank({id: self._priorities[id] for id in ids if id in self._priorities}, removed)
+            self._components.update_ranks({id: self._priorities[id] for id in ids if id in self._priorities}, removed)
 
-    # Resources -------------------------------------------------------------------------------------------------
+    # Resources -------------------------------------------------------------------------------------------------------
 
-    def _admit_resource(self, element: Element, before: bytes | None) -> int | None:
-        """None for what others may depend on."""
-        families = self._families
+    def _add_resource(self, element: Element, before: bytes | None) -> int | None:
+        """Return the number of the component that must be rescheduled for this new or changed resource.
+
+        Return None if the change can affect other components, for example because it adds a fence device. The caller
+        then schedules the whole cluster.
+        """
+        components = self._components
         versions = [element] if before is None else [element, parse_own(before)]
         if not all(map(_stands_alone, versions)):
             return None
         if _fence_devices(element) != (_fence_devices(versions[1]) if before else set()):
-            return None  # Whether there are any decides for all.
+            return None  # Whether fence devices exist affects every resource.
         ids, *known = (_ids(version) for version in versions)
         fresh = ids - known[0] if known else ids
-        if (known and not known[0] <= ids) or fresh & (families.number_of.keys() | families.unused):
+        if (known and not known[0] <= ids) or fresh & (components.number_of.keys() | components.unused):
             return None
         if known:
-            number = families.number_of[element.get("id") or ""]
+            number = components.number_of[element.get("id") or ""]
         else:
-            number = len(families.families)
-            families.families[number] = Family([element])
-        families.number_of.update(dict.fromkeys(ids, number))
-        families.ask(number, element)
+            number = len(components.by_number)
+            components.by_number[number] = Component([element])
+        components.number_of.update(dict.fromkeys(ids, number))
+        components.index_attributes(number, element)
         return number
 
-    def _dismiss_resource(self, text: bytes) -> int | None:
-        """Its histories stay with its family. None for what others may depend on."""
+    def _remove_resource(self, text: bytes) -> int | None:
+        """Remove a deleted resource from its component, which keeps the resource's history, and return that component's
+        number.
+
+        Return None if other components may depend on the resource.
+        """
         element = parse_own(text)
         if not _stands_alone(element) or _fence_devices(element):
             return None
         id = element.get("id") or ""
-        number = self._families.number_of[id]
-        family = self._families.families[number]
-        family.resources = [one for one in family.resources if one.get("id") != id]
+        number = self._components.number_of[id]
+        component = self._components.by_number[number]
+        component.resources = [one for one in component.resources if one.get("id") != id]
         return number
 
-    # Constraints -----------------------------------------------------------------------------------------------
+    # Constraints -----------------------------------------------------------------------------------------------------
 
-    def _withdraw(self, constraint: Element) -> int | None:
-        """None where it concerned more than some families."""
-        for number, family in self._families.families.items():
-            if constraint in family.constraints:
-                family.constraints.remove(constraint)
+    def _remove_constraint(self, constraint: Element) -> int | None:
+        """Remove a constraint from its component, and return that component's number, or None if it belongs to none."""
+        for number, component in self._components.by_number.items():
+            if constraint in component.constraints:
+                component.constraints.remove(constraint)
                 return number
         return None
 
-    def _admit_constraint(self, constraint: Element) -> int | None:
-        """Ties what it names; None where it names anything but resources."""
+    def _add_constraint(self, constraint: Element) -> int | None:
+        """Connect the components that a new constraint names, and return the number of one of them.
+
+        Return None if it names anything but known resources, or if its result cannot be cached.
+        """
         if constraint.get("rsc-pattern") is not None or not is_plain(constraint):
             return None
-        numbers = [self._families.number_of.get(name) for name in names_in(constraint)]
+        numbers = [self._components.number_of.get(name) for name in names_in(constraint)]
         if not numbers or None in numbers:
             return None
-        tied = [number for number in numbers if number is not None]
-        self._families.tie(tied)
-        self._families.families[tied[0]].constraints.append(constraint)
-        self._families.ask(tied[0], constraint)
-        return tied[0]
+        connected = [number for number in numbers if number is not None]
+        self._components.connect(connected)
+        self._components.by_number[connected[0]].constraints.append(constraint)
+        self._components.index_attributes(connected[0], constraint)
+        return connected[0]
 
 
 def names_in(constraint: Element) -> Iterable[str]:
-    """The ids of resources, templates and tags that a constraint names."""
+    """Yield the ids of the resources, templates and tags that a constraint names."""
     for element in constraint.iter():
-        keys = ("id",) if element.tag == "resource_ref" else CONSTRAINED
+        keys = ("id",) if element.tag == "resource_ref" else RESOURCE_REFERENCES
         for key in keys:
             name = element.get(key)
             if name is not None:
@@ -132,7 +145,9 @@ def names_in(constraint: Element) -> Iterable[str]:
 
 
 def _priorities(cluster: Cluster) -> tuple[dict[str, int], list[str]]:
-    """Those of the outermost resources that are configured, and the ids of the removed ones in their order."""
+    """Return the priority of each configured outermost resource, and the ids of the removed resources in
+    their order.
+    """
     configured = {one.id: configured_priority(one) for one in cluster.resources if not one.removed}
     return configured, [one.id for one in cluster.resources if one.removed]
 
@@ -150,7 +165,9 @@ def _fence_devices(definition: Element) -> set[str]:
 
 
 def _stands_alone(definition: Element) -> bool:
-    """Whether a resource is defined by this element alone, and nothing else depends on what it is."""
+    """Return True if this element alone defines the resource, without a template, and it has no container or guest
+    node.
+    """
     if definition.tag not in _PARTS or not is_plain(definition):
         return False
     if any(part.get("template") is not None for part in definition.iter(*_PARTS)):

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A CIB with some families of resources only, and all else that a decision for them looks at."""
+"""Excerpts: copies of a CIB that contain only some connected components, and everything that they share with
+the rest.
+"""
 
 from __future__ import annotations
 
@@ -11,16 +13,17 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.cib.language.element import Element as AnyElement
-from ha.pe.incremental.components import Families
+from ha.pe.incremental.components import Components
 from ha.pe.incremental.node_history import NodeHistory
 from ha.pe.incremental.state_changes import attributes_of
 from ha.pe.model.history import ResourceHistory
 
 Histories = dict[AnyElement, list[ResourceHistory]]
-"""What is known of node states; the elements in it are those of the whole CIB."""
+"""The parsed operation history of each node_state. Its entries refer to elements of the whole CIB, not of an excerpt.
+"""
 
 Places = Mapping[Element, int]
-"""Where each resource, template and constraint stands in its section."""
+"""The position of each resource, template and constraint within its section."""
 
 
 def places_in(root: Element) -> Places:
@@ -33,7 +36,7 @@ def places_in(root: Element) -> Places:
 
 def excerpt(
     root: Element,
-    families: Families,
+    components: Components,
     wanted: Iterable[int],
     known: Mapping[Element, NodeHistory],
     nodes: AbstractSet[str] | None = None,
@@ -41,17 +44,19 @@ def excerpt(
     constrained: bool = True,
     places: Places | None = None,
 ) -> tuple[Element, Histories]:
-    """The CIB of `root` with the `wanted` families, everything in the order it has there; and the histories of its node
-    states, which are not in it. With `nodes`, ids, it has these nodes alone; if not `constrained`, no constraints.
+    """Return a copy of the CIB with only the `wanted` components, in the original order, and their operation histories.
 
-    Histories of no resource are left out: without operations they mean nothing. Who makes many excerpts of one tree
-    gives the `places` in it.
+    The histories are returned parsed, and are not part of the copy. Entries of unknown resources are left out, which is
+    safe if they have no operations.
+
+    `nodes` limits the copy to these node ids. Without `constrained`, the components' constraints are left out. Pass
+    `places` to save time when making many excerpts of one tree.
     """
     numbers = sorted(wanted)
-    chosen = [families.families[number] for number in numbers]
-    named = [element for family in chosen for element in family.resources] + families.shared
+    chosen = [components.by_number[number] for number in numbers]
+    named = [element for component in chosen for element in component.resources] + components.shared
     if constrained:
-        named.extend(element for family in chosen for element in family.constraints)
+        named.extend(element for component in chosen for element in component.constraints)
     known_places = places_in(root) if places is None else places
     definitions: dict[Element | None, list[Element]] = {}
     for element in sorted(known_places.keys() & set(named), key=known_places.__getitem__):
@@ -84,7 +89,7 @@ def _bare(element: Element) -> Element:
 
 
 def _with(section: Element, children: Iterable[Element]) -> Element:
-    """A section with copies of these of its children."""
+    """Return a copy of `section` that contains only copies of these children."""
     result = _bare(section)
     for child in children:
         result.append(copy.deepcopy(child))
@@ -92,7 +97,7 @@ def _with(section: Element, children: Iterable[Element]) -> Element:
 
 
 def _state(state: Element) -> Element:
-    """All but the history."""
+    """Return a copy of a node_state without its operation history."""
     result = _bare(state)
     for child in state:
         if child.tag != "lrm":

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The operation history of one node, by family: read when it is first asked for, and again where it has changed."""
+"""The operation history of one node, indexed by component.
+
+An entry is parsed on first use, and again after it changes.
+"""
 
 from __future__ import annotations
 
@@ -10,53 +13,53 @@ from lxml.etree import _Element as Element
 
 from ha.cib.language.element import Element as AnyElement
 from ha.pe.core.status.history_facts import read_history
-from ha.pe.incremental.components import Families
+from ha.pe.incremental.components import Components
 from ha.pe.incremental.state_changes import text_of
 from ha.pe.model.history import ResourceHistory
 
 
 class NodeHistory:
-    """What one node_state says of resources."""
+    """The cached lrm_resource entries of one node_state."""
 
-    __slots__ = ("_by_family", "_ids", "_known", "_section", "_state")
+    __slots__ = ("_by_component", "_ids", "_known", "_section", "_state")
 
-    def __init__(self, state: Element, families: Families, known: Iterable[ResourceHistory] = ()) -> None:
-        """`known` is what was read of it before."""
+    def __init__(self, state: Element, components: Components, known: Iterable[ResourceHistory] = ()) -> None:
+        """`known` are entries of this node_state that have been parsed already."""
         self._state = state
         self._known: dict[AnyElement, ResourceHistory] = {history.element: history for history in known}
-        self._find(families)
+        self._find(components)
 
-    def _find(self, families: Families) -> None:
+    def _find(self, components: Components) -> None:
         self._section = self._state.find("lrm/lrm_resources")
         entries = () if self._section is None else self._section.iterchildren("lrm_resource")
         self._ids: dict[Element, str] = {entry: entry.get("id") or "" for entry in entries}
-        self._by_family: dict[int | None, list[tuple[int, Element]]] = {}
-        self.arrange(families)
+        self._by_component: dict[int | None, list[tuple[int, Element]]] = {}
+        self.arrange(components)
 
-    def arrange(self, families: Families) -> None:
-        """Finds out whose each entry is."""
-        self._by_family.clear()
+    def arrange(self, components: Components) -> None:
+        """Rebuild the index that assigns each entry to its component."""
+        self._by_component.clear()
         for place, (entry, id) in enumerate(self._ids.items()):
-            self._by_family.setdefault(families.of(id), []).append((place, entry))
+            self._by_component.setdefault(components.number_for(id), []).append((place, entry))
 
     @property
-    def has_others(self) -> bool:
-        """Whether it tells of anything that is no family's."""
-        return None in self._by_family
+    def has_unknown_resources(self) -> bool:
+        """True if the history has an entry for a resource that belongs to no component."""
+        return None in self._by_component
 
     @property
-    def has_strangers(self) -> bool:
-        """Whether anything was done with what is no family's."""
-        return any(len(entry) for _, entry in self._by_family.get(None, ()))
+    def has_unknown_operations(self) -> bool:
+        """True if the history has an operation of a resource that belongs to no component."""
+        return any(len(entry) for _, entry in self._by_component.get(None, ()))
 
     def of(self, numbers: Iterable[int]) -> list[ResourceHistory]:
-        """That of some families, in the order it has there."""
-        entries = [entry for number in numbers for entry in self._by_family.get(number, ())]
+        """Return the parsed history of these components, in document order."""
+        entries = [entry for number in numbers for entry in self._by_component.get(number, ())]
         return [self._read(entry) for _, entry in sorted(entries)]
 
     def of_one(self, number: int) -> list[ResourceHistory]:
-        """That of one family."""
-        return [self._read(entry) for _, entry in self._by_family.get(number, ())]
+        """Return the parsed history of one component."""
+        return [self._read(entry) for _, entry in self._by_component.get(number, ())]
 
     def _read(self, entry: Element) -> ResourceHistory:
         known = self._known.get(entry)
@@ -64,16 +67,17 @@ class NodeHistory:
             known = self._known[entry] = read_history(entry)
         return known
 
-    def revise(self, changed: AbstractSet[Element], families: Families) -> set[str]:
-        """Takes over a change; the names of the resources that it is about.
+    def update(self, changed: AbstractSet[Element], components: Components) -> set[str]:
+        """Refresh the cache after a change of the node_state, and return the ids of the resources whose history has
+        changed.
 
-        `changed` are the elements that have other attributes or children than before, and all above them.
+        `changed` are the elements whose attributes or children have changed, and all their ancestors.
         """
         section = self._state.find("lrm/lrm_resources")
         if section is self._section and section not in changed:
             return set()
         before = self._ids
-        self._find(families)
+        self._find(components)
         now = self._ids
         altered = {entry for entry in changed if entry in before or entry in now}
         for entry in [*altered, *(entry for entry in before if entry not in now)]:
@@ -82,9 +86,11 @@ class NodeHistory:
         gone, new = before.keys() - now.keys(), now.keys() - before.keys()
         if not gone or not new:
             return names | {before[entry] for entry in gone} | {now[entry] for entry in new}
-        return names | {id for id, _ in _said(before, gone) ^ _said(now, new)}
+        return names | {id for id, _ in _contents(before, gone) ^ _contents(now, new)}
 
 
-def _said(ids: dict[Element, str], entries: Iterable[Element]) -> set[tuple[str, bytes]]:
-    """What these entries say: the same may be written anew."""
+def _contents(ids: dict[Element, str], entries: Iterable[Element]) -> set[tuple[str, bytes]]:
+    """Return the id and text of each entry, so that an entry that was replaced by an identical one counts
+    as unchanged.
+    """
     return {(ids[entry], text_of(entry)) for entry in entries}

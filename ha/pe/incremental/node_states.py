@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What all resources look at in nodes, compared from one decision to the next."""
+"""The properties of a node that are compared between scheduler runs, to find out which components a change affects."""
 
 from __future__ import annotations
 
@@ -9,32 +9,37 @@ from ha.pe.model.node import FEATURE_SET_ATTRIBUTE, Node
 
 
 class NodeState(NamedTuple):
-    """`rest` are those of its states that only its own resources, what has yet to be probed there, and its fencing
-    depend on."""
+    """A node's properties as of one scheduler run."""
 
     attributes: tuple[tuple[str, str], ...]
+    """The node attributes on which all resources depend."""
     online: bool
-    rest: tuple[object, ...]
+    flags: tuple[object, ...]
+    """States such as standby, which affect only the node's own resources, its outstanding probes and its fencing."""
 
 
-def state_of(node: Node, heeded: set[str]) -> NodeState:
-    """`heeded` are the attributes that count for all resources, besides those whose names begin with #; but what a node
-    speaks counts for who asks."""
+def state_of(node: Node, global_attributes: set[str]) -> NodeState:
+    """Return the node's state, with the `global_attributes` and the built-in attributes, whose names begin with #.
+
+    The feature set is left out, because it affects only the components whose rules use it.
+    """
     attributes = tuple(
         (name, value)
         for name, value in node.attributes.items()
-        if name in heeded or (name.startswith("#") and name != FEATURE_SET_ATTRIBUTE)
+        if name in global_attributes or (name.startswith("#") and name != FEATURE_SET_ATTRIBUTE)
     )
     return NodeState(
         attributes,
         node.online,
-        rest=(
+        flags=(
             node.score, node.unclean, node.shutdown, node.standby, node.maintenance, node.fail_standby,
             node.expected_up, node.seen, node.probes_allowed,
         ),
     )  # fmt: skip
 
 
-def concerns_some(before: NodeState, after: NodeState) -> bool:
-    """Whether only those can be concerned to which the node matters (`incremental.stable_placements`)."""
+def is_local_change(before: NodeState, after: NodeState) -> bool:
+    """Return True if a node's change affects only the components for which that node is
+    relevant (`stable_placements`).
+    """
     return before.attributes == after.attributes

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which cluster options count for all resources, compared from one decision to the next.
+"""Compares cluster options between scheduler runs, to find out whether a change requires a full run.
 
-Most count in some clusters only: no-quorum-policy says nothing to one that has quorum. Those that do count concern
-every resource, and so does a change of them.
+Many options matter only in some states: for example, no-quorum-policy is irrelevant while the cluster has quorum. A
+change of a relevant option affects every resource.
 """
 
 from __future__ import annotations
@@ -12,43 +12,48 @@ from typing import NamedTuple
 from ha.cib.language.options import NOT_DECIDED_BY, OPTIONS
 from ha.pe.model.cluster import Cluster
 
-SEEN_ELSEWHERE = frozenset((
+COMPARED_ELSEWHERE = frozenset((
     "fence-remote-without-quorum", "node-pending-timeout", "placement-strategy", "shutdown-lock-limit",
     "startup-fencing", "stop-removed-resources",
 ))  # fmt: skip
-"""What they come to is compared as states of nodes, or concerns what every decision looks at, or clusters of which all
-is looked at (`incremental.components.is_separable`)."""
+"""Options that need no comparison here. Their effect shows in node states or in components that are always scheduled,
+or they apply only to clusters that always get full runs (`components.is_separable`).
+"""
 
-AT_HOME = frozenset(("maintenance-mode",))
-"""Those that concern every resource, but of one that rests only what is to be done on its own nodes
-(`incremental.maintenance_switch`)."""
-OF_FENCING = frozenset(("concurrent-fencing", "fencing-action", "priority-fencing-delay"))
-OF_HEALTH = frozenset(("node-health-base", "node-health-green", "node-health-yellow", "node-health-red"))
+LOCAL_OPTIONS = frozenset(("maintenance-mode",))
+"""Options that affect every resource, but an idle one only on its own nodes (`maintenance_switch`)."""
+FENCING_OPTIONS = frozenset(("concurrent-fencing", "fencing-action", "priority-fencing-delay"))
+HEALTH_OPTIONS = frozenset(("node-health-base", "node-health-green", "node-health-yellow", "node-health-red"))
 
 
 class Options(NamedTuple):
-    """Every option's value; the `idle` ones count for nothing in the cluster as it is."""
+    """The value of every cluster option, and the names of those that are `irrelevant` in the cluster's
+    current state.
+    """
 
     values: dict[str, str]
-    idle: frozenset[str]
+    irrelevant: frozenset[str]
 
 
 def options_of(cluster: Cluster) -> Options:
-    idle = NOT_DECIDED_BY | SEEN_ELSEWHERE
+    irrelevant = NOT_DECIDED_BY | COMPARED_ELSEWHERE
     if cluster.quorate:
-        idle |= {"no-quorum-policy"}
+        irrelevant |= {"no-quorum-policy"}
     if not any(node.unclean for node in cluster.nodes):
-        idle |= OF_FENCING
+        irrelevant |= FENCING_OPTIONS
     if cluster.option("node-health-strategy").lower() == "none":
-        idle |= OF_HEALTH
-    return Options({name: cluster.option(name) for name in OPTIONS}, idle)
+        irrelevant |= HEALTH_OPTIONS
+    return Options({name: cluster.option(name) for name in OPTIONS}, irrelevant)
 
 
-def concerns_all(before: Options, after: Options) -> bool:
-    """Whether an option has changed that counted before, or does now."""
-    idle = (before.idle & after.idle) | AT_HOME
-    return any(value != before.values[name] and name not in idle for name, value in after.values.items())
+def has_global_change(before: Options, after: Options) -> bool:
+    """Return True if an option has changed that is relevant before or after the change, apart from
+    the LOCAL_OPTIONS.
+    """
+    irrelevant = (before.irrelevant & after.irrelevant) | LOCAL_OPTIONS
+    return any(value != before.values[name] and name not in irrelevant for name, value in after.values.items())
 
 
-def concerns_each_at_home(before: Options, after: Options) -> bool:
-    return any(before.values[name] != after.values[name] for name in AT_HOME)
+def has_local_change(before: Options, after: Options) -> bool:
+    """Return True if one of the LOCAL_OPTIONS has changed."""
+    return any(before.values[name] != after.values[name] for name in LOCAL_OPTIONS)

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What is likely to be asked next, worked out while nothing is to be decided.
+"""Precomputes likely decisions while the scheduler is idle.
 
-Two changes concern every resource and still leave most of them where they are: maintenance mode is switched
-(`incremental.maintenance_switch`), and a node boots. With a thousand resources the answer takes half a
-second; after this it is there. What is foreseen for a family holds until a decision has to look at the family.
+Two events affect every resource but move hardly any: maintenance-mode is switched (`maintenance_switch`), and a node
+boots (`probe_templates`). With 1,000 resources, each takes half a second to schedule without precomputation. A
+component's precomputed result is valid until that component is scheduled again.
 """
 
 from __future__ import annotations
@@ -13,32 +13,36 @@ from collections.abc import Set as AbstractSet
 
 from lxml.etree import _Element as Element
 
-from ha.pe.incremental.components import Families
-from ha.pe.incremental.maintenance_switch import Resting
+from ha.pe.incremental.components import Components
+from ha.pe.incremental.maintenance_switch import MaintenanceSwitch
 from ha.pe.incremental.node_history import NodeHistory
-from ha.pe.incremental.probe_templates import Newcomers
-from ha.pe.incremental.synapses import Sorter
+from ha.pe.incremental.probe_templates import ProbeTemplates
+from ha.pe.incremental.synapses import SynapseSorter
 from ha.pe.model.cluster import Cluster
 
 
-class Foresight:
-    """For the families of one tree, of whose node states the history is `known`."""
+class Precomputation:
+    """Holds the precomputed results for the components of one CIB tree. `known` has the history of each node_state."""
 
-    def __init__(self, root: Element, families: Families, known: Mapping[Element, NodeHistory], sorter: Sorter) -> None:
-        self.resting = Resting(root, families, known, sorter)
-        self.newcomers = Newcomers(root, families)
-        self._grounds: tuple[bool, bool] | None = None
+    def __init__(
+        self, root: Element, components: Components, known: Mapping[Element, NodeHistory], sorter: SynapseSorter
+    ) -> None:
+        self.maintenance = MaintenanceSwitch(root, components, known, sorter)
+        self.templates = ProbeTemplates(root, components)
+        self._settings: tuple[bool, bool] | None = None
 
-    def settle(self, cluster: Cluster, looked_at: AbstractSet[int]) -> None:
-        """After a decision that looked at these families."""
-        grounds = cluster.in_maintenance, cluster.have_fencing
-        if grounds != self._grounds:
-            self._grounds = grounds
-            self.resting.begin(cluster.in_maintenance)
-            self.newcomers.begin()
-        self.resting.forget(looked_at)
-        self.newcomers.forget(looked_at)
+    def on_decision(self, cluster: Cluster, scheduled: AbstractSet[int]) -> None:
+        """Discard the results of the components just `scheduled`, or all if maintenance-mode or the use of fencing has
+        changed.
+        """
+        settings = cluster.in_maintenance, cluster.have_fencing
+        if settings != self._settings:
+            self._settings = settings
+            self.maintenance.reset(cluster.in_maintenance)
+            self.templates.reset()
+        self.maintenance.forget(scheduled)
+        self.templates.forget(scheduled)
 
     def look_ahead(self, now_s: int) -> bool:
-        """Works out a little, in tens of milliseconds. Returns whether there was anything left to do."""
-        return self.resting.foresee(now_s) or self.newcomers.foresee(now_s)
+        """Precompute one batch, which takes tens of milliseconds. Return False if nothing was left to do."""
+        return self.maintenance.precompute(now_s) or self.templates.precompute(now_s)

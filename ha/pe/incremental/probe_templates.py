@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a node has to be asked that knows nothing of any resource, worked out before one boots.
+"""Probes for a node that has just booted, computed in advance.
 
-For a resource that rests elsewhere that is the same whichever node it is, but for the node's name and id. So in quiet
-hours the questions are written for a node that there is none of, and each one that comes gets its own name put in.
+For a resource with a stable placement elsewhere, the probe is the same on every node except for the node's name and id.
+So the probes are computed for a placeholder node while the scheduler is idle, and the real name and id are substituted
+when a node joins.
 """
 
 from __future__ import annotations
@@ -18,73 +19,78 @@ from ha.pe.core.configuration.changes import handle_changes
 from ha.pe.core.graph.text import Written
 from ha.pe.core.graph.writer import write_graph
 from ha.pe.core.reading import read
-from ha.pe.incremental.components import Families, busy_in
+from ha.pe.incremental.components import Components, busy_in
 from ha.pe.incremental.excerpt import excerpt
 from ha.pe.incremental.node_states import NodeState, state_of
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.node import Node
 
 NAME, ID = "foreseen-name", "foreseen-id"
-"""Of the node that there is none of."""
+"""The name and id of the placeholder node."""
 
-OWN = frozenset(("#uname", "#id", "#is_dc"))
-"""Attributes that tell a node from all others."""
+IDENTITY_ATTRIBUTES = frozenset(("#uname", "#id", "#is_dc"))
+"""The built-in node attributes that distinguish one node from all others."""
 
-AT_A_TIME = 60
-"""How many families are looked at in one go: a decision that is wanted meanwhile waits that long."""
+BATCH_SIZE = 60
+"""How many components are precomputed at once. A decision that is requested meanwhile waits for the batch to finish."""
 
 
-class Newcomers:
-    """The questions for the families of one tree."""
+class ProbeTemplates:
+    """The precomputed probes for the components of one CIB tree."""
 
-    def __init__(self, root: Element, families: Families) -> None:
+    def __init__(self, root: Element, components: Components) -> None:
         self._root = root
-        self._families = families
+        self._components = components
         self._written: dict[int, list[Written]] = {}
-        self._others: set[int] = set()
-        """Families for which this node's name is not all that counts."""
+        self._unsuitable: set[int] = set()
+        """The components that need more than probes on a new node, and so have no template."""
         self._expected: NodeState | None = None
 
-    def begin(self) -> None:
-        """Anew: what all have in common has changed."""
-        self._written, self._others = {}, set()
+    def reset(self) -> None:
+        """Discard all templates, because an input that all components share has changed."""
+        self._written, self._unsuitable = {}, set()
 
     def forget(self, numbers: Iterable[int]) -> None:
         for number in numbers:
             self._written.pop(number, None)
-            self._others.discard(number)
+            self._unsuitable.discard(number)
 
-    def foresee(self, now_s: int) -> bool:
-        """Writes the questions for some families. Returns whether there were any left."""
-        families = self._families
-        asking = set[int]().union(*families.asking.values())
-        settled = {number for number, homes in families.homes.items() if homes is not None}
-        open = sorted(settled - families.always - asking - self._written.keys() - self._others)[:AT_A_TIME]
-        if not open or not families.nodes or families.heeded & OWN:
+    def precompute(self, now_s: int) -> bool:
+        """Compute the templates for one batch of components. Return False if no component was left, or templates cannot
+        be used.
+        """
+        components = self._components
+        attribute_users = set[int]().union(*components.attribute_users.values())
+        settled = {number for number, relevant_nodes in components.relevant_nodes.items() if relevant_nodes is not None}
+        pending = sorted(
+            settled - components.always_scheduled - attribute_users - self._written.keys() - self._unsuitable
+        )[:BATCH_SIZE]
+        if not pending or not components.nodes or components.global_attributes & IDENTITY_ATTRIBUTES:
             return False
-        part, histories = excerpt(self._root, families, open, {}, frozenset(), constrained=False)
+        part, histories = excerpt(self._root, components, pending, {}, frozenset(), constrained=False)
         _add_node(part)
         cluster = read(part, now_s, histories=histories)
-        self._expected = _state(cluster.nodes[0], families)
-        synapses = questions_in(cluster)
-        self._others |= busy_in(cluster, families.number_of)
-        self._written |= {number: [] for number in open if number not in self._others}
+        self._expected = _state(cluster.nodes[0], components)
+        synapses = probes_of(cluster)
+        self._unsuitable |= busy_in(cluster, components.number_of)
+        self._written |= {number: [] for number in pending if number not in self._unsuitable}
         for written in synapses:
-            number = families.number_of[written.top]
+            number = components.number_of[written.top]
             if number in self._written:
                 self._written[number].append(written)
         return True
 
-    def knows(self, number: int) -> bool:
+    def has_template(self, number: int) -> bool:
         return number in self._written
 
-    def is_one(self, node: Node) -> bool:
-        """Whether a node is as was expected, but for its name: it waits to be asked."""
-        return self._expected is not None and _state(node, self._families) == self._expected
+    def fits_template(self, node: Node) -> bool:
+        """Return True if `node` has the same state as the placeholder node, apart from its identity."""
+        return self._expected is not None and _state(node, self._components) == self._expected
 
-    def ask(self, number: int, nodes: Sequence[Node], actions: Iterator[int]) -> Iterator[Written]:
-        """The questions of a family for these nodes, in the order that the graph has (`core.graph.writer`);
-        `actions` numbers them."""
+    def instantiate(self, number: int, nodes: Sequence[Node], actions: Iterator[int]) -> Iterator[Written]:
+        """Yield a component's probes for these nodes, in the order of the graph writer. `actions` supplies their action
+        ids.
+        """
         for written in self._written[number]:
             assert written.probe is not None
             for node in reversed(nodes):
@@ -94,20 +100,25 @@ class Newcomers:
                 yield Written(written.top, next(actions), written.priority, written.lead, text, [], probe)
 
 
-def questions_in(cluster: Cluster) -> list[Written]:
-    """What the nodes of a cluster that was just read are to be asked."""
+def probes_of(cluster: Cluster) -> list[Written]:
+    """Return the probes, and any actions for changed definitions, that a freshly read cluster needs.
+
+    Nothing is placed.
+    """
     handle_changes(cluster)
     schedule_probes(cluster)
     return write_graph(cluster)[1]
 
 
-def _state(node: Node, families: Families) -> NodeState:
-    state = state_of(node, families.heeded)
-    return state._replace(attributes=tuple((name, value) for name, value in state.attributes if name not in OWN))
+def _state(node: Node, components: Components) -> NodeState:
+    state = state_of(node, components.global_attributes)
+    return state._replace(
+        attributes=tuple((name, value) for name, value in state.attributes if name not in IDENTITY_ATTRIBUTES)
+    )
 
 
 def _add_node(cib: Element) -> None:
-    """One that has just joined."""
+    """Add the placeholder node to a CIB, as a member that has just joined."""
     for nodes in cib.iterfind("configuration/nodes"):
         etree.SubElement(nodes, "node", id=ID, uname=NAME)
     for status in cib.iterfind("status"):

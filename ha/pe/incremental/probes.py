@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a node is asked that has booted: probes, and nothing else, for resources that stay where they are.
+"""Probes for stable components on a node that has booted, without a scheduler run.
 
-A thousand resources that rest elsewhere have nothing else to do with a node of which nothing is
-known, and nothing at all once it has answered that they are not there. So only their probes are made, not a decision;
-and once made they are struck out as they are answered.
+Problem. A node that boots must probe every resource, and each result changes the CIB. Scheduling all resources after
+each batch of results would be slow.
+
+Rule. A resource with a stable placement elsewhere (`stable_placements`) needs only a probe on that node, and nothing
+once the probe has found it stopped. So its probes are generated once, and removed from the cached graph as their
+results arrive. Any other result sends the component to the scheduler.
 """
 
 from __future__ import annotations
@@ -16,128 +19,146 @@ from lxml.etree import _Element as Element
 
 from ha.pe.core.graph.text import Written
 from ha.pe.core.reading import read
-from ha.pe.incremental.components import Families, busy_in
+from ha.pe.incremental.components import Components, busy_in
 from ha.pe.incremental.excerpt import excerpt
 from ha.pe.incremental.node_history import NodeHistory
-from ha.pe.incremental.probe_templates import Newcomers, questions_in
-from ha.pe.incremental.stable_placements import unasked_of
+from ha.pe.incremental.probe_templates import ProbeTemplates, probes_of
+from ha.pe.incremental.stable_placements import unprobed_nodes_of
 from ha.pe.model.cluster import Cluster
 
 
-class Questions(NamedTuple):
-    """`more` are families of which more must be decided than what to ask; `nodes` were looked at, `unasked` are those
-    of them of which a family still knows nothing. `clean` are those that nothing here says are to be fenced. `left`
-    are the probes of families that lost some and got no new ones; `synapses` are without them."""
+class ProbePlan(NamedTuple):
+    """The probes that a set of components still needs."""
 
     synapses: list[Written]
-    more: set[int]
+    """The newly generated probes."""
+    need_decision: set[int]
+    """The components that need more than probes, and must be scheduled."""
     nodes: set[str]
-    unasked: dict[int, set[str]]
+    """The ids of the nodes that were examined."""
+    unprobed: dict[int, set[str]]
+    """For each component, the examined nodes on which its state is still unknown."""
     clean: set[str]
-    left: dict[int, list[Written]]
+    """The examined nodes that need no fencing, as far as their own state shows."""
+    remaining: dict[int, list[Written]]
+    """The cached probes that are still unanswered, for the components that need no new ones."""
 
 
-class Asker:
-    """Asks the nodes of one tree, of whose states the history is `known`."""
+class ProbePlanner:
+    """Works out the outstanding probes of one CIB tree. `known` has the history of each node_state."""
 
     def __init__(
-        self, root: Element, families: Families, known: Mapping[Element, NodeHistory], newcomers: Newcomers
+        self, root: Element, components: Components, known: Mapping[Element, NodeHistory], templates: ProbeTemplates
     ) -> None:
         self._root = root
-        self._families = families
+        self._components = components
         self._known = known
-        self._newcomers = newcomers
+        self._templates = templates
 
-    def questions(self, wanted: set[int], written: Mapping[int, list[Written]], now_s: int) -> Questions:
-        """The probes that are due for these families; `written` are the last ones of those that only answers have
-        reached since."""
-        families = self._families
-        nodes = set[str]().union(*(families.unasked[number] for number in wanted))
-        told = {id: history for state, history in self._known.items() if (id := state.get("id") or "") in nodes}
-        more = {number for number in wanted if _was_elsewhere(families, number, told)}
-        found = Questions([], more, nodes, {number: set() for number in wanted - more}, set(), {})
-        for number, unasked in found.unasked.items():
-            open = _open(families, number, told)
-            if open is not None and number in written and _are_asked(open, written[number], families):
-                found.left[number] = [probe for probe in written[number] if probe.probe in open]
-                unasked.update(node for _, node in open)
-            elif open == set():
-                found.left[number] = []
-        new = found.unasked.keys() - found.left.keys()
-        if new and not self._ask(new, told, found, now_s):
-            return Questions([], more | found.unasked.keys(), nodes, {}, set(), {})
+    def plan(self, wanted: set[int], written: Mapping[int, list[Written]], now_s: int) -> ProbePlan:
+        """Return the probes that the `wanted` components still need.
+
+        `written` has the cached probes of the components for which nothing but probe results has arrived since the last
+        run.
+        """
+        components = self._components
+        nodes = set[str]().union(*(components.unprobed[number] for number in wanted))
+        reported = {id: history for state, history in self._known.items() if (id := state.get("id") or "") in nodes}
+        need_decision = {number for number in wanted if _has_foreign_history(components, number, reported)}
+        found = ProbePlan([], need_decision, nodes, {number: set() for number in wanted - need_decision}, set(), {})
+        for number, unprobed in found.unprobed.items():
+            pending = _unanswered(components, number, reported)
+            if pending is not None and number in written and _covers_exactly(pending, written[number], components):
+                found.remaining[number] = [probe for probe in written[number] if probe.probe in pending]
+                unprobed.update(node for _, node in pending)
+            elif pending == set():
+                found.remaining[number] = []
+        new = found.unprobed.keys() - found.remaining.keys()
+        if new and not self._add_probes(new, reported, found, now_s):
+            return ProbePlan([], need_decision | found.unprobed.keys(), nodes, {}, set(), {})
         return found
 
-    def _ask(self, wanted: set[int], told: Mapping[str, NodeHistory], found: Questions, now_s: int) -> bool:
-        """Adds new probes to `found`; False where there are comments in the tree, and histories cannot be told from
-        it."""
-        families = self._families
-        part, histories = excerpt(self._root, families, (), self._known, found.nodes, constrained=False)
+    def _add_probes(self, wanted: set[int], reported: Mapping[str, NodeHistory], found: ProbePlan, now_s: int) -> bool:
+        """Add new probes for the `wanted` components to `found`.
+
+        Return False if the CIB contains comments, because the cached histories cannot be matched to the excerpt then.
+        """
+        components = self._components
+        part, histories = excerpt(self._root, components, (), self._known, found.nodes, constrained=False)
         cluster = read(part, now_s, histories=histories)
         if cluster.document.root is not part:
             return False
         found.clean.update(node.id for node in cluster.nodes if not node.unclean)
-        foreseen = self._foreseen(wanted, told, cluster)
-        self._work_out(wanted - foreseen, found, now_s)
+        precomputed = self._precomputed(wanted, reported, cluster)
+        self._compute_probes(wanted - precomputed, found, now_s)
         actions = count(1 + max((one.action for one in found.synapses), default=0))
-        for number in foreseen:
-            silent = families.unasked[number]
-            found.unasked[number].update(silent)
-            online = [node for node in cluster.nodes if node.online and node.id in silent]
-            found.synapses.extend(self._newcomers.ask(number, online, actions))
+        for number in precomputed:
+            unprobed_nodes = components.unprobed[number]
+            found.unprobed[number].update(unprobed_nodes)
+            online = [node for node in cluster.nodes if node.online and node.id in unprobed_nodes]
+            found.synapses.extend(self._templates.instantiate(number, online, actions))
         return True
 
-    def _foreseen(self, wanted: set[int], told: Mapping[str, NodeHistory], cluster: Cluster) -> set[int]:
-        """The families of which no node in question knows anything, and is either away or a newcomer as expected."""
-        ready = {node.id for node in cluster.nodes if not node.online or self._newcomers.is_one(node)}
-        unasked = self._families.unasked
+    def _precomputed(self, wanted: set[int], reported: Mapping[str, NodeHistory], cluster: Cluster) -> set[int]:
+        """Return the components whose probe templates apply: each unprobed node lacks their history, and is offline or
+        fits.
+        """
+        ready = {node.id for node in cluster.nodes if not node.online or self._templates.fits_template(node)}
+        unprobed = self._components.unprobed
         return {
             number
             for number in wanted
-            if self._newcomers.knows(number)
-            and unasked[number] <= ready
-            and not any(told[id].of_one(number) for id in unasked[number] if id in told)
+            if self._templates.has_template(number)
+            and unprobed[number] <= ready
+            and not any(reported[id].of_one(number) for id in unprobed[number] if id in reported)
         }
 
-    def _work_out(self, wanted: set[int], found: Questions, now_s: int) -> None:
+    def _compute_probes(self, wanted: set[int], found: ProbePlan, now_s: int) -> None:
+        """Compute the probes of components that have no usable template, and add them to `found`."""
         if not wanted:
             return
-        families = self._families
-        part, histories = excerpt(self._root, families, wanted, self._known, found.nodes, constrained=False)
+        components = self._components
+        part, histories = excerpt(self._root, components, wanted, self._known, found.nodes, constrained=False)
         cluster = read(part, now_s, histories=histories)
-        found.synapses.extend(questions_in(cluster))
-        found.more.update(busy_in(cluster, families.number_of))
+        found.synapses.extend(probes_of(cluster))
+        found.need_decision.update(busy_in(cluster, components.number_of))
         for resource in cluster.resources:
-            found.unasked[families.number_of[resource.id]].update(unasked_of(resource))
+            found.unprobed[components.number_of[resource.id]].update(unprobed_nodes_of(resource))
 
 
-def _was_elsewhere(families: Families, number: int, told: Mapping[str, NodeHistory]) -> bool:
-    """Whether any of these nodes, where a family is not at home, knows more of it than that it is not there."""
-    homes = families.homes[number] or set()
+def _has_foreign_history(components: Components, number: int, reported: Mapping[str, NodeHistory]) -> bool:
+    """Return True if a node that is not relevant to the component has recorded more than a probe that found
+    it stopped.
+    """
+    relevant_nodes = components.relevant_nodes[number] or set()
     return any(
-        id not in homes and not all(entry.finds_nothing for entry in history.of_one(number))
-        for id, history in told.items()
+        id not in relevant_nodes and not all(entry.finds_nothing for entry in history.of_one(number))
+        for id, history in reported.items()
     )
 
 
-def _open(families: Families, number: int, told: Mapping[str, NodeHistory]) -> set[tuple[str, str]] | None:
-    """The questions of a family that are not answered yet: ids of resources and nodes; None if it has no resources."""
-    definitions = families.families[number].resources
+def _unanswered(
+    components: Components, number: int, reported: Mapping[str, NodeHistory]
+) -> set[tuple[str, str]] | None:
+    """Return the (resource id, node id) pairs that a component still needs probed, or None if it has no primitives."""
+    definitions = components.by_number[number].resources
     parts = {part.get("id") or "" for element in definitions for part in element.iter("primitive")}
     if not parts:
         return None
-    open = set()
-    for node in families.unasked[number]:
-        absent = {entry.id for entry in told[node].of_one(number) if entry.finds_nothing} if node in told else set()
-        open |= {(part, node) for part in parts - absent}
-    return open
+    pending = set()
+    for node in components.unprobed[number]:
+        absent = (
+            {entry.id for entry in reported[node].of_one(number) if entry.finds_nothing} if node in reported else set()
+        )
+        pending |= {(part, node) for part in parts - absent}
+    return pending
 
 
-def _are_asked(open: set[tuple[str, str]], written: list[Written], families: Families) -> bool:
-    """Whether these probes ask all that is open, of nodes that can be asked, and nothing else is done."""
+def _covers_exactly(pending: set[tuple[str, str]], written: list[Written], components: Components) -> bool:
+    """Return True if `written` has only independent probes, and includes every `pending` probe on an online node."""
     asked = {probe.probe for probe in written if not probe.triggers}
     return (
         len(asked) == len(written)
         and None not in asked
-        and all(question in asked or not families.nodes[question[1]].online for question in open)
+        and all(pair in asked or not components.nodes[pair[1]].online for pair in pending)
     )

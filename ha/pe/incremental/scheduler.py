@@ -1,11 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Deciding again and again on one CIB that changes by diffs.
+"""Scheduling a CIB repeatedly while diffs change it.
 
-Kept is what is dear to work out: the tree, the facts of every node's operation history, and which families of resources
-there are (`incremental.components`). Where the diffs tell of some resources only (results, fail counts, definitions,
-constraints, attributes that their rules ask for, a node that is lost or set aside), a decision looks at their families
-alone; for the others the same is to be done as before. What concerns all (most options, defaults, a node that joins) is
-decided on the whole CIB, but maintenance-mode on the own nodes of what stays there (`incremental.maintenance_switch`).
+Problem. A full scheduler run takes time in proportion to the whole cluster, but most changes affect few resources.
+
+Rule. The result must always equal that of a full run. The scheduler caches the tree, each node's parsed operation
+history, the connected components of the resources, and each component's part of the transition graph.
+
+* If the diffs affect only some components, only those are scheduled again, and the cached actions of the others are
+  reused. This covers results, fail counts, definitions, constraints, attributes used in rules, and a node that is lost
+  or put in standby.
+* A change that can affect all components, such as most options, defaults or a new node, causes a full run. So does any
+  change whose effect is in doubt.
+* Switching maintenance-mode is a special case (`maintenance_switch`).
 """
 
 from __future__ import annotations
@@ -19,61 +25,71 @@ from lxml.etree import _Element as Element
 from ha.pe.core.engine import Decision, decide_on
 from ha.pe.core.graph.text import in_order
 from ha.pe.core.reading import read
-from ha.pe.incremental.components import Families, find_components, is_plain
+from ha.pe.incremental.components import Components, find_components, is_plain
 from ha.pe.incremental.definitions import SECTIONS, Definitions
 from ha.pe.incremental.excerpt import Histories, excerpt
-from ha.pe.incremental.maintenance_switch import Rested
+from ha.pe.incremental.maintenance_switch import SwitchResult
 from ha.pe.incremental.node_history import NodeHistory
-from ha.pe.incremental.precomputation import Foresight
-from ha.pe.incremental.probes import Asker, Questions
+from ha.pe.incremental.precomputation import Precomputation
+from ha.pe.incremental.probes import ProbePlan, ProbePlanner
 from ha.pe.incremental.state_changes import attributes_of, changes_between, text_without_history
-from ha.pe.incremental.synapses import ByFamily, Sorter
+from ha.pe.incremental.synapses import ByComponent, SynapseSorter
 from ha.pe.model.cluster import Cluster
 from ha.pe.model.heeded import attributes_named
 from ha.pe.model.reporter import Reporter
 
-PASSING = frozenset((
+IGNORED_ROOT_ATTRIBUTES = frozenset((
     "admin_epoch", "cib-last-written", "epoch", "execution-date", "num_updates", "update-client", "update-origin",
     "update-user",
 ))  # fmt: skip
-"""Attributes of cib by which nothing is decided."""
+"""The attributes of <cib> that do not influence a decision."""
 
 DEFAULTS = ("rsc_defaults", "op_defaults", "tags")
-"""Sections of the configuration that may concern every resource."""
+"""The sections of the configuration whose changes can affect every resource."""
 
 
 class IncrementalScheduler:
-    """Belongs to one tree. Whoever changes the tree tells `touch`, or decisions rest on what was there before."""
+    """Schedules one CIB tree repeatedly. Every change of the tree must be reported to `touch`, or the results are
+    stale.
+    """
 
     def __init__(self, root: Element) -> None:
         self.root = root
         self.partial = 0
-        """How many decisions looked at some families only."""
+        """The number of decisions so far that scheduled only some of the components."""
         self.share = 0.5
-        """Of all families; where more must be looked at, looking at all is as fast."""
+        """The largest fraction of the components for which a partial run is faster than a full one."""
         self.many = 100
-        """With fewer families a decision is fast enough without foresight."""
+        """The number of components from which precomputation is worthwhile."""
         self._histories: Histories = {}
         self._texts: dict[Element, bytes] = {}
-        self._by_family: dict[Element, NodeHistory] = {}
-        self._families: Families | None = None
+        """The text of each node_state without its operation history, as of the last run."""
+        self._node_histories: dict[Element, NodeHistory] = {}
+        self._components: Components | None = None
+        """None if the next run must be a full one."""
         self._definitions: Definitions | None = None
         self._touched: dict[Element, None] = {}
         self._altered: set[Element] = set()
-        self._foresight: Foresight | None = None
-        self._synapses: ByFamily = {}
-        self._sorter = Sorter()
+        self._precomputation: Precomputation | None = None
+        self._synapses: ByComponent = {}
+        self._sorter = SynapseSorter()
         self._changed: set[int] = set()
-        self._asked: set[int] = set()
-        """Families of which a node knows nothing any more, or has just told what it was asked."""
+        """The components that must be scheduled again."""
+        self._to_probe: set[int] = set()
+        """The components that only need their probes updated: a node has lost its history of them, or has answered a
+        probe.
+        """
         self._reopened: set[int] = set()
-        """Those of them of which a node knows nothing whose own state has changed."""
+        """The subset of `_to_probe` that is unprobed on a node whose own state has changed, so cached probes cannot be
+        reused.
+        """
         self._attributes: dict[str, str] = {}
 
     def touch(self, parts: Iterable[Element], altered: Iterable[Element]) -> None:
-        """These sections of the configuration, or children of the status, have changed (others may come, too).
+        """Record a change of the tree, for the next call of `schedule`.
 
-        `altered` are the elements that have other attributes or children than before, gone ones included.
+        `parts` are the changed sections of the configuration and children of the status; unchanged ones do no harm.
+        `altered` are the elements whose own attributes or children changed, including removed elements.
         """
         for part in parts:
             self._histories.pop(part, None)
@@ -81,64 +97,73 @@ class IncrementalScheduler:
         self._altered.update(altered)
 
     def schedule(self, now_s: int, reporter: Reporter | None = None) -> Decision:
-        """The same as `core.schedule` of the same CIB as text. Raises CibError.
+        """Return the same decision as a full scheduler run on this CIB, reusing cached results. Raises CibError.
 
-        Without a reporter the decision's `cluster` may hold some of the resources only.
+        Without a reporter, the decision's `cluster` may contain only the resources that were scheduled again.
         """
-        self._note_changes()
-        decision = self._look_at_some(now_s) if reporter is None else None
-        return self._look_at_all(now_s, reporter) if decision is None else decision
+        self._find_changed_components()
+        decision = self._schedule_partially(now_s) if reporter is None else None
+        return self._schedule_fully(now_s, reporter) if decision is None else decision
 
     @property
     def can_look_ahead(self) -> bool:
-        """Whether there is so much to decide that it pays."""
-        return self._families is not None and len(self._families.families) >= self.many
+        """True if the cluster has enough components for precomputation to be worthwhile."""
+        return self._components is not None and len(self._components.by_number) >= self.many
 
     def look_ahead(self, now_s: int) -> bool:
-        """Works out a little of what may be asked next; for when nothing is to be decided.
+        """Precompute a small part of likely future decisions. Return False if there is nothing to do at present.
 
-        Returns whether there was anything left to do. `schedule` comes to the same without, only later.
+        Call it while the scheduler is idle. It makes `schedule` faster, and never changes its result.
         """
-        if self._foresight is None or self._touched or not self.can_look_ahead:
+        if self._precomputation is None or self._touched or not self.can_look_ahead:
             return False
-        return self._foresight.look_ahead(now_s)
+        return self._precomputation.look_ahead(now_s)
 
-    # Changes ---------------------------------------------------------------------------------------------------
+    # Changes ---------------------------------------------------------------------------------------------------------
 
-    def _note_changes(self) -> None:
-        """Finds out which families the touched parts are about; there are no families any more if about others."""
+    def _find_changed_components(self) -> None:
+        """Mark the components that the recorded changes affect.
+
+        If a change may affect all of them, require a full run.
+        """
         touched, self._touched = self._touched, {}
         altered, self._altered = self._altered, set()
         changed = {above for element in altered for above in (element, *element.iterancestors())}
         for part in sorted(touched, key=lambda part: part.tag == "node_state"):
-            numbers = self._numbers(part, changed)
+            numbers = self._affected_by(part, changed)
             if numbers is None:
-                self._families = None
+                self._components = None
             else:
                 self._changed |= numbers
 
-    def _numbers(self, part: Element, changed: AbstractSet[Element]) -> set[int] | None:
-        """The families that a part is about in which these elements have changed.
+    def _affected_by(self, part: Element, changed: AbstractSet[Element]) -> set[int] | None:
+        """Return the numbers of the components that are affected by the `changed` elements in one part of the CIB.
 
-        None if it is about all, or that cannot be told.
+        Return None if all components are affected, or if that cannot be ruled out.
         """
         parent = part.getparent()
-        if self._families is None or self._definitions is None or parent is None:
+        if self._components is None or self._definitions is None or parent is None:
             return None
         if part.tag == "node_state":
-            return self._numbers_of_state(self._families, part, changed)
+            return self._affected_by_state(self._components, part, changed)
         if parent.tag != "configuration" or part.tag in DEFAULTS:
             return None
         if part.tag not in SECTIONS:
-            # What options and nodes come to is compared afterwards; the rest is not for us.
-            return set() if is_plain(part) and attributes_named(part) <= self._families.heeded else None
-        numbers = self._definitions.revise(part, changed)
-        for history in self._by_family.values():
-            if history.has_others:
-                history.arrange(self._families)
+            # The effects of options and nodes are compared later. The scheduler ignores the other sections.
+            return set() if is_plain(part) and attributes_named(part) <= self._components.global_attributes else None
+        numbers = self._definitions.update(part, changed)
+        for history in self._node_histories.values():
+            if history.has_unknown_resources:
+                history.arrange(self._components)
         return numbers
 
-    def _numbers_of_state(self, families: Families, state: Element, changed: AbstractSet[Element]) -> set[int] | None:
+    def _affected_by_state(
+        self, components: Components, state: Element, changed: AbstractSet[Element]
+    ) -> set[int] | None:
+        """Return the components that a change of a node_state requires to be scheduled again, or None for all of them.
+
+        Components that only need their probes updated are added to `_to_probe` instead.
+        """
         before = self._texts.get(state)
         if before is None:
             return None
@@ -147,34 +172,42 @@ class IncrementalScheduler:
         if found is None:
             return None
         id = state.get("id") or ""
-        if id not in families.nodes:
+        if id not in components.nodes:
             return None  # Its node was deleted, or has another id in <nodes>.
-        numbers = {families.of(name) for name in found.names}
-        told = self._by_family[state].revise(changed, families)
-        instances = {families.of(name) for name in told if name not in families.number_of}
-        for number in {families.of(name) for name in told}:
-            homes = None if number is None else families.homes.get(number)  # a new one has none yet
-            if number is None or homes is None or id in homes or number in instances:  # such as it was a clone's
+        numbers = {components.number_for(name) for name in found.names}
+        reported = self._node_histories[state].update(changed, components)
+        instances = {components.number_for(name) for name in reported if name not in components.number_of}
+        for number in {components.number_for(name) for name in reported}:
+            relevant_nodes = (
+                None if number is None else components.relevant_nodes.get(number)
+            )  # None for a new component
+            if (
+                number is None or relevant_nodes is None or id in relevant_nodes or number in instances
+            ):  # a former clone instance
                 numbers.add(number)
             else:
-                families.unasked[number].add(id)
-                self._asked.add(number)
+                components.unprobed[number].add(id)
+                self._to_probe.add(number)
         for attribute in found.attributes:
-            numbers |= families.asking.get(attribute, set())
+            numbers |= components.attribute_users.get(attribute, set())
         if found.of_node:
-            numbers |= families.at_home({id})
-            self._reopened |= families.unsure_of({id})
-            self._asked |= self._reopened
+            numbers |= components.depending_on({id})
+            self._reopened |= components.unprobed_on({id})
+            self._to_probe |= self._reopened
         return None if None in numbers else {number for number in numbers if number is not None}
 
-    # Some ------------------------------------------------------------------------------------------------------
+    # Partial runs ----------------------------------------------------------------------------------------------------
 
-    def _look_at_some(self, now_s: int) -> Decision | None:
-        """None where all must be looked at."""
-        families = self._families
+    def _schedule_partially(self, now_s: int) -> Decision | None:
+        """Schedule only the affected components, and return the decision. Return None if a full run is needed.
+
+        A run can reveal that further components are affected. It is then repeated with them, until the set stops
+        growing.
+        """
+        components = self._components
         status = self.root.find("status")
-        definitions, foresight = self._definitions, self._foresight
-        if families is None or definitions is None or foresight is None or status is None:
+        definitions, precomputation = self._definitions, self._precomputation
+        if components is None or definitions is None or precomputation is None or status is None:
             return None
         if self._root_attributes() != self._attributes:
             return None
@@ -182,72 +215,77 @@ class IncrementalScheduler:
         if states != list(self._texts):
             return None
         busy = self._busy()
-        open = self._asked - self._changed - families.always - busy
-        written = {number: self._synapses.get(number, []) for number in open - self._reopened}
-        asker = Asker(self.root, families, self._by_family, foresight.newcomers)
-        asked = asker.questions(open, written, now_s)
-        looked_after = self._reopened | (self._asked - asked.left.keys())
-        wanted = self._changed | families.always | asked.more | (self._asked & busy)
-        rested: Rested | None = None
-        while len(wanted := families.with_tied(wanted)) <= self.share * len(families.families):
-            part, histories = excerpt(self.root, families, wanted, self._by_family)
+        pending = self._to_probe - self._changed - components.always_scheduled - busy
+        written = {number: self._synapses.get(number, []) for number in pending - self._reopened}
+        planner = ProbePlanner(self.root, components, self._node_histories, precomputation.templates)
+        probes = planner.plan(pending, written, now_s)
+        probed = self._reopened | (self._to_probe - probes.remaining.keys())
+        wanted = self._changed | components.always_scheduled | probes.need_decision | (self._to_probe & busy)
+        switched: SwitchResult | None = None
+        while len(wanted := components.with_connected(wanted)) <= self.share * len(components.by_number):
+            part, histories = excerpt(self.root, components, wanted, self._node_histories)
             cluster = read(part, now_s, histories=histories)
             if cluster.document.root is not part:
-                return None  # There are comments in it, and the histories belong to what was to be read.
-            if self._meets_strangers(cluster):
+                return None  # It has comments, so a copy was read, to which the histories do not belong.
+            if self._has_unknown_history(cluster):
                 return None
-            missing = families.missing(cluster, wanted, looked_after)
+            missing = components.also_affected(cluster, wanted, probed)
             if not missing and missing is not None:
-                definitions.settle(cluster)
-                cluster.turns.follow(families.turns_of_others(wanted), families.ranks)
+                definitions.update_priorities(cluster)
+                cluster.turns.follow(components.turns_of_others(wanted), components.ranks)
                 decision = decide_on(cluster)
-                missing = families.missing(cluster, wanted, looked_after)
+                missing = components.also_affected(cluster, wanted, probed)
                 if missing is not None and any(
                     written.top == "" for written in (*decision.synapses, *self._synapses[None])
                 ):
-                    missing |= (busy | families.held | families.concerned_at_home(cluster)) - wanted
-                    if any(node.unclean and node.id in asked.clean for node in decision.cluster.nodes):
-                        missing |= asked.unasked.keys() - wanted  # A node that is to be fenced is asked nothing.
+                    missing |= (busy | components.blocked | components.idle_if_mode_changed(cluster)) - wanted
+                    if any(node.unclean and node.id in probes.clean for node in decision.cluster.nodes):
+                        missing |= probes.unprobed.keys() - wanted  # A node that is to be fenced gets no probes.
                 if missing == set():
-                    resting = families.concerned_at_home(cluster) - wanted
-                    rested = rested or foresight.resting.look_at(resting, cluster, now_s)
-                    missing = rested.more - wanted
+                    idle = components.idle_if_mode_changed(cluster) - wanted
+                    switched = switched or precomputation.maintenance.decide(idle, cluster, now_s)
+                    missing = switched.need_decision - wanted
                     if not missing:
-                        return self._whole(families, decision, wanted, asked, rested)
+                        return self._merge_decision(components, decision, wanted, probes, switched)
             if missing is None:
                 return None
             wanted |= missing
         return None
 
-    def _meets_strangers(self, cluster: Cluster) -> bool:
-        """Whether a node is back that was away when the families were told apart, and ran what is none's."""
-        for state, history in self._by_family.items():
+    def _has_unknown_history(self, cluster: Cluster) -> bool:
+        """Return True if a node's history has operations of a resource that belongs to no component.
+
+        This happens when a node returns that was offline, and so was not read, when the components were computed.
+        """
+        for state, history in self._node_histories.items():
             node = cluster.node_by_id(state.get("id")) or cluster.node(state.get("uname"))
-            if node is not None and node.unpacked and history.has_strangers:
+            if node is not None and node.unpacked and history.has_unknown_operations:
                 return True
         return False
 
-    def _whole(
-        self, families: Families, decision: Decision, wanted: set[int], asked: Questions, rested: Rested
+    def _merge_decision(
+        self, components: Components, decision: Decision, wanted: set[int], probes: ProbePlan, switched: SwitchResult
     ) -> Decision:
-        """A decision for some, with what others have to be asked, and what was to be done for the rest."""
-        assert self._foresight is not None
-        self._changed, self._asked, self._reopened = set(), set(), set()
+        """Update the cache from a partial decision, and return the complete one, with the cached actions of all
+        components.
+        """
+        assert self._precomputation is not None
+        self._changed, self._to_probe, self._reopened = set(), set(), set()
         self.partial += 1
-        merely_asked = asked.unasked.keys() - wanted
-        self._synapses |= self._sorter.by_family(families, asked.synapses, merely_asked)
-        self._synapses |= {number: probes for number, probes in asked.left.items() if number not in wanted}
-        for number in merely_asked:
-            families.unasked[number] = (families.unasked[number] - asked.nodes) | asked.unasked[number]
-        self._synapses |= self._sorter.by_family(families, decision.synapses, {None, *wanted})
-        self._synapses |= {number: found for number, found in rested.synapses.items() if number not in wanted}
-        families.settle(decision.cluster, wanted)
-        self._foresight.settle(decision.cluster, wanted)
-        synapses = in_order(chain.from_iterable(self._synapses.values()), families.ranks)
+        only_probed = probes.unprobed.keys() - wanted
+        self._synapses |= self._sorter.by_component(components, probes.synapses, only_probed)
+        self._synapses |= {number: left for number, left in probes.remaining.items() if number not in wanted}
+        for number in only_probed:
+            components.unprobed[number] = (components.unprobed[number] - probes.nodes) | probes.unprobed[number]
+        self._synapses |= self._sorter.by_component(components, decision.synapses, {None, *wanted})
+        self._synapses |= {number: found for number, found in switched.synapses.items() if number not in wanted}
+        components.record_decision(decision.cluster, wanted)
+        self._precomputation.on_decision(decision.cluster, wanted)
+        synapses = in_order(chain.from_iterable(self._synapses.values()), components.ranks)
         return Decision(decision.cluster, decision.graph_head, synapses)
 
     def _busy(self) -> set[int]:
-        """The families for which more is to be done than to ask nodes for them."""
+        """Return the components whose cached graph has actions other than probes."""
         return {
             number
             for number, synapses in self._synapses.items()
@@ -255,36 +293,37 @@ class IncrementalScheduler:
         }
 
     def _root_attributes(self) -> dict[str, str]:
-        return {name: value for name, value in attributes_of(self.root).items() if name not in PASSING}
+        return {name: value for name, value in attributes_of(self.root).items() if name not in IGNORED_ROOT_ATTRIBUTES}
 
-    # All -------------------------------------------------------------------------------------------------------
+    # Full runs -------------------------------------------------------------------------------------------------------
 
-    def _look_at_all(self, now_s: int, reporter: Reporter | None) -> Decision:
-        self._families = None
+    def _schedule_fully(self, now_s: int, reporter: Reporter | None) -> Decision:
+        """Schedule the whole CIB, rebuild the cache from the result, and return the decision."""
+        self._components = None
         status = self.root.find("status")
         states = [] if status is None else [part for part in status if part.tag == "node_state"]
         present = set(states)
         for state in [state for state in self._histories if state not in present]:
             del self._histories[state]
         decision = decide_on(read(self.root, now_s, reporter, histories=self._histories))
-        self._changed, self._asked, self._reopened = set(), set(), set()
-        self._by_family = {}
+        self._changed, self._to_probe, self._reopened = set(), set(), set()
+        self._node_histories = {}
         self._touched = {}
         self._altered = set()
         if decision.cluster.document.root is self.root and not decision.cluster.pledges:
-            self._families = find_components(decision.cluster)
+            self._components = find_components(decision.cluster)
         self._texts = {}
-        self._foresight = None
-        if self._families is not None:
-            of = {None, *self._families.families}
-            self._synapses = self._sorter.by_family(self._families, decision.synapses, of)
-            self._families.settle(decision.cluster, set(self._families.families))
+        self._precomputation = None
+        if self._components is not None:
+            of = {None, *self._components.by_number}
+            self._synapses = self._sorter.by_component(self._components, decision.synapses, of)
+            self._components.record_decision(decision.cluster, set(self._components.by_number))
             self._texts = {state: text_without_history(state) for state in states}
             self._attributes = self._root_attributes()
-            self._definitions = Definitions(self._families, decision.cluster, self.root)
-            self._by_family = {
-                state: NodeHistory(state, self._families, self._histories.get(state, ())) for state in states
+            self._definitions = Definitions(self._components, decision.cluster, self.root)
+            self._node_histories = {
+                state: NodeHistory(state, self._components, self._histories.get(state, ())) for state in states
             }
-            self._foresight = Foresight(self.root, self._families, self._by_family, self._sorter)
-            self._foresight.settle(decision.cluster, set())
+            self._precomputation = Precomputation(self.root, self._components, self._node_histories, self._sorter)
+            self._precomputation.on_decision(decision.cluster, set())
         return decision

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which resources stay where they are whatever becomes of other nodes, and which nodes are still to be asked for them.
+"""Stable placements: resources that stay where they are, whatever happens to most nodes.
 
-What runs on one node, and was to stay there with another node in the running, stays without that one. And a node that
-can be had again is no better for it while nothing speaks for that node. Both are certain where nothing else hangs on
-which nodes there are: for resources that are single, and tied by colocations only to what is on their own node.
+Problem. In principle, a node that fails or returns can change the placement of every resource.
+
+Rule. A resource that runs on one node, and was placed there while another node was available, also stays there without
+that node. A node that returns does not attract the resource unless a constraint prefers that node. Both statements hold
+for primitives and groups that are colocated only with resources on their own node. Such a resource depends only on its
+relevant nodes: its own node and the preferred ones.
 """
 
 from __future__ import annotations
@@ -18,16 +21,18 @@ from ha.pe.model.enums import Discovery
 from ha.pe.model.roles import Role
 
 
-def homes_of(resource: Resource) -> set[str] | None:
-    """Of a resource that was decided: the ids of the nodes that matter to it; None where any may matter."""
+def relevant_nodes_of(resource: Resource) -> set[str] | None:
+    """Return the ids of the nodes on which a scheduled resource's placement depends, or None if it may depend on any
+    node.
+    """
     if resource.is_group:
-        homes: set[str] = set()
+        relevant_nodes: set[str] = set()
         for member in resource.children:
-            more = homes_of(member)
+            more = relevant_nodes_of(member)
             if more is None:
                 return None
-            homes |= more
-        return homes
+            relevant_nodes |= more
+        return relevant_nodes
     if not resource.is_primitive:
         return None
     if resource.assigned is None:
@@ -42,27 +47,30 @@ def homes_of(resource: Resource) -> set[str] | None:
         return None
     if not _is_merely_probed(resource, node):
         return None
-    spoken_for = {node.id}
+    preferred = {node.id}
     for candidate in _preferences(resource):
         if candidate.node is node and candidate.score < 0:
             return None
         if candidate.score > 0:
-            spoken_for.add(candidate.node.id)
-    return spoken_for
+            preferred.add(candidate.node.id)
+    return preferred
 
 
-def unasked_of(resource: Resource) -> set[str]:
-    """The ids of the nodes whose histories were not read, or do not say what the resource is there."""
+def unprobed_nodes_of(resource: Resource) -> set[str]:
+    """Return the ids of the nodes on which the resource's state is unknown, because their history is unread or lacks
+    it.
+    """
     if resource.children:
-        return set[str]().union(*map(unasked_of, resource.children))
+        return set[str]().union(*map(unprobed_nodes_of, resource.children))
     return {node.id for node in resource.cluster.nodes if node.id not in resource.probed}
 
 
-def _is_merely_probed(resource: Resource, home: Node | None) -> bool:
-    """Whether every other node is asked for it, and has nothing else to do with it: it may be watched to stay stopped
-    there."""
+def _is_merely_probed(resource: Resource, own_node: Node | None) -> bool:
+    """Return True if all other nodes probe the resource and have no other action for it, such as a Stopped-role
+    monitor.
+    """
     return all(one.discovery is Discovery.ALWAYS for level in _with_group(resource) for one in level.locations) and all(
-        action.node is None or action.node is home or is_probe(action.task, action.interval_ms)
+        action.node is None or action.node is own_node or is_probe(action.task, action.interval_ms)
         for action in resource.actions
     )
 
@@ -78,7 +86,9 @@ def _colocations(resource: Resource) -> Iterator[Colocation]:
 
 
 def _attracts(colocation: Colocation, node: Node) -> bool:
-    """Whether a colocation only speaks for a node, on which both ends are."""
+    """Return True if a colocation can only favour `node`: it is not negative, it is by node name, and both ends run
+    there.
+    """
     if colocation.score < 0 or colocation.node_attribute != UNAME:
         return False
     return all(

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which resources a change of a node_state is about, apart from its operation history (`incremental.node_history`)."""
+"""Finds the resources and attributes that a change of a node_state affects. `node_history` covers its operation
+history.
+"""
 
 from __future__ import annotations
 
@@ -13,23 +15,23 @@ from ha.cib.language.parse import parse_own
 from ha.pe.model import pledges
 from ha.pe.model.heeded import PER_RESOURCE
 
-STATES = ("crmd", "expected", "in_ccm", "join")
-"""Attributes of a node_state that tell of the node, not of its resources; what they come to is compared elsewhere."""
-PASSING = ("crm-debug-origin", *pledges.ATTRIBUTES)
-"""Where pledges count nothing is kept."""
-WISHES = frozenset(("maintenance", "shutdown", "standby", "terminate"))
-"""Transient attributes by which a node is set aside."""
+MEMBERSHIP_ATTRIBUTES = ("crmd", "expected", "in_ccm", "join")
+"""The attributes of a node_state that describe the node itself. Their effect is compared in `node_states`."""
+IGNORED_ATTRIBUTES = ("crm-debug-origin", *pledges.ATTRIBUTES)
+"""Stop commitments can be ignored here, because every run is a full one while they are in effect."""
+NODE_MODE_ATTRIBUTES = frozenset(("maintenance", "shutdown", "standby", "terminate"))
+"""The transient attributes that take a node out of service."""
 
 
 class Changes(NamedTuple):
-    """`names` are of resources that fail counts and the like tell of, `attributes` the other ones that changed.
-
-    With `of_node` it is likely that all is concerned to which the node matters: to know it at once saves a look.
-    """
+    """The differences between two versions of a node_state."""
 
     names: set[str]
+    """The resources whose fail counts or similar attributes have changed."""
     attributes: set[str]
+    """The other transient attributes that have changed."""
     of_node: bool
+    """The node's own state has probably changed. This is only a hint, which saves one repetition of the partial run."""
 
 
 def attributes_of(element: Element) -> dict[str, str]:
@@ -41,7 +43,7 @@ def text_of(element: Element) -> bytes:
 
 
 def text_without_history(state: Element) -> bytes:
-    """All that a node_state says but for what was done with resources."""
+    """Return the text of a node_state without its lrm_resource entries."""
     return text_of(_without_entries(state))
 
 
@@ -56,11 +58,13 @@ def _without_entries(element: Element) -> Element:
 
 
 def changes_between(before: bytes, after: bytes) -> Changes | None:
-    """Of two such texts; None if it may be about all."""
+    """Return the differences between two results of `text_without_history`, or None if they may affect
+    all resources.
+    """
     if before == after:
         return Changes(set(), set(), False)
     one, other = parse_own(before), parse_own(after)
-    of_node = any(one.get(name) != other.get(name) for name in STATES)
+    of_node = any(one.get(name) != other.get(name) for name in MEMBERSHIP_ATTRIBUTES)
     attributes = _changed_attributes(one, other)
     if attributes is None:
         return None
@@ -72,11 +76,13 @@ def changes_between(before: bytes, after: bytes) -> Changes | None:
             others.add(attribute)
         else:
             names.add(attribute[len(prefix) :].partition("#")[0])
-    return Changes(names, others, of_node or not others.isdisjoint(WISHES))
+    return Changes(names, others, of_node or not others.isdisjoint(NODE_MODE_ATTRIBUTES))
 
 
 def _changed_attributes(one: Element, other: Element) -> set[str] | None:
-    """The transient attributes that differ; None if anything else does."""
+    """Return the names of the transient attributes that differ between two node_states, or None if anything else
+    differs.
+    """
     pairs, other_pairs = _take_pairs(one), _take_pairs(other)
     if pairs is None or other_pairs is None or etree.tostring(one) != etree.tostring(other):
         return None
@@ -84,9 +90,11 @@ def _changed_attributes(one: Element, other: Element) -> set[str] | None:
 
 
 def _take_pairs(state: Element) -> dict[str, str | None] | None:
-    """The transient attributes, which are taken out; None where they are not simply pairs in one set."""
-    for passing in (*PASSING, *STATES):
-        state.attrib.pop(passing, "")
+    """Remove the transient attributes from a node_state and return them. Return None unless they are plain, unique
+    nvpairs.
+    """
+    for ignored in (*IGNORED_ATTRIBUTES, *MEMBERSHIP_ATTRIBUTES):
+        state.attrib.pop(ignored, "")
     pairs: dict[str, str | None] = {}
     for block in list(state.iterfind("transient_attributes/instance_attributes")):
         for pair in list(block):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which changes are decided for some families of resources only, and which for all; the graph is the same always."""
+"""Which changes get a partial scheduler run and which a full one. The transition graph is the same either way."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from lxml import etree
 from lxml.etree import _Element as Element
 
 from ha.pe.core.engine import schedule
-from ha.pe.incremental.components import Families, find_components
+from ha.pe.incremental.components import Components, find_components
 from ha.pe.model.heeded import attributes_named, is_heeded
 from ha.pe.model.node import Node
 from tests.conformance import checker
@@ -150,10 +150,10 @@ def test_what_a_change_is_about(change: Callable[[Element], None], partial: int)
 
 
 def counted(monkeypatch: pytest.MonkeyPatch) -> list[int]:
-    """Gets the number of families that each decision looks at."""
+    """Gets the number of components that each decision looks at."""
     found: list[int] = []
-    settle = Families.settle
-    monkeypatch.setattr(Families, "settle", lambda *given: (found.append(len(given[2])), settle(*given))[1])
+    settle = Components.record_decision
+    monkeypatch.setattr(Components, "record_decision", lambda *given: (found.append(len(given[2])), settle(*given))[1])
     return found
 
 
@@ -295,7 +295,7 @@ def test_a_removed_resource_is_remembered_while_its_node_is_away(down: tuple[str
     assert b'operation_key="B_stop_0"' in follower.model.schedule(NOW).graph_xml
 
 
-def test_a_cluster_that_keeps_a_removed_resource_has_families() -> None:
+def test_a_cluster_that_keeps_a_removed_resource_has_components() -> None:
     """With stop-orphan-resources off it stays in the histories for good."""
     root = etree.fromstring(calm())
     remove(root)
@@ -362,9 +362,9 @@ def test_expiry_is_decided_although_no_diff_tells_of_it() -> None:
     ],
 )  # fmt: skip
 def test_constraints_tie(constraint: str, together: int) -> None:
-    families = find_components(schedule(calm(constraints=constraint), NOW).cluster)
-    assert families is not None
-    assert len(families.families[families.number_of["A"]].resources) == together
+    components = find_components(schedule(calm(constraints=constraint), NOW).cluster)
+    assert components is not None
+    assert len(components.by_number[components.number_of["A"]].resources) == together
 
 
 @pytest.mark.parametrize(
@@ -376,18 +376,18 @@ def test_constraints_tie(constraint: str, together: int) -> None:
         'operation="defined"/></rule></rsc_location>',
     ],
 )
-def test_what_depends_on_time_or_on_others_counts_has_no_families(constraint: str) -> None:
+def test_what_depends_on_time_or_on_others_counts_has_no_components(constraint: str) -> None:
     assert find_components(schedule(calm(constraints=constraint), NOW).cluster) is None
 
 
 def test_a_choice_by_the_number_of_resources_is_made_each_time() -> None:
     text = cib(resources=primitive("A") + primitive("B"), history=[absent(name, NODES) for name in "AB"])
     decided = schedule(text, NOW).cluster
-    families = find_components(decided)
-    assert families is not None
-    both = {families.number_of["A"], families.number_of["B"]}
-    families.settle(decided, both)
-    assert families.always == both
+    components = find_components(decided)
+    assert components is not None
+    both = {components.number_of["A"], components.number_of["B"]}
+    components.record_decision(decided, both)
+    assert components.always_scheduled == both
 
 
 class Asked(dict[str, str]):
@@ -431,7 +431,7 @@ def test_every_node_attribute_that_is_asked_for_is_known(monkeypatch: pytest.Mon
     assert {"standby", "#uname"} <= seen
 
 
-def test_a_guest_is_no_family_of_its_own() -> None:
+def test_a_guest_is_no_component_of_its_own() -> None:
     """Its connection is a resource that no element defines; with a node entry it counts as a node like others."""
     text = calm().replace(b"</nodes>", b'<node id="guest1" uname="guest1"/></nodes>')
     meta = (

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The kept model: on Pacemaker's cases, and over shared memory as the pengine uses it.
+"""The incremental scheduler: on Pacemaker's cases, and over shared memory as the pengine uses it.
 
 Each case begins with a disturbed version of its CIB, and goes to the case's own by a diff. HA_DIFF_CASES says how many
 cases are tried, "all" for every one.
@@ -21,7 +21,7 @@ from ha.cib.model.diff import diff_of
 from ha.cib.model.document import Document
 from ha.cib.model.store import PublishCib
 from ha.pe.core.engine import schedule
-from ha.pe.incremental.components import Families
+from ha.pe.incremental.components import Components
 from ha.pe.io.kept_cib import KeptCib
 from ha.pe.model.document import CibError
 from ha.pe.model.requests import Decide
@@ -136,7 +136,7 @@ def test_what_is_no_cib_is_refused_and_the_next_one_decided(root: Root) -> None:
 def test_a_fault_in_what_is_kept_costs_no_decision(root: Root, monkeypatch: pytest.MonkeyPatch) -> None:
     documents, publisher, kept = versions(), Publisher(root), KeptCib(root)
     with monkeypatch.context() as patched:
-        patched.setattr(Families, "settle", lambda *_: {}["a fault"])
+        patched.setattr(Components, "record_decision", lambda *_: {}["a fault"])
         text = publish(publisher, documents, 1)
         assert kept.schedule(Decide(text, NOW, 1)).graph_xml == schedule(text, NOW).graph_xml
         assert "KeyError: 'a fault'" in kept.fault

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a kept history takes over from a change."""
+"""The cached operation history of a node follows changes of its node_state."""
 
 from __future__ import annotations
 
@@ -8,30 +8,30 @@ import copy
 from lxml import etree
 
 from ha.pe.core.engine import schedule
-from ha.pe.incremental.components import Families, find_components
+from ha.pe.incremental.components import Components, find_components
 from ha.pe.incremental.node_history import NodeHistory
 from tests.unit.pe.small_cib import NOW, cib, primitive, running
 
 TEXT = cib(resources="".join(map(primitive, "ABC")), history=[running(name, "n1") for name in "ABC"])
 
 
-def node_and_families() -> tuple[etree._Element, Families]:
+def node_and_components() -> tuple[etree._Element, Components]:
     root = etree.fromstring(TEXT)
-    families = find_components(schedule(root, NOW).cluster)
+    components = find_components(schedule(root, NOW).cluster)
     state = root.find("status/node_state")
-    assert families is not None
+    assert components is not None
     assert state is not None
-    return state, families
+    return state, components
 
 
 def test_what_changed_in_place_is_read_again_and_nothing_else() -> None:
-    state, families = node_and_families()
-    history = NodeHistory(state, families)
-    everyone = [families.number_of[name] for name in "CAB"]
+    state, components = node_and_components()
+    history = NodeHistory(state, components)
+    everyone = [components.number_of[name] for name in "CAB"]
     before = history.of(everyone)
     operation = state.findall(".//lrm_resource[@id='B']/lrm_rsc_op")[-1]
     operation.set("rc-code", "1")
-    assert history.revise({operation, *operation.iterancestors()}, families) == {"B"}
+    assert history.update({operation, *operation.iterancestors()}, components) == {"B"}
     after = history.of(everyone)
     assert [one.id for one in after] == ["A", "B", "C"]
     assert [new is old for new, old in zip(after, before, strict=True)] == [True, False, True]
@@ -39,8 +39,8 @@ def test_what_changed_in_place_is_read_again_and_nothing_else() -> None:
 
 
 def test_a_history_written_anew_is_about_what_it_says_otherwise() -> None:
-    state, families = node_and_families()
-    history = NodeHistory(state, families)
+    state, components = node_and_components()
+    history = NodeHistory(state, components)
     old = state.find("lrm")
     assert old is not None
     new = copy.deepcopy(old)
@@ -48,6 +48,6 @@ def test_a_history_written_anew_is_about_what_it_says_otherwise() -> None:
     entries.remove(entries[0])
     entries[0][0].set("rc-code", "1")
     state.replace(old, new)
-    assert history.revise({state}, families) == {"A", "B"}
-    numbers = [families.number_of[name] for name in "ABC"]
+    assert history.update({state}, components) == {"A", "B"}
+    numbers = [components.number_of[name] for name in "ABC"]
     assert [one.element for one in history.of(numbers)] == list(entries)

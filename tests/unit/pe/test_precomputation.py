@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What is worked out before anybody asks: it is used where it holds, and void where something has changed."""
+"""Precomputed decisions are used while they are valid, and discarded when their inputs change."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ import pytest
 from lxml import etree
 from lxml.etree import _Element as Element
 
-from ha.pe.incremental.maintenance_switch import Resting
-from ha.pe.incremental.probes import Asker
+from ha.pe.incremental.maintenance_switch import MaintenanceSwitch
+from ha.pe.incremental.probes import ProbePlanner
 from tests.unit.pe.following import Follower
 from tests.unit.pe.small_cib import NOW
 from tests.unit.pe.test_components import alter_mode, calm, come_back, lose
@@ -50,7 +50,7 @@ def fails(*_: object) -> None:
 
 
 def test_maintenance_mode_is_known_beforehand(follower: Follower, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Resting, "_decide", fails)
+    monkeypatch.setattr(MaintenanceSwitch, "_decide", fails)
     follower.follow(alter_mode(follower.text(), "true"))
     follower.check_graph(NOW)
     assert follower.model.schedule(NOW).graph_xml.count(b'operation="cancel"') == 8
@@ -59,7 +59,7 @@ def test_maintenance_mode_is_known_beforehand(follower: Follower, monkeypatch: p
 def test_a_newcomers_questions_are_known_beforehand(follower: Follower, monkeypatch: pytest.MonkeyPatch) -> None:
     change(follower, lose, forget_all)
     look_ahead(follower)
-    monkeypatch.setattr(Asker, "_work_out", lambda self, wanted, *_: fails() if wanted else None)
+    monkeypatch.setattr(ProbePlanner, "_compute_probes", lambda self, wanted, *_: fails() if wanted else None)
     change(follower, come_back)
     assert follower.model.schedule(NOW).graph_xml.count(b'operation="monitor"') >= 8
 
