@@ -9,6 +9,6 @@ from ha.shell import run_worker
 
 
 def main(root: Root) -> int:
-    """Run until SIGTERM; returns the exit status."""
+    """Run the worker until SIGTERM, and return the exit status."""
     settings = {"node": root.node_name(), "boot_id": root.boot_id()}
     return run_worker("attrd", build(**settings), root=root, settings=settings)

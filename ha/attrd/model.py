@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Names and values of transient attributes, and their place in the CIB.
+"""The names and values of transient node attributes, and their XML in the CIB.
 
-Place, names and the arithmetic of values are Pacemaker's: /cib/status/node_state[@uname=N]/transient_attributes/
-instance_attributes/nvpair, fail counts as `fail-count-RESOURCE#OPERATION_INTERVAL`.
+They follow Pacemaker: attributes are in
+/cib/status/node_state[@uname=N]/transient_attributes/instance_attributes/nvpair, and fail counts are named
+`fail-count-RESOURCE#OPERATION_INTERVAL`.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from ha.cib.language.xml_text import quoteattr
 NAME_LIMIT = 256
 VALUE_LIMIT = 65_536
 REQUEST_ID_LIMIT = 4_096
-"""It is multicast with the value, as its cause."""
+"""The longest request id. It is limited because it is multicast with the value (`Entry.cause`)."""
 
 _NAME = re.compile(r"[^\s'\"<>&\x00-\x1f]+")
 _NOT_XML = re.compile(NOT_XML)
@@ -28,11 +29,11 @@ _COUNT = re.compile(r"(?P<prefix>.*?)(?:(?P<one>\+\+)|\+=(?P<step>[+-]?(?:\d{1,9
 
 
 class BadAttribute(ValueError):
-    """A name, node or value cannot be an attribute's; says why."""
+    """The node name, attribute name, set id or value of an attribute is invalid. The message gives the reason."""
 
 
 def check(node: str, name: str, value: str | None, set_id: str = "") -> None:
-    """Raises BadAttribute unless all are fit for the CIB."""
+    """Raise BadAttribute unless the node name, attribute name, value and set id can all be stored in the CIB."""
     for what, text in (("node name", node), ("attribute name", name), ("set id", set_id or "-")):
         if not _NAME.fullmatch(text) or _NOT_XML.search(text):
             raise BadAttribute(
@@ -47,36 +48,46 @@ def check(node: str, name: str, value: str | None, set_id: str = "") -> None:
 
 
 def expand(name: str, value: str | None, present: str | None) -> str | None:
-    """The value meant by `NAME++`, `value++`, `NAME+=3` ..., counted from the present one; any other as it is."""
+    """Return the new value for an increment such as `NAME++`, `value++` or `NAME+=3`. Any other value is returned
+    unchanged.
+    """
     match = _COUNT.fullmatch(value) if value is not None else None
     if match is None or match["prefix"] not in (name, "value", ""):
         return value
     step = 1 if match["one"] else parse_or(match["step"])
     before = parse_or(present)
-    # Infinity stays infinite, whatever is taken from it.
+    # An infinite value stays infinite, even if the step is negative.
     return readable(before if abs(before) >= INFINITY else before + step)
 
 
 def failure(resource_id: str, operation: str, interval_ms: int, at_s: int, fatal: bool) -> dict[str, str]:
-    """The attributes that count and date a failure, as Pacemaker names them; see `expand` for the count."""
+    """Return the updates of fail-count and last-failure for a failed operation.
+
+    The count is an increment, or INFINITY.
+    """
     about = f"{resource_id}#{operation}_{interval_ms}"
     count = f"fail-count-{about}"
     return {count: readable(INFINITY) if fatal else f"{count}++", f"last-failure-{about}": str(at_s)}
 
 
 def is_of_agents(name: str) -> bool:
-    """Whether agents and operators set the attribute, not the cluster itself for the life that the node leads now."""
+    """Return True for an attribute that agents or operators set, and False for one that the cluster
+    itself maintains.
+    """
     return not name.startswith(("fail-count-", "last-failure-", "#", "shutdown", "terminate", "probe_complete"))
 
 
 def is_promotion_of(name: str, resources: Container[str]) -> bool:
-    """Whether the attribute is the promotion score of one of these resources."""
+    """Return True if the attribute is the promotion score of one of these resources."""
     prefix, _, resource = name.partition("-")
     return prefix in ("master", "promotion") and resource in resources
 
 
 def is_failure_of(name: str, resource_id: str, operation: str, interval_ms: int) -> bool:
-    """Whether the attribute counts or dates a failure: of any resource (""), of any operation ("")."""
+    """Return True for a fail-count or last-failure attribute of this resource and operation.
+
+    An empty name matches all.
+    """
     for prefix in ("fail-count-", "last-failure-"):
         if name.startswith(prefix):
             about, _, suffix = name.removeprefix(prefix).partition("#")
@@ -94,18 +105,24 @@ def set_path(node: str) -> str:
 
 
 def pairs_path(node: str, names: Iterable[str]) -> str:
-    """The nvpairs of these names, wherever below the node's transient attributes."""
+    """Return the XPath of a node's transient attributes with these names, in any attribute set."""
     wanted = " or ".join(f"@name='{name}'" for name in names)
     return f"{set_path(node)}/instance_attributes/nvpair[{wanted}]"
 
 
 def as_id(name: str) -> str:
-    """As Pacemaker makes one of it: several names have the same."""
+    """Return the XML id for a name, as Pacemaker derives it. Different names can get the same id.
+
+    Unlike `derive_id`, it replaces all non-ASCII letters. Nodes of release 0.1.0 do so too, and must update the same
+    nvpair.
+    """
     return re.sub(r"[^A-Za-z0-9_.-]", ".", name)
 
 
 def to_xml(node_id: str, pairs: Iterable[tuple[str, str, str]]) -> str:
-    """A node_state holding (set id or "", name, value) each, to be merged into the node's own."""
+    """Return a node_state to merge into the CIB, with an attribute for each (set id, name, value). "" means the default
+    set.
+    """
     sets: dict[str, list[str]] = {}
     for set_id, name, value in pairs:
         set_id = set_id or f"status-{node_id}"
@@ -120,7 +137,7 @@ def to_xml(node_id: str, pairs: Iterable[tuple[str, str, str]]) -> str:
 
 
 def read_state(xml: str) -> tuple[str, dict[str, tuple[str, str]]]:
-    """A node_state's id and its attributes: name -> (set id, value). ValueError for what is no node_state."""
+    """Return a node_state's id, and the set id and value of each attribute by name. Raises ValueError for other XML."""
     try:
         state = parse_own(xml)
     except etree.XMLSyntaxError as error:

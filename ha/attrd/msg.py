@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Transient node attributes: asked for by agents and tools, written into the CIB's status by attrd."""
+"""attrd's messages: requests about transient node attributes, and their replication between nodes."""
 
 from __future__ import annotations
 
@@ -11,24 +11,27 @@ import ha.machine
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"attrd.{name}"):
-    """Base of attrd's messages."""
+    """The base class of attrd's messages."""
 
 
 class UpdateAttribute(Message, frozen=True, kw_only=True):
-    """Set a transient attribute of `node` ("" = this one); value None removes it. Answered by Updated.
+    """A request to set or remove a transient node attribute.
 
-    The answer comes when the CIB has the value, at once if it is dampened or private. `dampen_ms` holds the write back
-    until nothing changed for that long; 0 means as set before, unless `keep_dampening` is false. A value "NAME++",
-    "value++", "NAME+=N" or "value+=N" counts up.
+    The reply, Updated, comes when the CIB has the value, or at once if the attribute is dampened or private.
     """
 
     request_id: str
     name: str
     value: str | None
+    """None removes the attribute. "NAME++", "value++", "NAME+=N" and "value+=N" increment it."""
     node: str = ""
+    """Empty for the local node."""
     set_id: str = ""
     private: bool = False
     dampen_ms: int = 0
+    """Delay the write until the value has been stable for this long. 0 keeps the earlier delay if `keep_dampening` is
+    set.
+    """
     keep_dampening: bool = True
 
 
@@ -39,7 +42,7 @@ class Updated(Message, frozen=True, kw_only=True):
 
 
 class QueryAttributes(Message, frozen=True, kw_only=True):
-    """Answered by Attributes; "" as name or node means all."""
+    """A request for the current attributes. An empty name or node matches all. The reply is Attributes."""
 
     request_id: str
     name: str = ""
@@ -58,24 +61,26 @@ class Attributes(Message, frozen=True, kw_only=True):
 
 
 class ClearNode(Message, frozen=True, kw_only=True):
-    """From the DC's crmd: the node has left; its transient attributes are gone with it."""
+    """From the DC's crmd: remove all transient attributes of a node that has left the cluster."""
 
     node: str
 
 
 class KeepAttributes(Message, frozen=True, kw_only=True):
-    """From the crmd, which leaves the cluster while these resources run on: their promotion scores hold when the node
-    is back, unless it has booted meanwhile. `all`: nothing was stopped here, so whatever agents have noted holds."""
+    """From a crmd that leaves the cluster while these resources keep running: save their promotion scores.
+
+    The scores are restored when the node returns, unless it has rebooted.
+    """
 
     resources: tuple[str, ...]
     all: bool = False
+    """No resource was stopped, so save all attributes that agents have set."""
 
 
 class CountFailure(Message, frozen=True, kw_only=True):
-    """From the crmd: an operation of a resource has failed on a node at `at_s` (Unix time).
+    """From the crmd: record that an operation failed on a node at the Unix time `at_s`. The reply is Updated.
 
-    One more for fail-count-*, or INFINITY if `fatal`, and the time for last-failure-*: written together. Answered by
-    Updated.
+    The fail count rises by one, or becomes INFINITY if `fatal`. It is written together with last-failure.
     """
 
     request_id: str
@@ -88,7 +93,9 @@ class CountFailure(Message, frozen=True, kw_only=True):
 
 
 class ClearFailures(Message, frozen=True, kw_only=True):
-    """From the crmd: drop fail-count-* and last-failure-* of a resource ("" = all) on a node ("" = all)."""
+    """From the crmd: remove the fail-count and last-failure attributes of a resource on a node. An empty name matches
+    all.
+    """
 
     request_id: str
     resource_id: str = ""
@@ -98,7 +105,7 @@ class ClearFailures(Message, frozen=True, kw_only=True):
 
 
 class Refresh(Message, frozen=True, kw_only=True):
-    """From a tool: write every attribute into the CIB again, on every node. Answered by Updated."""
+    """From a tool: make every attrd write its attributes to the CIB again. The reply is Updated."""
 
     request_id: str
 
@@ -106,32 +113,35 @@ class Refresh(Message, frozen=True, kw_only=True):
 # Between the attrds of the nodes -------------------------------------------------------------------------------------
 
 ENTRIES_LIMIT = 50_000
-"""Most attributes a message may carry, and a table may hold."""
+"""The most attributes in a message or in the table."""
 
 
 class Stamp(msgspec.Struct, frozen=True, order=True):
-    """Orders the values of one attribute; `counter` is greater than any that the writer had seen. The greatest wins."""
+    """A logical timestamp that orders the values of one attribute. `counter` exceeds every counter that `writer` had
+    seen.
+    """
 
     counter: int = 0
     writer: str = ""
 
 
 class Entry(msgspec.Struct, frozen=True):
-    """One attribute; value None is kept to outlast older values that are still under way. `cause`: the id of the Change
-    that it has its value from; whoever repeats that to another owner must not be counted twice."""
+    """One attribute in the replicated table."""
 
     node: str
     name: str
     value: str | None
+    """None marks a removed attribute. The entry is kept so that it overrides older values that are still in flight."""
     stamp: Stamp
     set_id: str = ""
     private: bool = False
     dampen_ms: int = 0
     cause: str = ""
+    """The id of the Change that set the value, so that a new owner does not apply a resent increment twice."""
 
 
 class Change(msgspec.Struct, frozen=True, kw_only=True):
-    """Of one attribute, or with `clear` the end of all that a node has."""
+    """A change of one attribute or, with `clear`, the removal of all attributes of a node."""
 
     request_id: str
     node: str
@@ -145,13 +155,15 @@ class Change(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Changes(Message, frozen=True, kw_only=True):
-    """To the owner of the nodes' attributes, who writes them together. Each is repeated until its Done comes."""
+    """To the attrd that owns these attributes: changes to apply together. Each is resent until its Done arrives."""
 
     changes: Annotated[list[Change], msgspec.Meta(max_length=ENTRIES_LIMIT)]
 
 
 class Done(Message, frozen=True, kw_only=True):
-    """To the asker of a Change: it is in every table, and in the CIB where it belongs there (rc 0)."""
+    """To the node that requested a Change: its outcome. With rc 0 it is applied, and in the CIB unless private or
+    dampened.
+    """
 
     request_id: str
     rc: int = 0
@@ -159,24 +171,26 @@ class Done(Message, frozen=True, kw_only=True):
 
 
 class Spread(Message, frozen=True, kw_only=True):
-    """To every attrd, from an owner: these are the values now; `cleared` nodes have none older than the stamp."""
+    """From an owner to every attrd: new values. For each node in `cleared`, attributes older than the stamp are
+    removed.
+    """
 
     entries: Annotated[list[Entry], msgspec.Meta(max_length=ENTRIES_LIMIT)]
     cleared: dict[str, Stamp] = {}
 
 
 class AskTable(Message, frozen=True, kw_only=True):
-    """Answer with Table. `mutual`: and ask for mine, which may have what you have missed."""
+    """A request for the recipient's Table. With `mutual`, the recipient also requests the sender's table."""
 
     mutual: bool = False
 
 
 class Table(Message, frozen=True, kw_only=True):
-    """All that an attrd knows."""
+    """The whole attribute table of one attrd, in reply to AskTable."""
 
     entries: Annotated[list[Entry], msgspec.Meta(max_length=ENTRIES_LIMIT)]
     cleared: dict[str, Stamp] = {}
 
 
 class Rewrite(Message, frozen=True, kw_only=True):
-    """To every attrd: write the attributes that you own into the CIB again."""
+    """To every attrd: write the attributes that it owns to the CIB again."""

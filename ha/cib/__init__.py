@@ -1,16 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The cluster information base: configuration and status as one XML document, the same on every node.
+"""The cluster information base (CIB): the configuration and status of the cluster, as one XML document on every node.
 
-    caller ── Write ──► cib ── Forward ──► the writer's cib (the DC's)
-                                             perform, judge, number              model/judge, core/writer
-                                             Propose ──► every member's cib      core/member
-                                             all have it durable: Commit         core/journal
+    caller ── Write ──► cib ── Forward ──► the CIB primary (the DC's cib)
+                                             apply, validate, number             model/judge, core/writer
+                                             Propose ──► every member's cib      core/member, core/journal
+                                             all have it on disk: Commit         core/commits
     caller ◄── Written ────────────────────┘     │
                                                  ▼
-    readers ◄── shared memory: an immutable segment for all that was committed together, one word that names the newest
-    subscribers ◄── Changed (a v2 diff)                                                           core/readers
+    readers ◄── shared memory: an immutable segment for each commit, and one word that names the newest
+    subscribers ◄── Changed (a v2 diff)                                          core/readers
 
-Three states of a version: applied (the head), durable here (acknowledged to the writer), committed (every member of the
-view has it, and has it durable but for those whose disks fail: shown to readers, answered to the caller). Nothing but
-committed versions is ever shown. core/storage says how many disks are enough.
+A version passes through three states:
+
+1. Applied: it is in this node's memory. The newest applied version is called the head.
+2. Durable: it is on this node's disk, and acknowledged to the CIB primary.
+3. Committed: every member has applied it, and every working disk has stored it (core/storage has the exact rule).
+
+Only committed versions are published to readers and acknowledged to callers.
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The cib worker: the configuration and status of the cluster, replicated, durable, and in shared memory."""
+"""The cib worker: replicates the CIB, stores it on disk, and publishes it in shared memory."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from ha.shell import BeatTimes, run_worker
 
 BEAT = BeatTimes()
 
-# Compiled when rmd imports this module, before it forks: the worker reads nothing of the program from disk, which it
-# may have no right to, or which may be of another version by then.
+# Compile the schema when rmd imports this module, before it forks. The worker must not read package files later: it
+# may lack the permission, or the package may have been upgraded by then.
 schema.load().prepare()
 
 
 def main(root: Root) -> int:
-    """Run until rmd ends it. Returns the exit status."""
+    """Run the worker until rmd stops it, and return the exit status."""
     settings = {"node": root.node_name()}
     return run_worker("cib", build(**settings), root=root, adapters=[StoreAdapter(root)], beat=BEAT, settings=settings)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the cib is asked and what it answers: queries, writes, who may write, and what has changed."""
+"""The cib's messages: queries, writes, change notifications, and replication. "Writer" means the CIB primary."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from ha.ccm.msg import ViewId
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"cib.{name}"):
-    """Base of the cib's messages."""
+    """The base class of the cib's messages."""
 
 
 class Version(msgspec.Struct, frozen=True, order=True):
-    """admin_epoch.epoch.num_updates, compared in that order. Two CIBs of equal version are byte-equal (P3)."""
+    """A CIB version, admin_epoch.epoch.num_updates, compared in that order. CIBs of equal version are identical."""
 
     admin_epoch: int
     epoch: int
@@ -30,56 +30,59 @@ Operation = Literal["create", "modify", "replace", "delete", "delete-all", "eras
 
 
 class Write(Message, frozen=True, kw_only=True):
-    """Change the CIB, on whatever node the writer is. Answered by exactly one Written per caller and request.
-
-    `request_id` is chosen by the caller, unique for ever: a repeated one is answered again, not done again.
-    `scope` is a section ("configuration", "resources", "status" ...), `xpath` selects instead of it; `xml` is the
-    operand. `view`, when given, makes the write void in any other view (the crmd always gives it). `durable`: a change
-    of the status is synced before it is acknowledged, as every one of the configuration is.
-    """
+    """A request to change the CIB, sent to the local cib. Each caller gets exactly one Written for it."""
 
     request_id: str
+    """Chosen by the caller, and never reused. A retry with the same id is answered again but not applied again."""
     operation: Operation
     scope: str = ""
+    """The section to change, such as "configuration", "resources" or "status"."""
     xpath: str = ""
+    """Selects the elements to change, instead of `scope`."""
     xml: str = ""
+    """The operand of the operation."""
     allow_create: bool = False
     force: bool = False
     dry_run: bool = False
     view: ViewId | None = None
+    """If set, the write is refused in any other membership view. The crmd always sets it."""
     origin: str = ""
     user: str = ""
     durable: bool = False
+    """Sync a status update to disk before it is acknowledged. Changes of the configuration are always synced."""
 
 
 class Written(Message, frozen=True, kw_only=True):
-    """The fate of a Write. `rc` is an exit code of the tools (0, 78 schema, 103 old, 105 no such object, 106 quorum,
-    108 exists ...); `reason` names element, line and rule. `unknown`: repeat with the same request_id to learn it.
+    """The outcome of a Write.
+
+    After "unknown", the caller can retry with the same request_id to learn the real outcome.
     """
 
     request_id: str
     outcome: Literal["committed", "refused", "unknown"]
     rc: int = 0
+    """An exit code of the tools (`Rc`), such as 78 for a schema violation or 106 for no quorum."""
     reason: str = ""
+    """For a refusal: the element, the line and the rule that was violated."""
     version: Version | None = None
     xml: str = ""
 
 
 class Query(Message, frozen=True, kw_only=True):
-    """Read this node's CIB: the whole, a section, or what an XPath selects. Answered by Answer.
-
-    `user`: with whose rights; only root and hacluster may name another than their own.
-    """
+    """A request to read this node's CIB: all of it, a section, or the matches of an XPath. The reply is an Answer."""
 
     request_id: str
     scope: str = ""
     xpath: str = ""
     no_children: bool = False
     user: str = ""
+    """The user whose ACLs apply. Only root and hacluster may name a user other than themselves."""
 
 
 class Answer(Message, frozen=True, kw_only=True):
-    """rc 0 with `xml` (several XPath hits wrapped in <xpath-query>), or 105 with `reason`."""
+    """The reply to a Query: rc 0 with `xml`, or an exit code with `reason`. Several matches are wrapped in
+    <xpath-query>.
+    """
 
     request_id: str
     rc: int = 0
@@ -90,37 +93,38 @@ class Answer(Message, frozen=True, kw_only=True):
 
 
 class Subscribe(Message, frozen=True, kw_only=True):
-    """Tell me of every new version from now on; the first Changed comes at once.
+    """A request for a Changed message for every new CIB version.
 
-    `but_status`: those that change the status alone are left out, and their diffs with them.
+    The first one, with the current CIB, is sent at once.
     """
 
     but_status: bool = False
+    """Skip the versions that change only the status."""
 
 
 class Changed(Message, frozen=True, kw_only=True):
-    """A new version is published in shared memory in `generation` (this node's own count), which shows it or, when
-    several were committed together, the last of them; each of those has its own Changed, in order.
-
-    `diff` is the v2 patch from the version before, empty when the whole was replaced; `sections` names what it
-    touches ("crm_config", "nodes", "resources", "constraints", "status" ...). `whole` carries the full CIB in the first
-    Changed after Subscribe and when there is no diff. `digest` is that of the result.
-    """
+    """Notifies a subscriber that a new CIB version is in shared memory. Each version gets its own message, in order."""
 
     generation: int
+    """This node's shared-memory generation that holds the version, or the last of several that were committed together.
+    """
     version: Version
     digest: str
+    """The digest of the new version."""
     diff: str = ""
+    """The v2 patch from the previous version; empty if the whole CIB was replaced."""
     whole: str = ""
+    """The whole CIB, in the first message after Subscribe and whenever there is no diff."""
     sections: tuple[str, ...] = ()
+    """The sections that changed, such as "crm_config", "resources" or "status"."""
     origin: str = ""
 
 
 class Lead(Message, frozen=True, kw_only=True):
-    """From the local crmd that has become DC: be the cluster's one writer in `view` for its `members`.
+    """From the local crmd when it has become DC: become the CIB primary for the `members` of `view`.
 
-    The cib collects all members' states, adopts the greatest, has it persisted by all and commits an epoch of its own;
-    then it answers Leading.
+    The cib adopts the newest of the members' CIBs, has all members store it, commits a new epoch, and replies with
+    Leading.
     """
 
     view: ViewId
@@ -128,145 +132,155 @@ class Lead(Message, frozen=True, kw_only=True):
 
 
 class Leading(Message, frozen=True, kw_only=True):
-    """To the local crmd: the writer of `view` is ready; its CIB has this version on every member."""
+    """To the local crmd: this node is now the CIB primary of `view`, and every member has this version."""
 
     view: ViewId
     version: Version
 
 
 class Follow(Message, frozen=True, kw_only=True):
-    """From the local crmd: the writer of `view` is on node `writer` ("" when there is none yet)."""
+    """From the local crmd: the CIB primary of `view` is the node `writer`, which is empty if there is none yet."""
 
     view: ViewId
     writer: str
 
 
 class GetStorage(Message, frozen=True, kw_only=True):
-    """From a program: which nodes cannot write the CIB to their disks? Answered by Storage."""
+    """From a client program: asks which nodes cannot write the CIB to disk. The reply is a Storage."""
 
     request_id: str
 
 
 class Storage(Message, frozen=True, kw_only=True):
-    """`failing`: per node why it cannot, as far as this one knows: of itself, and of others what the writer says."""
+    """The disk error of each node that cannot write its CIB: this node's own, and those that the CIB primary has
+    reported.
+    """
 
     request_id: str
     failing: dict[str, str] = {}
 
 
 class Purge(Message, frozen=True, kw_only=True):
-    """From rmd or a test: sweep shared memory left by a dead worker."""
+    """A request to remove shared memory that a dead worker left. It has no effect: the cib does that whenever it
+    starts.
+    """
 
 
 # From cib to cib -----------------------------------------------------------------------------------------------------
 
 
 class Ballot(msgspec.Struct, frozen=True, order=True):
-    """Names one writer's term. A cib that promised a ballot obeys none that is lower.
-
-    `round` tells terms of the same view apart (the writer's cib restarted, or the DC changed without a new view).
-    """
+    """Identifies one term of a CIB primary. A cib that has promised a ballot rejects all lower ones."""
 
     view: ViewId
     round: int
+    """Distinguishes terms within one view: the primary's cib may restart, or the DC may change without a new view."""
     writer: str
 
 
 OPENING = 1
-"""Number of the entry that each ballot begins with: who has it has all that was acknowledged before."""
+"""The number of the first entry of each ballot. A member that has this entry has every change acknowledged before it.
+"""
 
 
 class Entry(msgspec.Struct, frozen=True, kw_only=True):
-    """One change on its way: what every member applies, persists and acknowledges.
-
-    `before` and `digest` are those of the document without and with it; `diff` is a v2 diff, `whole` the document when
-    no diff can tell it. `quorate` is whether the ballot's view had quorum. `committed` is the newest version that the
-    writer knew to be committed. `configuration` is whether it must be on stable storage before the acknowledgement;
-    `durable`: it is, too, but on those disks only that work.
-    """
+    """One change in the replicated log, which every member applies, stores and acknowledges."""
 
     seq: int
     ballot: Ballot
     quorate: bool
+    """The ballot's view had quorum."""
     version: Version
     before: str
+    """The digest of the CIB before the change."""
     digest: str
+    """The digest of the CIB after the change."""
     configuration: bool
+    """The configuration changes, so enough disks must have synced the entry before it is committed."""
     diff: str = ""
     whole: str = ""
+    """The whole new CIB, if `diff`, a v2 patch, cannot express the change."""
     sections: tuple[str, ...] = ()
     request_id: str = ""
     origin: str = ""
     committed: Version | None = None
+    """The newest version that was committed when the primary made this entry."""
     durable: bool = False
+    """A status update that every working disk must sync before the commit."""
 
 
 class Known(msgspec.Struct, frozen=True):
-    """A request that was carried out, and the version it led to: kept so that a repetition is answered, not done."""
+    """An applied write and the version that it produced. It is remembered so that a retry is not applied again."""
 
     request_id: str
     version: Version
 
 
 class Forward(Message, frozen=True, kw_only=True):
-    """A write, from the cib that was asked to the writer's. `module` is whether a worker asked, not a program.
-
-    `groups` are those of `write.user`; `privileged` is whether ACLs are not for that user (root, hacluster).
-    """
+    """A write, sent to the CIB primary by the cib that received it."""
 
     write: Write
     program: str = ""
     module: bool = False
+    """The write comes from one of the cluster's workers, not from a client program."""
     groups: tuple[str, ...] = ()
+    """The groups of `write.user`."""
     privileged: bool = False
+    """ACLs do not apply to that user, who is root or hacluster."""
 
 
 class Forwarded(Message, frozen=True, kw_only=True):
-    """The writer's verdict on a Forward."""
+    """The CIB primary's reply to a Forward, with the outcome of the write."""
 
     written: Written
 
 
 class Collect(Message, frozen=True, kw_only=True):
-    """From a writer: promise me this ballot and tell what you have. Answered by Have or Outvoted; repeated."""
+    """From the CIB primary: promise this ballot and report your CIB version. It is resent until Have or Outvoted
+    arrives.
+    """
 
     ballot: Ballot
 
 
 class Have(Message, frozen=True, kw_only=True):
-    """A member's durable state: the ballot of its newest quorate entry (None: never any), version and digest."""
+    """To the CIB primary: a member has promised `ballot`, and has this CIB version on disk."""
 
     ballot: Ballot
     state: Ballot | None
+    """The ballot of the member's newest entry that was written with quorum; None if it has none."""
     version: Version
     digest: str
 
 
 class CannotStore(Message, frozen=True, kw_only=True):
-    """To a writer, in the place of Have and Accepted: `reason` keeps this member from making anything durable.
-
-    `have` is what it has in memory, everything up to `seq` of this ballot (-1: it does not know where it stands).
-    """
+    """To the CIB primary, instead of Have or Accepted: this member cannot write to its disk, for `reason`."""
 
     have: Have
+    """The version that the member has in memory."""
     seq: int
+    """The last entry of this ballot that it has applied; -1 if it does not know its position in the log."""
     reason: str
 
 
 class Outvoted(Message, frozen=True, kw_only=True):
-    """To a writer whose ballot is too low: this is the one that was promised, or the view that is in force."""
+    """To a CIB primary whose ballot is too low: the ballot that the member has promised, or one with its
+    current view.
+    """
 
     ballot: Ballot
 
 
 class Fetch(Message, frozen=True, kw_only=True):
-    """From the writer to the member whose state is the greatest: send it. Answered by Whole."""
+    """From a new CIB primary to the member with the newest CIB: send that CIB. The reply is a Whole."""
 
     ballot: Ballot
 
 
 class Whole(Message, frozen=True, kw_only=True):
-    """A whole CIB with what belongs to it: to the writer as answer to Fetch, and from it to members that differ."""
+    """A whole CIB with its replication state: the reply to Fetch, or sent by the CIB primary to a member whose CIB
+    differs.
+    """
 
     ballot: Ballot
     state: Ballot | None
@@ -277,25 +291,27 @@ class Whole(Message, frozen=True, kw_only=True):
 
 
 class Propose(Message, frozen=True, kw_only=True):
-    """Entries for a member to apply and persist. They follow the seq `after`; without any, that is where the member
-    stands. `committed` is the seq up to which all members have everything.
-    """
+    """From the CIB primary: entries for a member to apply and store."""
 
     ballot: Ballot
     after: int
+    """The number of the entry that these follow. A proposal without entries only gives the member this position."""
     entries: tuple[Entry, ...]
     committed: int
+    """The number of the last committed entry."""
 
 
 class Accepted(Message, frozen=True, kw_only=True):
-    """A member has persisted everything up to `seq` of this ballot."""
+    """To the CIB primary: a member has stored all entries up to `seq` of this ballot on disk."""
 
     ballot: Ballot
     seq: int
 
 
 class Commit(Message, frozen=True, kw_only=True):
-    """Everything up to `seq` is safe: publish it. `failing`: the members that cannot store it, and why."""
+    """From the CIB primary: the entries up to `seq` are committed and may be published. `failing` lists members' disk
+    errors.
+    """
 
     ballot: Ballot
     seq: int
@@ -306,16 +322,16 @@ class Commit(Message, frozen=True, kw_only=True):
 
 
 class ReadCib(msgspec.Struct, frozen=True):
-    """A request to `Execute`: read the CIB from this node's shared memory, without the cib worker's help.
+    """An I/O request to read the CIB from this node's shared memory, without involving the cib worker.
 
-    `generation` 0 means the newest. Outcome: CibCopy, or CibGone when that generation is not kept any more.
+    `generation` 0 means the newest. The outcome is a CibCopy, or CibGone if that generation is no longer available.
     """
 
     generation: int = 0
 
 
 class CibCopy(msgspec.Struct, frozen=True):
-    """`term`: see ha.cib.model.store.PublishCib."""
+    """The text of one published CIB version. `term` is described in `ha.cib.model.store.PublishCib`."""
 
     generation: int
     version: Version

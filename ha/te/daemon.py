@@ -11,5 +11,5 @@ BEAT = BeatTimes()
 
 
 def main(root: Root) -> int:
-    """Run until rmd ends it. Returns the exit status."""
+    """Run the worker until rmd stops it, and return the exit status."""
     return run_worker("tengine", build(), root=root, adapters=[], beat=BEAT)

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Transition graphs: the typed form of the XML that the policy engine writes.
+"""Transition graphs: the typed form of the XML that the scheduler writes.
 
-Form (observed in the scheduler's regression outputs): `transition_graph` holds `synapse` elements; each has one
-`action_set` with `rsc_op`, `crm_event` or `pseudo_event`, and `inputs` with `trigger` elements that name, by id, the
-actions that must have been done before. A reader meets a hostile or broken graph with GraphError, never with less.
+A `transition_graph` holds `synapse` elements. Each has an `action_set` with `rsc_op`, `crm_event` or `pseudo_event`
+elements, and `inputs` whose `trigger` elements name the actions that must finish first. Any malformed graph raises
+GraphError. Source: the outputs of Pacemaker's scheduler regression tests.
 """
 
 from __future__ import annotations
@@ -34,11 +34,11 @@ _NUMBER = re.compile(r"-?\d{1,15}")
 
 
 class GraphError(ValueError):
-    """The graph cannot be carried out; the text names the element and the rule it breaks."""
+    """A transition graph is invalid. The message names the element and the rule that it violates."""
 
 
 class Action(Struct, frozen=True):
-    """One step. `meta` has the names without `CRM_meta_`; `timeout_ms` is 0 when the graph gives none."""
+    """One action of a transition graph."""
 
     id: int
     kind: Kind
@@ -49,19 +49,21 @@ class Action(Struct, frozen=True):
     router: str = ""
     target_rc: int = 0
     timeout_ms: int = 0
+    """0 if the graph gives no timeout."""
     no_wait: bool = False
     resource: Mapping[str, str] = {}
     attributes: Mapping[str, str] = {}
     meta: Mapping[str, str] = {}
+    """The meta-attributes, without the prefix `CRM_meta_`."""
 
     @property
     def fences(self) -> bool:
-        """Whether the action takes the power from its node (an `on` unfences and takes nothing)."""
+        """True if the action fences its node. Unfencing, the fence action `on`, does not count."""
         return self.kind == "crm_event" and self.task == "stonith" and self.meta.get("stonith_action") != "on"
 
 
 class Synapse(Struct, frozen=True):
-    """Actions that may begin when all `inputs` (action ids) are done."""
+    """A set of actions that may start when all actions in `inputs` are done."""
 
     id: int
     priority: int
@@ -70,7 +72,7 @@ class Synapse(Struct, frozen=True):
 
 
 class Graph(Struct, frozen=True):
-    """A checked graph: every input names an action, every action has one synapse."""
+    """A validated transition graph: every input names an existing action, and every action belongs to one synapse."""
 
     synapses: tuple[Synapse, ...]
     actions: Mapping[int, Action]
@@ -178,7 +180,9 @@ def _check_inputs(synapses: tuple[Synapse, ...], actions: Mapping[int, Action]) 
 
 
 def _params(element: etree._Element) -> dict[str, str]:
-    """Parameters whose names no XML attribute may have, as `<param name= value=>`."""
+    """Return the parameters that are written as `<param name= value=>`, because their names are invalid as XML
+    attributes.
+    """
     return {str(child.get("name")): str(child.get("value", "")) for child in element.iterchildren("param")}
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the crmd gives the transition engine and what that wants done. TE speaks to nobody else."""
+"""The messages between the crmd and the transition engine, which communicates with no other process."""
 
 from __future__ import annotations
 
@@ -10,52 +10,54 @@ from ha.ccm.msg import ViewId
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"te.{name}"):
-    """Base of TE's messages."""
+    """The base class of the transition engine's messages."""
 
 
 class StartTransition(Message, frozen=True, kw_only=True):
-    """From the crmd: carry out `graph` (Pacemaker's XML form) as transition `transition_id` in `view`.
+    """From the crmd: execute `graph`, in Pacemaker's XML form, as transition `transition_id`.
 
-    `te_uuid` is the DC's identity in transition keys. At most one transition runs; a new one needs the old one's end.
+    Only one runs at a time.
     """
 
     transition_id: int
     te_uuid: str
+    """Identifies the DC in transition keys."""
     graph: str
     view: ViewId
     batch_limit: int = 0
 
 
 class RequestAction(Message, frozen=True, kw_only=True):
-    """To the crmd: do this now. `kind` is the graph's element; `task` its operation.
-
-    rsc_op: an LRM order for `node` (`router` when another node must pass it on). crm_event: stonith, shutdown,
-    clear_failcount, probe_complete, lrm_delete, cancel ... `attributes` and `meta` are the action's own, `resource`
-    the primitive's (id, long-id, class, provider, type). Answered by ActionDone with the same action_id.
-    """
+    """To the crmd: execute this action now. The reply is an ActionDone with the same action_id."""
 
     transition_id: int
     action_id: int
     kind: Literal["rsc_op", "crm_event"]
+    """rsc_op is a resource operation. crm_event is an action of the cluster, such as stonith, shutdown or
+    clear_failcount.
+    """
     task: str
     node: str
     node_uuid: str = ""
     router: str = ""
+    """The cluster node that relays the operation to `node`, if it cannot be sent directly."""
     operation_key: str = ""
     transition_key: str = ""
     target_rc: int = 0
     timeout_ms: int = 0
     resource: dict[str, str] = {}
+    """The primitive's id, long-id, class, provider and type."""
     attributes: dict[str, str] = {}
     meta: dict[str, str] = {}
     node_is_probed: bool = False
-    """The graph has a probe on `node`: it was made without knowing all that runs there."""
+    """The graph has a probe on `node`, so it was computed without knowing everything that runs there."""
     target_attributes: dict[str, str] | None = None
-    """Of a migrate_to: those of its migrate_from. Rules may give a resource other parameters there."""
+    """For a migrate_to: the attributes of its migrate_from. Rules may give the resource other parameters on the target.
+    """
 
 
 class ActionDone(Message, frozen=True, kw_only=True):
-    """From the crmd: how an action ended. `ok` means the result was the one the graph expected."""
+    """From the crmd: an action has finished. `ok` is True if its result was the one that the graph expected."""
 
     transition_id: int
     action_id: int
@@ -64,8 +66,10 @@ class ActionDone(Message, frozen=True, kw_only=True):
 
 
 class AbortTransition(Message, frozen=True, kw_only=True):
-    """From the crmd: start nothing more of this transition below `priority`. Ends in TransitionDone, when what runs has
-    ended, or at once if that is not to be awaited."""
+    """From the crmd: start no more actions of this transition below `priority`.
+
+    The reply, TransitionDone, comes when the running actions have finished, or at once without `awaits_running`.
+    """
 
     transition_id: int
     reason: str
@@ -74,13 +78,13 @@ class AbortTransition(Message, frozen=True, kw_only=True):
 
 
 class TransitionDone(Message, frozen=True, kw_only=True):
-    """To the crmd: the graph is carried out as far as it can be.
-
-    `complete`: all done. `stopped`: aborted. `failed`: an action failed or timed out, what depended on it was skipped.
-    """
+    """To the crmd: the transition has ended."""
 
     transition_id: int
     outcome: Literal["complete", "stopped", "failed"]
+    """`complete`: all actions succeeded. `stopped`: it was aborted. `failed`: an action failed, timed out or could
+    never run.
+    """
     done: int = 0
     skipped: int = 0
     reason: str = ""

@@ -1,19 +1,22 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Keeps the transient attributes of all nodes, the same on every node, and brings them into the CIB's status.
+"""Replicates the transient attributes of all nodes, and writes them to the CIB's status section.
 
-    attrd       the Machine: requests, owners, gathering the table after a start
-    table       the attributes; merging what others know
-    cib_writer  one request at the cib at a time
+    attrd             the state machine: dispatch and timers
+    context           the outbox, and the owner of each node's attributes
+    requests          requests of local programs, forwarded to the owners
+    owner             changes of the attributes that this attrd owns
+    table             the attributes, and how replicas merge
+    table_sync        loading the table after a start, and repairing it
+    saved_attributes  attributes that outlast a restart of the cluster software
+    cib_writer        writing to the CIB, one request at a time
 
-Each node's attributes have one owner: the node's own attrd, or the oldest member's while the node is no member. Only
-the owner changes them, so counting is not lost between two askers; it stamps each value, multicasts it to the members
-and writes it into the CIB. So those who outlive it have the same table; who joins, or may have missed something,
-compares tables, and the greater stamp wins. A caller is answered when the CIB has the value (at once for private and
-dampened ones).
+Each node's attributes have one owner: the node's own attrd, or the oldest member's while the node is not a member. Only
+the owner changes them, so concurrent increments are not lost. It gives each value a stamp, multicasts it to the
+members, and writes it to the CIB. A node that joins, or may have missed a multicast, exchanges tables with the others,
+and the greater stamp wins.
 
-A node that starts a new life (boot, clean leave) has no attributes; the restart of its attrd alone loses none: the
-others know them, and the CIB does. A node that left its resources running has kept what their agents had noted: they
-note it in recurring monitors, and without promotion scores a database would be demoted before the first of them.
+A new incarnation of a node, after a boot or a clean shutdown, starts without attributes. A restart of attrd alone loses
+none.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ from ha.machine import Machine
 
 
 def build(*, node: str, boot_id: str = "") -> Machine:
-    """The attrd of `node`; `boot_id` is another after each boot."""
+    """Return the state machine for the attrd of `node`. `boot_id` must change with each boot."""
     return Attrd(node=node, boot_id=boot_id)
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Brings the attributes that this attrd owns into the CIB: one request at a time, repeated until it is answered.
+"""Writes the attributes that this attrd owns to the CIB: one request at a time, resent until it is answered.
 
-What is to be written is looked up when its turn comes, so a value that changed meanwhile is written once.
+A value is read from the table only when its request is built, so several quick changes lead to a single write.
 """
 
 from __future__ import annotations
@@ -19,22 +19,24 @@ from ha.cib.msg import Answer, Query, Write, Written
 from ha.machine import Instant, Local
 
 CIB = Local("cib")
-REPEAT_MS = 500
-"""An unanswered request is sent again, with the same id: it is done once."""
+RESEND_MS = 500
+"""An unanswered request is resent after this time, with the same id, so that the cib applies it only once."""
 
 RETRY_MS = 300
-"""After a refusal: there may be no quorum."""
+"""The delay before a refused write is retried. The usual cause is a lack of quorum."""
 
 ARRIVAL_MS = 50
-"""A node that the CIB does not know yet is looked for so often: the DC is just taking it in."""
+"""How often the CIB is polled for the node_state of a node that the DC is still integrating."""
 
 NO_SUCH = 105
 BATCH_LIMIT = 500
-"""Most attributes in one request."""
+"""The most attributes in one request."""
 
 
 class Request(Struct):
-    """What is at the cib: a Query for a node's id, or a Write of `entries` (or of a node's clearing)."""
+    """The request in flight to the cib: a query for a node's id, a write of `entries`, or the removal of all its
+    attributes.
+    """
 
     node: str
     message: Query | Write
@@ -43,7 +45,7 @@ class Request(Struct):
 
 
 class CibWriter:
-    """`wrote(key, stamp, rc, reason)` is called for every attribute that was committed or refused."""
+    """Tracks which attributes must be written to the CIB, and sends the requests for them."""
 
     def __init__(self, context: Context, table: AttributeTable) -> None:
         self._context = context
@@ -53,25 +55,29 @@ class CibWriter:
         self._ids: dict[str, str] = {}
         self._request: Request | None = None
         self._not_before: dict[str, Instant] = {}
-        """By node: one that the CIB does not know, or whose attributes it refuses, holds up no other."""
-        self._repeat_at: Instant = 0
+        """The time of the next retry for each node, so that a node whose writes fail delays no other."""
+        self._resend_at: Instant = 0
         self._serial = 0
         self._connected = False
 
     def is_dirty(self, key: Key) -> bool:
+        """Return True if a write of this attribute is scheduled or in flight."""
         sent = self._request is not None and any((e.node, e.name) == key for e in self._request.entries)
         return key in self._ready_at or sent
 
     def schedule(self, keys: Iterable[Key], ready_at: Instant) -> None:
-        """These have to be written, not before `ready_at` (dampening: a later mark waits anew)."""
+        """Schedule a write of these attributes, not before `ready_at`. A later call replaces that time, which gives
+        dampening.
+        """
         for key in keys:
             self._ready_at[key] = ready_at
 
     def schedule_clear(self, node: str) -> None:
+        """Schedule the removal of all transient attributes of a node from the CIB."""
         self._to_clear.add(node)
 
     def cancel(self, node: str) -> None:
-        """Another attrd owns the node's attributes now."""
+        """Cancel the scheduled writes for a node, because another attrd owns its attributes now."""
         self._to_clear.discard(node)
         for key in [key for key in self._ready_at if key[0] == node]:
             del self._ready_at[key]
@@ -79,15 +85,16 @@ class CibWriter:
     def set_connected(self, connected: bool) -> None:
         self._connected = connected
         self._not_before.clear()
-        self._repeat_at = 0
+        self._resend_at = 0
 
     def reset_backoff(self) -> None:
-        """Something has changed that may let a refused write succeed."""
+        """Retry refused writes at once, because a change of the membership may let them succeed."""
         self._not_before.clear()
 
     # Answers ---------------------------------------------------------------------------------------------------------
 
     def on_answer(self, message: Answer) -> None:
+        """Record the node id that the cib has returned, or schedule another query if the node is not in the CIB yet."""
         request, now = self._request, self._context.now
         if request is None or request.message.request_id != message.request_id:
             return
@@ -99,10 +106,13 @@ class CibWriter:
                 self._not_before[request.node] = now + RETRY_MS
                 self._context.log("error", f"cannot read the node_state of {request.node} from the CIB: {error}")
         else:
-            # Whoever waits for the write waits on.
+            # The changes that depend on this write keep waiting.
             self._not_before[request.node] = now + (ARRIVAL_MS if message.rc == NO_SUCH else RETRY_MS)
 
     def on_written(self, message: Written, report: Callable[[Entry, int, str], None]) -> None:
+        """Call `report(entry, rc, reason)` for each attribute of a finished write, and schedule a retry if it was
+        refused.
+        """
         request, now = self._request, self._context.now
         if request is None or request.message.request_id != message.request_id or message.outcome == "unknown":
             return
@@ -126,26 +136,26 @@ class CibWriter:
     # Requests --------------------------------------------------------------------------------------------------------
 
     def send_due(self) -> None:
-        """Send the next request, or the unanswered one again when it is time."""
+        """Send the next request that is due, or resend the unanswered one after RESEND_MS."""
         now = self._context.now
         if not self._connected:
             return
         if self._request is not None:
-            if now < self._repeat_at:
+            if now < self._resend_at:
                 return
         else:
             self._request = self._next(now)
         if self._request is None:
             return
-        self._repeat_at = now + REPEAT_MS
+        self._resend_at = now + RESEND_MS
         self._context.send(CIB, self._request.message)
 
     def next_due(self) -> Instant | None:
-        """When to advance again, if nothing happens before."""
+        """Return the time at which `send_due` must be called next, or None if nothing is scheduled."""
         if not self._connected:
             return None
         if self._request is not None:
-            return self._repeat_at
+            return self._resend_at
         clears = [self._not_before.get(node, 0) for node in self._to_clear]
         return min([*clears, *map(self._when, self._ready_at)], default=None)
 
@@ -153,6 +163,9 @@ class CibWriter:
         return max(self._ready_at[key], self._not_before.get(key[0], 0))
 
     def _next(self, now: Instant) -> Request | None:
+        """Return the next request that is due, or None. The removal of all attributes of a node comes before other
+        writes.
+        """
         for node in sorted(node for node in self._to_clear if self._not_before.get(node, 0) <= now):
             self._to_clear.remove(node)
             xpath = model.set_path(node)
@@ -171,7 +184,9 @@ class CibWriter:
         return self._of_node(node, entries) if entries else self._next(now)
 
     def _of_node(self, node: str, entries: list[Entry]) -> Request:
-        """Removals first: they need no id of the node. Then what has a value."""
+        """Return the next request for one node's attributes: removals first, then a query for its id if unknown, then
+        values.
+        """
         removed = [entry for entry in entries if entry.value is None][:BATCH_LIMIT]
         if removed:
             xpath = model.pairs_path(node, [entry.name for entry in removed])

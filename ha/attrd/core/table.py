@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Every attribute of every node, as far as this attrd knows. Tables that have seen the same entries are equal."""
+"""The table of all nodes' attributes. Tables that have merged the same entries are equal, whatever the order."""
 
 from __future__ import annotations
 
@@ -13,18 +13,21 @@ from ha.attrd.msg import ENTRIES_LIMIT, Entry, Spread, Stamp
 from ha.ccm.msg import MAX_MULTICAST_BYTES
 
 Key = tuple[str, str]
-"""Node and name."""
+"""A node name and an attribute name."""
 
 LENGTH_LIMIT = 4 * 1024 * 1024
-"""Of all values together: the table has to fit into one message, and into the CIB."""
+"""The limit on the total length of all values. The table must fit into one message, and into the CIB."""
 SHORT_LENGTH = 64
-"""Such values are taken beyond that: failures are still counted, and nodes can still leave."""
+"""Values up to this length are accepted beyond LENGTH_LIMIT, so that fail counts and shutdown requests keep working."""
 SPREAD_BYTES = MAX_MULTICAST_BYTES - 1024
-"""Of the entries of one multicast; the rest is for what is around them."""
+"""The most bytes of entries in one multicast. The remainder is reserved for the message's other fields."""
 
 
 def spreads(entries: Iterable[Entry]) -> Iterator[Spread]:
-    """The entries in as few messages as can be multicast. One always fits, by the limits of `ha.attrd.model`."""
+    """Yield the entries in as few multicast messages as possible.
+
+    The limits in `ha.attrd.model` let any one entry fit.
+    """
     batch: list[Entry] = []
     batch_bytes = 0
     for entry in entries:
@@ -39,17 +42,20 @@ def spreads(entries: Iterable[Entry]) -> Iterator[Spread]:
 
 
 class AttributeTable:
+    """One attrd's replica of all attributes. For each attribute, the entry with the greatest stamp wins."""
+
     def __init__(self, writer: str) -> None:
         self.entries: dict[Key, Entry] = {}
         self.cleared: dict[str, Stamp] = {}
+        """The stamp at which each node's attributes were last cleared. Older entries are ignored."""
         self._writer = writer
         self._counter = 0
         self._names: dict[Key, str] = {}
-        """Of the attributes that have a value, by node and their id in the CIB."""
+        """The name of each attribute that has a value, by node and by its id in the CIB."""
         self._length = 0
 
     def next_stamp(self) -> Stamp:
-        """A new one, greater than any seen."""
+        """Return a new stamp, greater than any that this table has seen."""
         self._counter += 1
         return Stamp(self._counter, self._writer)
 
@@ -61,7 +67,7 @@ class AttributeTable:
         return len(self.entries) >= ENTRIES_LIMIT
 
     def reason_to_refuse(self, key: Key, value: str | None) -> str:
-        """Why its owner must not give the attribute this value; "" if it may."""
+        """Return why the attribute cannot take this value, an id clash or the length limit, or "" if it can."""
         node, name = key
         twin = self._names.get((node, as_id(name)), name)
         if value is not None and twin != name and is_of_agents(name):
@@ -85,7 +91,9 @@ class AttributeTable:
             self._length += len(entry.value)
 
     def merge(self, entries: Iterable[Entry], cleared: Mapping[str, Stamp]) -> set[Key]:
-        """Take in what is newer; which attributes have changed."""
+        """Merge received entries and clearings, keeping the newer ones, and return the keys of the attributes that
+        changed.
+        """
         changed: set[Key] = set()
         for node, stamp in cleared.items():
             changed |= self.clear(node, stamp)
@@ -103,7 +111,7 @@ class AttributeTable:
         return changed
 
     def clear(self, node: str, stamp: Stamp) -> set[Key]:
-        """Drop what the node had until then; what was dropped."""
+        """Remove a node's attributes with stamps up to `stamp`, and return their keys."""
         self._see(stamp)
         if self.cleared.get(node, Stamp()) >= stamp:
             return set()
@@ -114,8 +122,11 @@ class AttributeTable:
         return gone
 
     def override_stale(self, entries: Iterable[Entry]) -> list[Entry]:
-        """For a writer that has forgotten nothing of its node's life: a word of its own about that node which is news
-        to it is of a former life, whatever its stamp. Newer entries that say what holds now."""
+        """Return newer entries that override those of `entries` which this node wrote in an earlier incarnation.
+
+        Call it only if attrd has not restarted in this incarnation. It then knows all that it wrote about its own node,
+        so an unknown entry is stale whatever its stamp.
+        """
         newer = []
         for entry in entries:
             if entry.node == entry.stamp.writer == self._writer:

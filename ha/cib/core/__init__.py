@@ -1,14 +1,24 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The cib's decisions: one writer in the cluster, a replica on every node, nothing acknowledged that can be lost.
+"""The logic of the cib: one CIB primary in the cluster, a replica on every node, and no acknowledged change is lost.
 
-replica   the head, the committed version, and what is pending between them
-journal   group commit to disk
-readers   queries, publication in shared memory, subscribers
-askers    the user behind a request
-callers   writes asked of this node, and their way to the writer
-member    the obeying side of replication
-writer    the leading side
-storage   whose disks must have a change before it is safe
+machine     dispatches events to the parts below
+context     the outbox and the state that all parts share
+On every node:
+replica     the newest version, the committed version, and those between them
+loading     rebuilding the replica from disk
+journal     group commit to disk
+readers     queries, publication in shared memory, and subscribers
+users       the user behind a request
+callers     local writes, and their forwarding to the CIB primary
+member      the follower's side of replication
+On the CIB primary:
+writer      the phases of a ballot; start reading here
+ballots     the numbers that order primaries and their CIBs
+admission   retries, validation and quorum checks of writes
+followers   the log, and each follower's progress in it
+commits     the commit point
+replies     answers to writes
+storage     how many disks must store a change
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Those who write: every Write that was asked of this node and has no answer yet, and the way to the writer.
+"""Writes that were requested on this node: forwards them to the CIB primary, and answers their callers.
 
-A write is handed to the writer's cib, again when the writer changed or was silent for a while (it knows repetitions by
-their request_id). A caller waits at most PATIENCE_MS; then it is told "unknown" if the write was ever handed on.
+A write is resent when the primary changes or does not answer. The primary recognises retries by their request_id. After
+WRITE_TIMEOUT_MS the caller gets the outcome "unknown" if the write was ever forwarded, and a refusal otherwise.
 """
 
 from __future__ import annotations
@@ -20,36 +20,39 @@ from ha.cib.model.acl import User
 from ha.cib.msg import Forward, Write, Written
 from ha.machine import Client, Instant, Local
 
-PATIENCE_MS = 20_000
-REPEAT_MS = 1_000
+WRITE_TIMEOUT_MS = 20_000
+RESEND_MS = 1_000
 MAX_WAITING = 4096
 MAX_REQUEST_ID_LENGTH = 256
-_EARLIER = (None, "")
-"""The term of a writer that had the request before its caller gave up and asked again."""
+_EARLIER_TERM = (None, "")
+"""Stands for a primary that received the request before its caller got "unknown" and retried."""
 
 
-class _Waiting(msgspec.Struct):
+class _PendingWrite(msgspec.Struct):
     forward: Forward
     callers: dict[Caller, None]
     deadline: Instant
     sent_at: Instant = -1
-    handed: dict[tuple[ViewId | None, str], None] = {}
-    """The terms to whose writers it was given."""
+    sent_to: dict[tuple[ViewId | None, str], None] = {}
+    """The view and node of each CIB primary that the write was sent to."""
 
 
 class Callers:
-    """`lead` hands a Forward to this node's own writer; it returns False when this node is not (yet) the writer."""
+    """Holds this node's unanswered writes.
 
-    def __init__(self, context: Context, readers: Readers, lead: Callable[[Forward], bool]) -> None:
+    `write_locally` gives a write to this node's own CIB primary, and returns False if this node is not leading.
+    """
+
+    def __init__(self, context: Context, readers: Readers, write_locally: Callable[[Forward], bool]) -> None:
         self._context = context
         self._readers = readers
-        self._lead = lead
-        self._waiting: dict[str, _Waiting] = {}
-        self._doubtful: dict[str, None] = {}
-        """Requests that were given up as unknown; the oldest are forgotten."""
+        self._write_locally = write_locally
+        self._waiting: dict[str, _PendingWrite] = {}
+        self._unknown_outcomes: dict[str, None] = {}
+        """The ids of the most recent requests that were answered with "unknown"."""
 
-    def ask(self, caller: Caller, write: Write, user: User) -> None:
-        """A Write from a worker or program of this node, with the rights of `user`."""
+    def on_write(self, caller: Caller, write: Write, user: User) -> None:
+        """Accept a write from a local worker or program, and forward it with the rights of `user`."""
         refusal = self._refusal(write)
         if refusal is not None:
             self._context.answer(caller, refusal)
@@ -65,15 +68,16 @@ class Callers:
             write=write, program=program, module=isinstance(caller, Local), groups=user.groups,
             privileged=user.privileged,
         )  # fmt: skip
-        waiting = _Waiting(forward, {caller: None}, self._context.now + PATIENCE_MS)
+        waiting = _PendingWrite(forward, {caller: None}, self._context.now + WRITE_TIMEOUT_MS)
         if not self._waiting:
-            self._context.arm_in("callers", REPEAT_MS)
-        if write.request_id in self._doubtful:
-            waiting.handed[_EARLIER] = None
+            self._context.arm_in("callers", RESEND_MS)
+        if write.request_id in self._unknown_outcomes:
+            waiting.sent_to[_EARLIER_TERM] = None
         self._waiting[write.request_id] = waiting
         self._route(waiting)
 
     def _refusal(self, write: Write) -> Written | None:
+        """Return the refusal for a write with an invalid id or one that overfills the queue, and None for any other."""
         reason, rc = "", Rc.OK
         if not write.request_id or len(write.request_id) > MAX_REQUEST_ID_LENGTH:
             rc, reason = Rc.USAGE, f"invalid request_id: expected 1 to {MAX_REQUEST_ID_LENGTH} characters"
@@ -83,38 +87,45 @@ class Callers:
             return None
         return Written(request_id=write.request_id, outcome="refused", rc=rc, reason=reason)
 
-    def _route(self, waiting: _Waiting) -> None:
-        """Hand it to the writer, or refuse it when there can be none."""
+    def _route(self, waiting: _PendingWrite) -> None:
+        """Send a write to the CIB primary. Without a primary, keep it if one is expected, and fail it otherwise."""
         context = self._context
         term = (context.view, context.writer)
         if context.writer and context.writer != context.node:
-            waiting.sent_at, waiting.handed[term] = context.now, None
+            waiting.sent_at, waiting.sent_to[term] = context.now, None
             context.send_to_cib(context.writer, waiting.forward)
-        elif context.writer and self._is_led(waiting):
+        elif context.writer and self._offer_to_local_primary(waiting):
             waiting.sent_at = context.now
-        elif not self._may_come():
-            self._end(waiting, self._without_writer(waiting))
+        elif not self._is_primary_expected():
+            self._finish(waiting, self._failure(waiting))
 
-    def _is_led(self, waiting: _Waiting) -> bool:
-        """Whether this node's own writer has taken it. The verdict may come within the call."""
+    def _offer_to_local_primary(self, waiting: _PendingWrite) -> bool:
+        """Give a write to this node's own CIB primary, and return True if it took it. The outcome may arrive within
+        this call.
+        """
         term = (self._context.view, self._context.writer)
-        is_new = term not in waiting.handed
-        waiting.handed[term] = None
-        is_taken = self._lead(waiting.forward)
+        is_new = term not in waiting.sent_to
+        waiting.sent_to[term] = None
+        is_taken = self._write_locally(waiting.forward)
         if is_new and not is_taken:
-            del waiting.handed[term]
+            del waiting.sent_to[term]
         return is_taken
 
-    def _may_come(self) -> bool:
-        """Whether a writer may be on its way: ccm sees a quorate view or was not heard yet, or the crmd leads."""
+    def _is_primary_expected(self) -> bool:
+        """Return True if a CIB primary may soon be ready: one has been named, the view has quorum, or ccm has not
+        reported yet.
+        """
         context = self._context
         if context.writer or not context.ccm_has_reported:
             return True
         return context.membership is not None and context.membership.quorate
 
-    def _without_writer(self, waiting: _Waiting) -> Written:
+    def _failure(self, waiting: _PendingWrite) -> Written:
+        """Return the answer to a write that no CIB primary has answered: "unknown" if it was ever sent, else
+        a refusal.
+        """
         request_id = waiting.forward.write.request_id
-        if waiting.handed:
+        if waiting.sent_to:
             reason = "the CIB primary was lost before it answered"
             return Written(request_id=request_id, outcome="unknown", rc=Rc.TIMEOUT, reason=reason)
         membership = self._context.membership
@@ -128,52 +139,53 @@ class Callers:
             request_id=request_id, outcome="refused", rc=Rc.QUORUM, reason=f"cannot change the CIB now: {reason}"
         )
 
-    def writer_changed(self) -> None:
-        """Hand everything to the new writer."""
+    def on_primary_changed(self) -> None:
+        """Send all unanswered writes to the new CIB primary."""
         for waiting in list(self._waiting.values()):
             self._route(waiting)
 
-    def forwarded(self, written: Written) -> None:
-        """The writer's verdict has come."""
+    def on_outcome(self, written: Written) -> None:
+        """Answer the callers of a write with the outcome that the CIB primary has reported."""
         waiting = self._waiting.get(written.request_id)
         if waiting is None or written.outcome == "unknown":
             return
         view = self._context.view
-        is_blind = written.rc == Rc.QUORUM or view is None or not self._context.quorate(view)
-        if written.outcome == "refused" and is_blind and len(waiting.handed) > 1:
-            # Without quorum nobody knows what became of it in an earlier term; it may come back when the parts merge.
+        lacks_quorum = written.rc == Rc.QUORUM or view is None or not self._context.quorate(view)
+        if written.outcome == "refused" and lacks_quorum and len(waiting.sent_to) > 1:
+            # An earlier primary may have applied it in another partition, so it may reappear when the partitions merge.
             reason = f"the previous CIB primary was lost before it answered; the retry failed: {written.reason}"
             written = Written(request_id=written.request_id, outcome="unknown", rc=Rc.TIMEOUT, reason=reason)
-        self._end(waiting, written)
+        self._finish(waiting, written)
 
-    def _end(self, waiting: _Waiting, written: Written) -> None:
+    def _finish(self, waiting: _PendingWrite, written: Written) -> None:
+        """Answer all callers of a write. A commit is answered only once the new version is in shared memory."""
         self._waiting.pop(written.request_id, None)
         if written.outcome == "unknown":
-            self._doubtful[written.request_id] = None
-            while len(self._doubtful) > MAX_WAITING:
-                del self._doubtful[next(iter(self._doubtful))]
+            self._unknown_outcomes[written.request_id] = None
+            while len(self._unknown_outcomes) > MAX_WAITING:
+                del self._unknown_outcomes[next(iter(self._unknown_outcomes))]
         else:
-            self._doubtful.pop(written.request_id, None)
+            self._unknown_outcomes.pop(written.request_id, None)
         for caller in waiting.callers:
             if written.outcome == "committed":
-                self._readers.tell_when_shown(caller, written)
+                self._readers.answer_when_published(caller, written)
             else:
                 self._context.answer(caller, written)
         if not self._waiting:
             self._context.disarm("callers")
 
-    def tick(self) -> None:
-        """Give up on those that waited too long, repeat what was handed on a while ago."""
+    def on_timer(self) -> None:
+        """Fail the writes that have timed out, and resend those that have been unanswered for RESEND_MS."""
         now = self._context.now
         for waiting in list(self._waiting.values()):
             if now >= waiting.deadline:
-                self._end(waiting, self._without_writer(waiting))
-            elif now - waiting.sent_at >= REPEAT_MS:
+                self._finish(waiting, self._failure(waiting))
+            elif now - waiting.sent_at >= RESEND_MS:
                 self._route(waiting)
         if self._waiting:
-            self._context.arm_in("callers", REPEAT_MS)
+            self._context.arm_in("callers", RESEND_MS)
 
     def forget(self, caller: Caller) -> None:
-        """A program has hung up. Its write goes on; nobody waits for the answer."""
+        """Stop answering a caller that has disconnected. Its writes are still executed."""
         for waiting in self._waiting.values():
             waiting.callers.pop(caller, None)

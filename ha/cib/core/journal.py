@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The way to the disk: one append at a time, carrying all that has gathered since (group commit), and checkpoints.
+"""Writes the CIB to disk: journal appends, one at a time with all queued records (group commit), and checkpoints.
 
-`stored` is called when more is durable, and when a write has failed. From then on the context's `failure` says why
-nothing can be made durable here; the whole CIB is written anew until that works, for after an error nobody knows what
-of the earlier writes the disk has kept.
+After a failed write it is unknown which of the earlier writes the disk has kept. So the context's `disk_error` is set,
+and a checkpoint of the whole CIB is retried until one succeeds.
 """
 
 from __future__ import annotations
@@ -19,71 +18,87 @@ from ha.machine import Instant
 
 RETRY_MS = 500
 MAX_RETRY_MS = 8_000
-"""A disk that fails is tried again after RETRY_MS, then after twice as long, up to this."""
-LATE_MS = 5_000
-"""A write that has not ended by then counts as failed until it does: a dying disk may hold it for minutes."""
-SETTLE_MS = 2_000
-"""After a change of the configuration cib.xml follows within this time; until then the journal has it."""
+"""A failed write is retried after RETRY_MS. The delay doubles with each failure, up to this limit."""
+WRITE_TIMEOUT_MS = 5_000
+"""A write that takes longer counts as failed until it completes, because a dying disk can block it for minutes."""
+CHECKPOINT_DELAY_MS = 2_000
+"""cib.xml is updated within this time after a change of the configuration. Until then, only the journal has the change.
+"""
 MAX_APPEND_BYTES = 8 * 1024 * 1024
 
 
 class Journal:
-    """Serialises records and hands them to the adapter in order."""
+    """Encodes records and passes them to the I/O adapter in order.
 
-    def __init__(self, context: Context, replica: Replica, stored: Callable[[], None]) -> None:
+    `on_progress` is called when more records have become durable, and when a write has failed.
+    """
+
+    def __init__(self, context: Context, replica: Replica, on_progress: Callable[[], None]) -> None:
         self._context = context
         self._replica = replica
-        self._stored = stored
+        self._on_progress = on_progress
         self._waiting: list[tuple[bytes, bool]] = []
-        self._busy: AppendRecords | CheckpointCib | None = None
+        self._in_flight: AppendRecords | CheckpointCib | None = None
         self._began_at: Instant = 0
-        self._is_resting = False
+        self._is_backing_off = False
         self._retry_ms = RETRY_MS
         self._trouble = Trouble()
         self._serial = 0
-        self._whole_wanted = False
+        self._checkpoint_wanted = False
         self._backup_wanted = False
-        self._size_bytes = 0  # appended since the last checkpoint; what that itself wrote does not count
+        self._size_bytes = 0  # appended since the last checkpoint, not counting that checkpoint's records
         self.queued = 0
-        """How many records were given to the journal, and how many of them are durable."""
+        """The number of records queued so far."""
         self.durable = 0
+        """The number of records that have been written successfully."""
 
     @property
     def is_idle(self) -> bool:
-        return self._busy is None and not self._waiting and not self._whole_wanted
+        return self._in_flight is None and not self._waiting and not self._checkpoint_wanted
 
     def add(self, record: Record, durable: bool) -> int:
-        """Queue a record; returns its number, to be compared with `durable`. A checkpoint to come contains it."""
-        if not self._whole_wanted:
+        """Queue a record, and return its number. The record is stored once the attribute `durable` reaches that number.
+
+        The argument `durable` requests an fsync. If a checkpoint is pending, that covers the record instead.
+        """
+        if not self._checkpoint_wanted:
             self._waiting.append((encode_record(record), durable))
         self.queued += 1
         return self.queued
 
     def add_entry(self, entry: Entry) -> int:
+        """Queue a log entry, and return its record number.
+
+        A change of the configuration also schedules a checkpoint.
+        """
         if entry.configuration and not self._backup_wanted:
             self._backup_wanted = True
-            self._context.arm_in("settle", SETTLE_MS)
+            self._context.arm_in("settle", CHECKPOINT_DELAY_MS)
         return self.add(Change(entry=entry), durable=entry.configuration or entry.durable)
 
     def request_checkpoint(self) -> int:
-        """The head was replaced by a whole document: fold everything into cib.xml. Returns the number to wait for."""
+        """Replace the queued records by a checkpoint, after a whole CIB was installed. Return the record number to wait
+        for.
+        """
         self._waiting.clear()
-        self._whole_wanted = True
+        self._checkpoint_wanted = True
         self.queued += 1
         return self.queued
 
-    def settle(self) -> None:
-        """The timer after a change of the configuration: bring cib.xml up to date."""
+    def on_checkpoint_timer(self) -> None:
+        """Write a checkpoint if the configuration has changed since cib.xml was last written."""
         if self._backup_wanted:
-            self._whole_wanted = True
+            self._checkpoint_wanted = True
             self.queued += 1
             self.flush()
 
     def flush(self) -> None:
-        """Begin what waits, unless something is under way."""
-        if self._busy is not None or self._is_resting:
+        """Start writing the pending checkpoint or the queued records, unless a write is in flight or waits for its
+        retry.
+        """
+        if self._in_flight is not None or self._is_backing_off:
             return
-        if self._whole_wanted:
+        if self._checkpoint_wanted:
             self._begin(self._checkpoint())
         elif self._waiting:
             size, count = 0, 0
@@ -96,20 +111,21 @@ class Journal:
             self._begin(AppendRecords(tuple(data for data, _ in batch), durable))
 
     def _checkpoint(self) -> CheckpointCib:
-        """The committed document as cib.xml, and what is pending as the journal's first records.
+        """Return the request that writes the committed CIB to cib.xml, and starts a new journal with the uncommitted
+        entries.
 
-        When the pending entries are not at hand one by one, as after an installation, the head itself is written.
+        If those entries are not available one by one, as after a whole CIB was installed, the head is written instead.
         """
         replica = self._replica
         entries = [pending.entry for pending in replica.pending if pending.entry is not None]
-        alone = len(entries) == len(replica.pending) and (
+        has_all_entries = len(entries) == len(replica.pending) and (
             not entries or entries[0].before == replica.published.digest or bool(entries[0].whole)
         )
-        snapshot = replica.published if alone else replica.head
+        snapshot = replica.published if has_all_entries else replica.head
         records: list[Record] = [replica.base(snapshot)]
-        if alone:
+        if has_all_entries:
             records += [Change(entry=entry) for entry in entries]
-        self._whole_wanted = False
+        self._checkpoint_wanted = False
         backup, self._backup_wanted = self._backup_wanted, False
         self._waiting.clear()
         encoded = tuple(map(encode_record, records))
@@ -117,55 +133,57 @@ class Journal:
         return CheckpointCib(snapshot.to_bytes(), encoded, snapshot.version, backup)
 
     def _begin(self, request: AppendRecords | CheckpointCib) -> None:
-        self._busy, self._began_at = request, self._context.now
+        self._in_flight, self._began_at = request, self._context.now
         self._serial += 1
         self._covers = self.queued - len(self._waiting)
         self._context.execute(f"store:{self._serial}", request)
 
-    def finished(self, operation: str, outcome: object) -> None:
-        """An append or checkpoint has ended."""
+    def on_finished(self, operation: str, outcome: object) -> None:
+        """Record the outcome of an append or checkpoint, and start the next write, or a retry if it failed."""
         assert operation == f"store:{self._serial}", f"{operation} ended, store:{self._serial} is under way"
-        assert self._busy is not None, "only what was begun can end"
-        ended, self._busy = self._busy, None
+        assert self._in_flight is not None, "only what was begun can end"
+        ended, self._in_flight = self._in_flight, None
         if isinstance(outcome, OSError):
             self._backup_wanted |= isinstance(ended, CheckpointCib) and ended.backup
-            self._is_resting = True
+            self._is_backing_off = True
             self._context.arm_in("store-again", self._retry_ms)
             self._retry_ms = min(2 * self._retry_ms, MAX_RETRY_MS)
             self._fail(str(outcome))
             return
         self.durable = self._covers
-        if self._context.disk_error and not self._whole_wanted:
+        if self._context.disk_error and not self._checkpoint_wanted:
             self._recover()
         limit = max(MAX_JOURNAL_BYTES, 2 * sum(map(len, self._replica.head.parts)))
-        if self._size_bytes > limit and not self._whole_wanted:
-            self._whole_wanted = True
+        if self._size_bytes > limit and not self._checkpoint_wanted:
+            self._checkpoint_wanted = True
             self.queued += 1
-        self._stored()
+        self._on_progress()
         self.flush()
 
-    def again(self) -> None:
-        """The timer after a failed write: everything anew."""
-        self._is_resting = False
+    def on_retry_timer(self) -> None:
+        """Retry after a failed write, with a checkpoint of the whole CIB."""
+        self._is_backing_off = False
         self.flush()
 
     def check_timeout(self) -> None:
-        """Called now and then while something waits for the disk."""
+        """Treat the disk as failing if the write in flight has exceeded WRITE_TIMEOUT_MS. Callers poll this while they
+        wait.
+        """
         late_ms = self._context.now - self._began_at
-        if self._busy is not None and not self._context.disk_error and late_ms >= LATE_MS:
+        if self._in_flight is not None and not self._context.disk_error and late_ms >= WRITE_TIMEOUT_MS:
             self._fail(f"a write has not finished within {late_ms} ms")
 
     def _fail(self, reason: str) -> None:
         self._context.disk_error = reason
         self._waiting.clear()
-        self._whole_wanted = True
+        self._checkpoint_wanted = True
         if self._trouble.goes_on(self._context.now):
             self._context.log(
                 "critical",
                 f"cannot write the CIB to disk: {reason}; this node keeps it in memory only, and does not count "
                 "towards storing changes. Free disk space, or mount the disk writable",
             )
-        self._stored()
+        self._on_progress()
 
     def _recover(self) -> None:
         self._context.disk_error, self._retry_ms = "", RETRY_MS

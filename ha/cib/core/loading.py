@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Rebuilding this node's copy from its disk: the document, then what the journal has beyond it.
+"""Rebuilds this node's replica from disk: cib.xml first, then the journal's later changes.
 
-A journal may have thousands of changes, a document millions of bytes, and a worker that does not beat for a second is
-taken for hung. So it is done piece by piece. Which changes lead on from the document is told by the digests that they
-name; whether the document has come there is seen after each piece. Where it has not, the sound changes count, and what
-the others lead to is kept for people: a node that cannot use all of its journal must still come up.
+Problem. A journal may have thousands of changes, but a worker that sends no heartbeat for a second counts as hung. And
+a node must start even if part of its journal is invalid.
+
+Rule. The changes are replayed in batches, with a yield between them. Their digests show which changes follow from the
+document, and the result is verified after each batch. If it is wrong, the changes before the first bad one are kept,
+and the result of the others is saved for an operator.
 """
 
 from __future__ import annotations
@@ -19,26 +21,28 @@ from ha.cib.model.document import Document, Snapshot
 from ha.cib.model.store import Base, LoadedCib, Promise, decode_record, decode_requests
 from ha.cib.msg import Entry, Version
 
-AT_A_TIME = 50
-"""Changes in one piece."""
+BATCH_SIZE = 50
+"""The number of changes that are replayed between two yields."""
 
 
 class Rebuilt(Struct, frozen=True):
-    """`is_stored`: the disk has the head, and nothing else. `fault`: why the journal's newest changes do not count, ""
-    when all do; `given_up` is what they lead to. `unfit`: changes of the configuration that lead neither to the
-    document nor on from it."""
+    """The outcome of rebuilding the replica from disk."""
 
     is_stored: bool
+    """The disk holds exactly the head. If not, a checkpoint must be written."""
     fault: str = ""
-    given_up: Snapshot | None = None
+    """Why the journal's newest changes were discarded; empty if all were applied."""
+    discarded: Snapshot | None = None
+    """The CIB that the discarded changes produce."""
     unfit: tuple[Entry, ...] = ()
+    """The journal's changes of the configuration that are neither contained in the loaded CIB nor applicable to it."""
 
 
 def rebuild(replica: Replica, loaded: LoadedCib) -> Generator[None, None, Rebuilt]:
-    """Yields between two pieces.
+    """Rebuild `replica` from the loaded files, yielding between batches, and return the outcome.
 
-    What was published before stays so; the rest of the head is pending. Without a publication to go by, as after a
-    reboot, the newest version that a record calls committed is what was published.
+    The version in shared memory stays published, and later ones are pending. If shared memory is empty, as after a
+    reboot, the newest version that the journal marks as committed counts as published.
     """
     if loaded.xml:
         document = Document.from_bytes(loaded.xml)
@@ -46,52 +50,56 @@ def rebuild(replica: Replica, loaded: LoadedCib) -> Generator[None, None, Rebuil
         replica.reset(document)
     replica.published = replica.head
     entries, committed, unfit = _read_journal(replica, loaded.records)
-    shown = _newest_up_to(committed, [replica.head.version, *(entry.version for entry in entries)])
-    if shown == 0:
+    published_count = _newest_up_to(committed, [replica.head.version, *(entry.version for entry in entries)])
+    if published_count == 0:
         replica.published = replica.head
-    sound, fault = yield from _replay(replica, entries, shown or 0)
-    given_up = (yield from _beyond(replica, entries[sound:])) if fault else None
+    valid, fault = yield from _replay(replica, entries, published_count or 0)
+    discarded = (yield from _result_of_invalid(replica, entries[valid:])) if fault else None
     if loaded.published and loaded.published != replica.head.to_bytes():
         yield
         replica.published = Document.from_bytes(loaded.published).snapshot()
     elif loaded.published:
         replica.published = replica.head
-    is_stored = _begin(replica, loaded)
-    return Rebuilt(is_stored and not fault, fault, given_up, tuple(entry for entry in unfit if entry.configuration))
+    is_stored = _choose_head(replica, loaded)
+    return Rebuilt(is_stored and not fault, fault, discarded, tuple(entry for entry in unfit if entry.configuration))
 
 
-def _replay(replica: Replica, entries: list[Entry], shown: int) -> Generator[None, None, tuple[int, str]]:
-    """(how many changes lead where they say, what is wrong with the next one). `shown` of them were published."""
-    sound, at_a_time, rested_at = 0, AT_A_TIME, 0
-    while sound < len(entries):
-        piece = entries[sound : min(sound + at_a_time, shown if sound < shown else len(entries))]
+def _replay(replica: Replica, entries: list[Entry], published_count: int) -> Generator[None, None, tuple[int, str]]:
+    """Apply journal entries, and return the number of valid ones and the fault of the next, or "" if all are valid.
+
+    The first `published_count` entries were committed. A batch that fails is replayed entry by entry to find the bad
+    one.
+    """
+    valid, batch_size, yielded_at = 0, BATCH_SIZE, 0
+    while valid < len(entries):
+        batch = entries[valid : min(valid + batch_size, published_count if valid < published_count else len(entries))]
         try:
-            for entry in piece:
-                _follow(replica, entry)
-            replica.head = replica.reached(piece[-1])
+            for entry in batch:
+                _apply(replica, entry)
+            replica.head = replica.verify(batch[-1])
         except Mismatch as mismatch:
             replica.reset(Document.from_bytes(replica.head.to_bytes()))
-            if at_a_time == 1:
-                if sound < shown:
+            if batch_size == 1:
+                if valid < published_count:
                     replica.published = replica.head
-                return sound, str(mismatch)
-            at_a_time = 1
+                return valid, str(mismatch)
+            batch_size = 1
         else:
-            for entry in piece:
-                replica.obey(entry)
-            sound += len(piece)
-            if sound == shown:
+            for entry in batch:
+                replica.record_origin(entry)
+            valid += len(batch)
+            if valid == published_count:
                 replica.published = replica.head
-        if at_a_time == 1 or sound >= rested_at + AT_A_TIME:
-            rested_at = sound
+        if batch_size == 1 or valid >= yielded_at + BATCH_SIZE:
+            yielded_at = valid
             yield
-    return sound, ""
+    return valid, ""
 
 
-def _follow(replica: Replica, entry: Entry) -> None:
-    """Raises Mismatch."""
+def _apply(replica: Replica, entry: Entry) -> None:
+    """Apply a journal entry to the document without verifying its digest. Raises Mismatch."""
     if not entry.whole:
-        replica.follow(entry)
+        replica.apply_unverified(entry)
         return
     try:
         replica.document = Document.from_bytes(entry.whole)
@@ -99,14 +107,14 @@ def _follow(replica: Replica, entry: Entry) -> None:
         raise Mismatch(f"the stored CIB of version {entry.version} is invalid: {refusal}") from refusal
 
 
-def _beyond(replica: Replica, entries: list[Entry]) -> Generator[None, None, Snapshot]:
-    """What the changes lead to as far as they apply. The replica stays where it is."""
+def _result_of_invalid(replica: Replica, entries: list[Entry]) -> Generator[None, None, Snapshot]:
+    """Return the CIB that discarded entries produce, as far as they apply. The replica's head is left unchanged."""
     for number, entry in enumerate(entries, 1):
         try:
-            _follow(replica, entry)
+            _apply(replica, entry)
         except Mismatch:
             break
-        if number % AT_A_TIME == 0:
+        if number % BATCH_SIZE == 0:
             yield
     found = replica.document.snapshot()
     replica.reset(Document.from_bytes(replica.head.to_bytes()))
@@ -114,10 +122,10 @@ def _beyond(replica: Replica, entries: list[Entry]) -> Generator[None, None, Sna
 
 
 def _read_journal(replica: Replica, records: tuple[bytes, ...]) -> tuple[list[Entry], Version | None, list[Entry]]:
-    """The changes that lead on from the head, the version that the last of them calls committed, and the unfit ones.
+    """Return the entries that follow from the head, the newest version known to be committed, and the unfit entries.
 
-    Others were folded into the document by a checkpoint that was cut short. Whose they were and which requests they
-    answer is noted all the same: the journal's base is older than they are.
+    After an interrupted checkpoint, the journal also has entries that the document already contains. Their ballots and
+    request ids are still recorded, because the journal's Base record is older than they are.
     """
     folded: list[Entry] = []
     entries: list[Entry] = []
@@ -145,13 +153,14 @@ def _read_journal(replica: Replica, records: tuple[bytes, ...]) -> tuple[list[En
         unfit = folded + unfit
     for entry in folded:
         if folded[-1].digest == replica.head.digest:
-            replica.obey(entry)
-        elif entry.quorate:  # the document is another node's, which had won over ours
+            replica.record_origin(entry)
+        elif entry.quorate:  # the document is another node's CIB, which replaced this node's
             replica.state = entry.ballot
     return entries, committed, unfit
 
 
 def _take_base(replica: Replica, base: Base) -> None:
+    """Restore the ballots and the known requests from the journal's first record."""
     replica.state = base.state
     if not base.committed:
         replica.published = Document.empty().snapshot()
@@ -162,13 +171,16 @@ def _take_base(replica: Replica, base: Base) -> None:
 
 
 def _newest_up_to(committed: Version | None, versions: list[Version]) -> int | None:
-    """Its place among them."""
+    """Return the index of the last of `versions` that is not newer than `committed`, or None."""
     places = [place for place, version in enumerate(versions) if committed is not None and version <= committed]
     return places[-1] if places else None
 
 
-def _begin(replica: Replica, loaded: LoadedCib) -> bool:
-    """What was shown last is newer than what the disk has, if that failed then: it becomes the head."""
+def _choose_head(replica: Replica, loaded: LoadedCib) -> bool:
+    """Make the version in shared memory the head if it is newer than the disk's, as after a disk failure.
+
+    Return True if the version from disk remains the head.
+    """
     if (loaded.term, replica.published.version) <= (replica.term, replica.head.version):
         replica.begin()
         return True

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The cib's Machine: takes events apart and hands them to the part that is concerned."""
+"""The cib's state machine: loads the CIB at the start, and dispatches events to the parts of `ha.cib.core`."""
 
 from __future__ import annotations
 
@@ -64,54 +64,55 @@ from ha.machine import (
 )
 
 MAX_EARLY = 4096
-"""Messages kept while the CIB is loaded from disk. The oldest are kept: senders repeat what is not answered."""
+"""The most messages that are queued while the CIB is loaded from disk. Later ones are dropped, and their senders retry.
+"""
 LOAD_RETRY_MS = 1_000
 
 
 class Cib:
-    """See `ha.cib.core`. `version` and `digest` are those that readers may see."""
+    """The state machine of one node's cib. Its `version` and `digest` are those of the published CIB."""
 
     def __init__(self, node: str, schema: Schema) -> None:
         self._context = Context(node)
         self._replica = Replica()
-        self._journal = Journal(self._context, self._replica, self._stored)
+        self._journal = Journal(self._context, self._replica, self._on_journal_progress)
         self._readers = Readers(self._context, self._replica)
         self._member = Member(self._context, self._replica, self._journal, self._readers)
-        self._callers = Callers(self._context, self._readers, self._lead_here)
+        self._callers = Callers(self._context, self._readers, self._write_locally)
         self._writer = Writer(
             self._context, self._replica, self._journal, self._readers, schema,
-            answer_locally=self._callers.forwarded, on_ready=self._callers.writer_changed,
+            answer_locally=self._callers.on_outcome, on_ready=self._callers.on_primary_changed,
         )  # fmt: skip
         self._led_by: Ballot | None = None
-        """Whose writer is known to lead."""
-        self._users = Users(self._context, self._asked)
+        """The ballot of the last proposal received, which shows that its primary has started to accept writes."""
+        self._users = Users(self._context, self._on_request)
         self._loading: Iterator[None] = iter(())
         self._is_loaded = False
         self._load_trouble = Trouble()
         self._early: deque[Received] = deque()
-        self._from_cib: dict[type, Callable[[str, Any], None]] = {
-            Collect: self._member.collect,
-            Fetch: self._member.fetch,
-            Propose: self._propose,
-            Commit: self._member.commit,
-            Whole: self._whole,
+        self._peer_handlers: dict[type, Callable[[str, Any], None]] = {
+            Collect: self._member.on_collect,
+            Fetch: self._member.on_fetch,
+            Propose: self._on_propose,
+            Commit: self._member.on_commit,
+            Whole: self._on_whole,
             Have: self._writer.on_have,
             CannotStore: self._writer.on_cannot_store,
             Accepted: self._writer.on_accepted,
             Outvoted: lambda node, message: self._writer.on_outvoted(message),
-            Forward: self._forward,
-            Forwarded: lambda node, message: self._callers.forwarded(message.written),
+            Forward: self._on_forward,
+            Forwarded: lambda node, message: self._callers.on_outcome(message.written),
         }
         self._timers: dict[str, Callable[[], None]] = {
             "load-again": self._load,
-            "load-on": self._load_on,
-            "callers": self._callers.tick,
+            "load-on": self._continue_loading,
+            "callers": self._callers.on_timer,
             "writer": self._writer.on_resend_timer,
             "commit": self._writer.on_commit_timer,
-            "member": self._member.tick,
-            "settle": self._journal.settle,
-            "store-again": self._journal.again,
-            "publish-again": self._readers.again,
+            "member": self._member.on_timer,
+            "settle": self._journal.on_checkpoint_timer,
+            "store-again": self._journal.on_retry_timer,
+            "publish-again": self._readers.on_retry_timer,
         }
 
     @property
@@ -134,9 +135,9 @@ class Cib:
             case Wall(offset_ms):
                 self._context.wall_offset_ms = offset_ms
             case Finished(operation, outcome):
-                self._finished(operation, outcome)
+                self._on_finished(operation, outcome)
             case Received():
-                self._received(event)
+                self._on_received(event)
             case Fired(timer):
                 self._timers[timer]()
             case Lost(Client() as client):
@@ -148,10 +149,11 @@ class Cib:
             case Connected(Local("ccm")):
                 self._context.report_synchronized()
             case Connected() | Stopping():
-                pass  # a new crmd says itself whom to follow; until then nothing changes
+                pass  # a restarted crmd sends Lead or Follow by itself
         return self._context.take()
 
-    def _finished(self, operation: str, outcome: object) -> None:
+    def _on_finished(self, operation: str, outcome: object) -> None:
+        """Pass the outcome of an I/O operation to the part that started it."""
         kind = operation.partition(":")[0]
         if kind == "load" and isinstance(outcome, OSError):
             if self._load_trouble.goes_on(self._context.now):
@@ -161,14 +163,14 @@ class Cib:
             self._context.arm_in("load-again", LOAD_RETRY_MS)
         elif kind == "load":
             assert isinstance(outcome, LoadedCib), f"no outcome of loading: {outcome!r}"
-            self._loading = self._loaded(outcome)
-            self._load_on()
+            self._loading = self._rebuild(outcome)
+            self._continue_loading()
         elif kind == "store":
-            self._journal.finished(operation, outcome)
+            self._journal.on_finished(operation, outcome)
         elif kind == "publish":
-            self._readers.finished(operation, outcome)
+            self._readers.on_finished(operation, outcome)
         elif kind == "user":
-            self._users.finished(operation, outcome)
+            self._users.on_finished(operation, outcome)
         elif kind == "keep" and isinstance(outcome, OSError):
             self._context.log("error", f"cannot save a copy of the discarded CIB: {outcome}")
         elif kind == "keep":
@@ -179,50 +181,51 @@ class Cib:
     def _load(self) -> None:
         self._context.execute("load", LoadCib())
 
-    def _load_on(self) -> None:
-        """One piece more: between two of them the worker beats."""
+    def _continue_loading(self) -> None:
+        """Run one step of rebuilding the replica. Between steps the event loop can send its heartbeat to apphbd."""
         if next(self._loading, "done") != "done":
             self._context.arm_in("load-on", 0)
 
-    def _loaded(self, loaded: LoadedCib) -> Iterator[None]:
+    def _rebuild(self, loaded: LoadedCib) -> Iterator[None]:
+        """Rebuild the replica from the loaded files, yielding between steps, and then handle the queued messages."""
         for note in loaded.notes:
             self._context.log("warning", note)
         rebuilt = yield from rebuild(self._replica, loaded)
         self._is_loaded = True
-        self._readers.resume(loaded.generation, is_shown=bool(loaded.published))
+        self._readers.resume(loaded.generation, is_published=bool(loaded.published))
         head = self._replica.head
         self._context.log("info", f"loaded CIB {head.version} ({sum(map(len, head.parts))} bytes)")
         self._context.log_if_too_new(head)
-        if rebuilt.given_up is not None:
+        if rebuilt.discarded is not None:
             self._context.log("error", f"discarding the journal's changes after CIB {head.version}: {rebuilt.fault}")
-            self._context.save_discarded(rebuilt.given_up)
+            self._context.save_discarded(rebuilt.discarded)
         if rebuilt.unfit:
-            self._keep_unfit(rebuilt.unfit)
+            self._save_unfit(rebuilt.unfit)
         if not rebuilt.is_stored:
             self._context.log("warning", f"CIB {head.version} differs from the copy on disk; writing it now")
             self._journal.request_checkpoint()
         elif self._replica.promised is not None:
-            # The worker before may have died between a write and its sync: nothing is vouched for before another (P3).
+            # The previous worker may have died between a write and its fsync. Sync again before acknowledging anything.
             self._journal.add(Promise(ballot=self._replica.promised), durable=True)
         self._journal.flush()
         while self._early:
-            self._received(self._early.popleft())
+            self._on_received(self._early.popleft())
 
-    def _keep_unfit(self, entries: tuple[Entry, ...]) -> None:
-        """As the patches that they are: the document that they were made for is gone."""
+    def _save_unfit(self, entries: tuple[Entry, ...]) -> None:
+        """Save journal entries that do not apply to the loaded CIB in a file, as diffs, for an operator to inspect."""
         head, newest = self._replica.head.version, entries[-1].version
         text = f"the journal's changes up to {newest} do not apply to CIB {head}, which may lack them"
         self._context.log("warning", f"{text}; saving them in a file")
         changes = "\n".join(entry.diff or entry.whole for entry in entries)
         self._context.execute("keep:unfit", KeepDropped(newest, f"<changes>\n{changes}\n</changes>".encode()))
 
-    def _stored(self) -> None:
-        self._member.pay()
+    def _on_journal_progress(self) -> None:
+        self._member.send_due_answers()
         self._writer.on_journal_progress()
 
     # Messages --------------------------------------------------------------------------------------------------------
 
-    def _received(self, event: Received) -> None:
+    def _on_received(self, event: Received) -> None:
         if not self._is_loaded:
             if len(self._early) < MAX_EARLY:
                 self._early.append(event)
@@ -230,17 +233,17 @@ class Cib:
         message = event.message
         match event.sender, message:
             case Remote(node, "cib"), _:
-                self._cib(node, message)
+                self._on_peer_message(node, message)
             case (Local() | Client()) as caller, (Write() | Query() | Subscribe()):
-                self._users.ask(caller, message)
+                self._users.on_request(caller, message)
             case Local("crmd"), Lead():
-                self._lead(message)
+                self._on_lead(message)
             case Local("crmd"), Follow():
-                self._follow(message)
+                self._on_follow(message)
             case Local("ccm"), MembershipEvent():
-                self._membership(message)
+                self._on_membership(message)
             case Local("heartbeat" | "rmd"), _:
-                pass  # which nodes and peers are there is ccm's to say; a silent member is asked again by timer
+                pass  # membership comes from ccm, and lost messages are resent by timers
             case Client() as client, GetStorage():
                 failing = dict(self._context.failing_disks)
                 if self._context.disk_error:
@@ -252,49 +255,55 @@ class Cib:
                 kind = type(message).__name__
                 self._context.log("warning", f"ignoring unexpected message {kind} from {event.sender}")
 
-    def _asked(self, caller: Caller, request: Request, user: User) -> None:
+    def _on_request(self, caller: Caller, request: Request, user: User) -> None:
         match request:
             case Write():
-                self._callers.ask(caller, request, user)
+                self._callers.on_write(caller, request, user)
             case Query():
-                self._readers.query(caller, request, user)
+                self._readers.on_query(caller, request, user)
             case Subscribe():
-                self._readers.subscribe(caller, user, request.but_status)
+                self._readers.on_subscribe(caller, user, request.but_status)
 
-    def _cib(self, node: str, message: object) -> None:
-        handler = self._from_cib.get(type(message))
+    def _on_peer_message(self, node: str, message: object) -> None:
+        handler = self._peer_handlers.get(type(message))
         if handler is None:
             self._context.log("warning", f"ignoring unexpected message {type(message).__name__} from the cib of {node}")
         elif node != self._context.node:
             handler(node, message)
             self._writer.step_down_if_superseded()
 
-    def _whole(self, node: str, message: Whole) -> None:
-        """An answer to our Fetch has our own ballot; any other is a writer's order."""
+    def _on_whole(self, node: str, message: Whole) -> None:
+        """Dispatch a whole CIB: to the local primary if it answers that primary's Fetch, and to the follower side
+        otherwise.
+        """
         if message.ballot.writer == self._context.node:
             self._writer.on_whole(node, message)
         else:
-            self._member.whole(node, message)
+            self._member.on_whole(node, message)
 
-    def _propose(self, node: str, message: Propose) -> None:
-        self._member.propose(node, message)
+    def _on_propose(self, node: str, message: Propose) -> None:
+        self._member.on_propose(node, message)
         if message.ballot != self._led_by:
-            # The crmd may have named the writer before it led: what it was asked then it has not taken.
+            # The crmd may have named this primary before it was ready, so it may have ignored earlier writes.
             self._led_by = message.ballot
-            self._callers.writer_changed()
+            self._callers.on_primary_changed()
 
-    def _forward(self, node: str, message: Forward) -> None:
-        """A write that another node's cib was asked. If we do not lead (yet), it asks again when it hears who does."""
+    def _on_forward(self, node: str, message: Forward) -> None:
+        """Apply a write from another node. If this node is not leading, the write is ignored and the sender retries."""
         self._writer.write(node, message)
 
-    def _lead_here(self, forward: Forward) -> bool:
+    def _write_locally(self, forward: Forward) -> bool:
+        """Give a write to this node's own CIB primary.
+
+        Return False if this node is not the primary, or not ready yet.
+        """
         return self._context.writer == self._context.node and self._writer.write(self._context.node, forward)
 
-    def _lead(self, message: Lead) -> None:
+    def _on_lead(self, message: Lead) -> None:
         self._context.view, self._context.writer = message.view, self._context.node
         self._writer.on_lead(message.view, message.members)
 
-    def _follow(self, message: Follow) -> None:
+    def _on_follow(self, message: Follow) -> None:
         context = self._context
         changed = (context.view, context.writer) != (message.view, message.writer)
         if changed:
@@ -302,16 +311,16 @@ class Cib:
         context.view, context.writer = message.view, message.writer
         if self._writer.phase is not Phase.IDLE and message.writer != context.node:
             self._writer.become_idle()
-        self._member.writer_known()
+        self._member.on_primary_named()
         if changed:
-            self._callers.writer_changed()
+            self._callers.on_primary_changed()
 
-    def _membership(self, message: MembershipEvent) -> None:
+    def _on_membership(self, message: MembershipEvent) -> None:
         self._context.membership, self._context.ccm_has_reported = message.view, True
         if not self._context.writer:
-            self._callers.writer_changed()
+            self._callers.on_primary_changed()
 
 
 def build(*, node: str) -> Cib:
-    """The machine of the node's cib."""
+    """Return the state machine for the cib of `node`."""
     return Cib(node, load())

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A member's side of replication: promise, tell, take, persist, acknowledge, publish what is committed.
+"""The follower's side of replication: promises ballots, applies and stores entries, and publishes committed versions.
 
-One ballot is obeyed at a time: the highest that was promised. A promise is durable before it is told, so a writer of
-an older view can never again gather the acknowledgements that it needs. Where the disk fails, the writer is told that
-instead: what this member has and promises is in memory only, and counts for nothing that must last.
+Problem. A former CIB primary may still be sending entries, also after this node has restarted.
+
+Rule. A follower accepts only the highest ballot that it has promised. It stores a promise before it sends it, so a
+primary of an older view can never again collect the acknowledgements that it needs. If the disk fails, the follower
+sends CannotStore instead, and its copy does not count towards durability.
 """
 
 from __future__ import annotations
@@ -33,33 +35,39 @@ from ha.cib.msg import (
 )
 from ha.machine import Level
 
-PENDING_MS = 500
+COMMIT_TIMEOUT_MS = 500
+"""How long an entry may stay uncommitted before the follower asks the primary about it."""
 
 
-class _Debt(Struct, frozen=True):
-    """Something to say to a writer when the journal has reached `number`. `seq` None: tell what we have."""
+class _PendingAnswer(Struct, frozen=True):
+    """An answer to the CIB primary that is sent once the journal has stored record `number`."""
 
     number: int
     ballot: Ballot
     seq: int | None
+    """The entry to acknowledge with Accepted, or None to report the CIB version with Have."""
 
 
 class Member:
-    """Obeys writers on other nodes. The node's own writer uses the same replica and journal directly."""
+    """Follows a CIB primary on another node. The local primary uses the same replica and journal directly."""
 
     def __init__(self, context: Context, replica: Replica, journal: Journal, readers: Readers) -> None:
         self._context = context
         self._replica = replica
         self._journal = journal
         self._readers = readers
-        self._debts: deque[_Debt] = deque()
+        self._answers: deque[_PendingAnswer] = deque()
         self._seq = -1
-        """What of the ballot in force was applied; -1 when we do not know where we stand in it."""
+        """The last applied entry of the promised ballot; -1 if this node does not know its position in that ballot's
+        log.
+        """
         self._watched: Pending | None = None
-        """What was the oldest that was pending when the timer was armed."""
+        """The oldest uncommitted version at the time when the timer was armed."""
 
-    def _refuses(self, ballot: Ballot) -> bool:
-        """Whether `ballot` is too low; its writer is told."""
+    def _reject_if_stale(self, ballot: Ballot) -> bool:
+        """Return True, and send Outvoted to its primary, if `ballot` is below the promised one or from an
+        older view.
+        """
         promised, view = self._replica.promised, self._context.view
         if promised is not None and ballot < promised:
             self._context.send_to_cib(ballot.writer, Outvoted(ballot=promised))
@@ -69,56 +77,65 @@ class Member:
             return True
         return False
 
-    def collect(self, node: str, message: Collect) -> None:
-        """Promise, and tell what we have once that and all else is durable."""
+    def on_collect(self, node: str, message: Collect) -> None:
+        """Promise a primary's ballot, and report this node's CIB version once the promise and that version are
+        on disk.
+        """
         ballot = message.ballot
-        if ballot.writer != node or self._refuses(ballot):
+        if ballot.writer != node or self._reject_if_stale(ballot):
             return
         if ballot != self._replica.promised:
-            self._begin(ballot)
-        self._owe(ballot, None)
+            self._promise(ballot)
+        self._answer_when_stored(ballot, None)
 
-    def _begin(self, ballot: Ballot) -> None:
+    def _promise(self, ballot: Ballot) -> None:
+        """Start following a new ballot, and queue the promise for the journal."""
         self._replica.promise(ballot)
         self._replica.renumber(0)
         self._journal.add(Promise(ballot=ballot), durable=True)
-        self._debts.clear()
+        self._answers.clear()
         self._seq = -1
 
-    def _owe(self, ballot: Ballot, seq: int | None) -> None:
-        self._debts.append(_Debt(self._journal.queued, ballot, seq))
+    def _answer_when_stored(self, ballot: Ballot, seq: int | None) -> None:
+        """Queue an answer that is sent when all journal records so far are stored: Accepted for `seq`, or Have if it is
+        None.
+        """
+        self._answers.append(_PendingAnswer(self._journal.queued, ballot, seq))
         self._journal.flush()
-        self.pay()
+        self.send_due_answers()
 
-    def pay(self) -> None:
-        """The journal got on: say what was waiting for it."""
+    def send_due_answers(self) -> None:
+        """Send the answers whose journal records are stored. If the disk fails, report that instead."""
         latest: Accepted | None = None
-        while self._debts and self._debts[0].number <= self._journal.durable:
-            debt = self._debts.popleft()
-            if debt.seq is None:
-                self._tell_have(debt.ballot)
+        while self._answers and self._answers[0].number <= self._journal.durable:
+            answer = self._answers.popleft()
+            if answer.seq is None:
+                self._send_have(answer.ballot)
             else:
-                latest = Accepted(ballot=debt.ballot, seq=debt.seq)
+                latest = Accepted(ballot=answer.ballot, seq=answer.seq)
         if latest is not None:
             self._context.send_to_cib(latest.ballot.writer, latest)
             if latest.seq >= OPENING:
                 self._context.mark_synchronized(latest.ballot.view)
-        if self._context.disk_error and self._debts:
-            self._excuse(self._debts[-1].ballot)
+        if self._context.disk_error and self._answers:
+            self._report_disk_error(self._answers[-1].ballot)
 
-    def _excuse(self, ballot: Ballot) -> None:
-        """The disk fails: say so now, and what we have when it works again."""
-        self._debts.clear()
+    def _report_disk_error(self, ballot: Ballot) -> None:
+        """Send CannotStore now, and queue a Have for the time when the disk works again."""
+        self._answers.clear()
         if ballot != self._replica.promised:
             return
-        self._debts.append(_Debt(self._journal.queued, ballot, None))
+        self._answers.append(_PendingAnswer(self._journal.queued, ballot, None))
         have = self._have(ballot)
         self._context.send_to_cib(ballot.writer, CannotStore(have=have, seq=self._seq, reason=self._context.disk_error))
 
-    def _tell_have(self, ballot: Ballot) -> None:
-        """What is durable; if the head has moved on meanwhile, when that is."""
+    def _send_have(self, ballot: Ballot) -> None:
+        """Report the CIB version to the primary.
+
+        If the head has advanced beyond the disk, wait until it is stored too.
+        """
         if self._journal.durable < self._journal.queued:
-            self._debts.append(_Debt(self._journal.queued, ballot, None))
+            self._answers.append(_PendingAnswer(self._journal.queued, ballot, None))
             return
         self._context.send_to_cib(ballot.writer, self._have(ballot))
 
@@ -126,18 +143,19 @@ class Member:
         head = self._replica.head
         return Have(ballot=ballot, state=self._replica.state, version=head.version, digest=head.digest)
 
-    def fetch(self, node: str, message: Fetch) -> None:
+    def on_fetch(self, node: str, message: Fetch) -> None:
+        """Send the whole CIB to the primary of the promised ballot."""
         if message.ballot != self._replica.promised or message.ballot.writer != node:
             return
         self._context.send_to_cib(node, whole_of(self._replica, message.ballot, seq=0))
 
-    def whole(self, node: str, message: Whole) -> None:
-        """The writer's CIB in place of ours. What of the configuration is lost by that is kept in a file."""
+    def on_whole(self, node: str, message: Whole) -> None:
+        """Replace this node's CIB with the primary's, and acknowledge it once it is stored."""
         ballot = message.ballot
-        if ballot.writer != node or self._refuses(ballot):
+        if ballot.writer != node or self._reject_if_stale(ballot):
             return
         if ballot != self._replica.promised:
-            self._begin(ballot)
+            self._promise(ballot)
         try:
             install(self._context, self._replica, message)
         except (Mismatch, Refusal) as error:
@@ -145,16 +163,19 @@ class Member:
             return
         self._seq = message.seq
         self._journal.request_checkpoint()
-        self._owe(ballot, message.seq)
+        self._answer_when_stored(ballot, message.seq)
         self._watch_pending()
 
-    def propose(self, node: str, message: Propose) -> None:
+    def on_propose(self, node: str, message: Propose) -> None:
+        """Apply and journal the primary's entries, and publish what it reports as committed. Request a resync if one
+        fails.
+        """
         ballot = message.ballot
-        if ballot.writer != node or self._refuses(ballot):
+        if ballot.writer != node or self._reject_if_stale(ballot):
             return
         if ballot != self._replica.promised:
-            return  # its Collect was lost with an earlier incarnation of ours; the writer repeats that
-        self._take_place(message)
+            return  # the Collect was lost when this cib restarted; the primary resends it
+        self._learn_position(message)
         for entry in message.entries:
             if entry.seq <= self._seq:
                 continue
@@ -166,60 +187,67 @@ class Member:
                         "warning",
                         f"journal entry {entry.seq} from {node} does not apply: {mismatch}; requesting a resync",
                     )
-                self._owe(ballot, None)
+                self._answer_when_stored(ballot, None)
                 return
             self._seq = entry.seq
             self._journal.add_entry(entry)
         if self._seq >= 0:
-            self._owe(ballot, self._seq)  # first, so that the disk works while readers are shown what is committed
+            self._answer_when_stored(ballot, self._seq)  # first, so the disk writes during publication
         self._commit(message.committed)
         self._watch_pending()
 
     def _watch_pending(self) -> None:
-        """What stays pending for long may be committed already, and the word of it lost: ask."""
+        """Arm the timer that notices an entry staying uncommitted, because the primary's Commit may have been lost."""
         if self._replica.pending and self._watched is None:
             self._watched = self._replica.pending[0]
-            self._context.arm_in("member", PENDING_MS)
+            self._context.arm_in("member", COMMIT_TIMEOUT_MS)
 
-    def tick(self) -> None:
+    def on_timer(self) -> None:
+        """Report this node's version to the primary if no entry was committed since the timer was armed."""
         watched, self._watched = self._watched, None
         self._journal.check_timeout()
         promised, pending = self._replica.promised, self._replica.pending
         if not pending or promised is None or promised.writer == self._context.node:
             return
-        if pending[0] is watched:  # else all goes on, and there is always something on its way
-            self._owe(promised, None)
+        if pending[0] is watched:  # otherwise commits are progressing, and newer entries are pending
+            self._answer_when_stored(promised, None)
         self._watch_pending()
 
-    def _take_place(self, message: Propose) -> None:
-        """Learn where we stand in the ballot, from the writer that matched what we said we have."""
+    def _learn_position(self, message: Propose) -> None:
+        """Take this node's position in the ballot's log from a proposal, if it is unknown and the proposal fits the
+        head.
+        """
         fits = not message.entries or message.entries[0].before == self._replica.head.digest
         if self._seq < 0 and message.after >= 0 and fits:
             self._seq = message.after
             self._replica.renumber(message.after)
 
-    def commit(self, node: str, message: Commit) -> None:
+    def on_commit(self, node: str, message: Commit) -> None:
+        """Publish the entries that the primary reports as committed, and record its list of failing disks."""
         if message.ballot == self._replica.promised and message.ballot.writer == node:
             self._context.failing_disks = message.failing
             self._commit(message.seq)
 
     def _commit(self, seq: int) -> None:
-        """Publish what every member has, if we know our place in the ballot."""
+        """Publish the entries up to `seq`, unless this node's position in the ballot's log is unknown."""
         if self._seq < 0:
             return
         self._readers.publish(self._replica.take_committed(seq))
 
-    def writer_known(self) -> None:
-        """The crmd named the writer. If we do not know where we stand in its ballot, ask it to tell us."""
+    def on_primary_named(self) -> None:
+        """Report this node's version to the primary that the crmd has named, if its position in that ballot's log is
+        unknown.
+        """
         promised = self._replica.promised
         context = self._context
         if promised is None or self._seq >= 0 or context.writer in ("", context.node):
             return
-        if promised.view == context.view and promised.writer == context.writer and not self._debts:
-            self._owe(promised, None)
+        if promised.view == context.view and promised.writer == context.writer and not self._answers:
+            self._answer_when_stored(promised, None)
 
 
 def whole_of(replica: Replica, ballot: Ballot, seq: int) -> Whole:
+    """Return the message that carries the replica's whole CIB, as entry `seq` of `ballot`."""
     return Whole(
         ballot=ballot,
         state=replica.state,
@@ -231,7 +259,9 @@ def whole_of(replica: Replica, ballot: Ballot, seq: int) -> Whole:
 
 
 def install(context: Context, replica: Replica, message: Whole) -> None:
-    """Take a whole CIB; keep ours in a file when its configuration differs. Raises Mismatch or Refusal."""
+    """Replace the replica with a received CIB, and save the old one if its configuration differs. Raises Mismatch or
+    Refusal.
+    """
     old, configuration = replica.head, replica.configuration_digest()
     replica.install(message.xml, message.digest, message.state, message.seq, message.requests)
     context.log_if_too_new(replica.head)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Those who read: queries by socket, publication in shared memory, and subscribers.
+"""Serves the CIB's readers: publishes committed versions in shared memory, notifies subscribers, and answers queries.
 
-A subscriber hears of a version when it is in shared memory, so that it can read it there.
+A subscriber is notified of a version only after it is in shared memory, so that it can read it there.
 """
 
 from __future__ import annotations
@@ -25,12 +25,12 @@ from ha.ipc.moderation import Trouble
 MAX_SUBSCRIBERS = 512
 RETRY_MS = 500
 ALL_SECTIONS = ("cib", *SECTIONS, "status")
-OF_STATUS = frozenset({"status", "cib"})
-"""What a change of the status touches: "cib" are the attributes of the root, the version among them."""
+STATUS_SECTIONS = frozenset({"status", "cib"})
+"""The sections that a status update touches. "cib" stands for the root's attributes, which include the version."""
 
 
-class _Shown(Struct, frozen=True):
-    """A version on its way to the readers. `follows`: `entry` leads to it from the one before."""
+class _Publication(Struct, frozen=True):
+    """A committed version that is to be published. `follows` is True if `entry` produces it from the previous one."""
 
     snapshot: Snapshot
     entry: Entry | None
@@ -42,6 +42,7 @@ class _Shown(Struct, frozen=True):
         return self.entry.diff if self.entry is not None and self.follows else ""
 
     def changed(self, generation: int) -> Changed:
+        """Return the notification for subscribers: with the diff if there is one, and with the whole CIB otherwise."""
         diff, snapshot = self.diff, self.snapshot
         return Changed(
             generation=generation,
@@ -55,10 +56,10 @@ class _Shown(Struct, frozen=True):
 
 
 class Readers:
-    """Publishes versions in order. A generation holds all that were committed since the one before.
+    """Publishes committed versions in order. One shared-memory generation covers all commits since the previous one.
 
-    Who is told that his change is committed finds it in shared memory then, and so does whatever he starts: unless
-    this node is still catching up, and would not answer a query with it either.
+    A caller learns of its commit only when the version is in shared memory, so it and any program it starts can read
+    it. The exception is a node that is still catching up, where a query would not return the version either.
     """
 
     def __init__(self, context: Context, replica: Replica) -> None:
@@ -66,12 +67,13 @@ class Readers:
         self._replica = replica
         self._subscribers: dict[Caller, User] = {}
         self._joining: dict[Caller, User] = {}
+        """New subscribers that wait for the publication in progress to finish."""
         self._but_status: set[Caller] = set()
-        self._waiting: list[_Shown] = []
-        self._showing: list[_Shown] = []
-        self._told_with_waiting: list[tuple[Caller, Written]] = []
-        self._told_with_showing: list[tuple[Caller, Written]] = []
-        self._has_shown = False
+        self._waiting: list[_Publication] = []
+        self._publishing: list[_Publication] = []
+        self._answers_after_waiting: list[tuple[Caller, Written]] = []
+        self._answers_after_publishing: list[tuple[Caller, Written]] = []
+        self._has_published = False
         self.generation = 0
         self._generation_begun = 0
         self._trouble = Trouble()
@@ -79,43 +81,48 @@ class Readers:
 
     # Publishing ------------------------------------------------------------------------------------------------------
 
-    def resume(self, generation: int, is_shown: bool) -> None:
-        """After loading: go on counting; show the replica's version if shared memory does not."""
-        self.generation, self._has_shown = generation, is_shown
-        if not is_shown:
+    def resume(self, generation: int, is_published: bool) -> None:
+        """Continue with the generation found in shared memory at start-up, and publish the replica if none is there."""
+        self.generation, self._has_published = generation, is_published
+        if not is_published:
             self.publish([Pending(0, None, self._replica.published, self._replica.term)])
 
     def publish(self, versions: Sequence[Pending]) -> None:
-        """Show these versions, as soon as those before them are shown. Those that wait together are shown together."""
+        """Publish these versions after any earlier ones. Versions that are queued together share one generation."""
         for pending in versions:
             self._enqueue(pending)
-        if self._waiting and not self._showing:
+        if self._waiting and not self._publishing:
             self._begin()
 
     def _enqueue(self, pending: Pending) -> None:
         entry, snapshot, known = pending.entry, pending.snapshot, self._replica.published
-        if snapshot.digest == known.digest and self._has_shown:
+        if snapshot.digest == known.digest and self._has_published:
             return
         follows = entry is not None and entry.before == known.digest
         self._replica.mark_published(snapshot)
-        self._has_shown = True
-        self._waiting.append(_Shown(snapshot, entry, follows, pending.term))
+        self._has_published = True
+        self._waiting.append(_Publication(snapshot, entry, follows, pending.term))
 
     def _begin(self) -> None:
-        self._showing, self._waiting = self._waiting, []
-        self._told_with_showing += self._told_with_waiting
-        self._told_with_waiting = []
+        """Start writing all queued versions to shared memory as the next generation."""
+        self._publishing, self._waiting = self._waiting, []
+        self._answers_after_publishing += self._answers_after_waiting
+        self._answers_after_waiting = []
         self._generation_begun = self.generation + 1
-        newest = self._showing[-1].snapshot
-        steps = self._showing if all(shown.diff for shown in self._showing) else []
+        newest = self._publishing[-1].snapshot
+        steps = self._publishing if all(shown.diff for shown in self._publishing) else []
         diffs = tuple(shown.diff.encode() for shown in steps)
-        term = self._showing[-1].term
-        # What the disk does not know is safe here from the end of this process, not of the power.
+        term = self._publishing[-1].term
+        # While the disk fails, shared memory keeps the request ids across a restart of the cib, but not a reboot.
         requests = encode_requests(self._replica.known_requests()) if self._context.disk_error else b""
         request = PublishCib(self._generation_begun, newest.version, newest.digest, newest.parts, diffs, term, requests)
         self._context.execute(f"publish:{request.generation}", request)
 
-    def finished(self, operation: str, outcome: object) -> None:
+    def on_finished(self, operation: str, outcome: object) -> None:
+        """Answer waiting callers and notify subscribers when a publication has finished.
+
+        Schedule a retry if it failed.
+        """
         assert operation == f"publish:{self._generation_begun}", f"{operation} ended, not {self._generation_begun}"
         if isinstance(outcome, OSError):
             if self._trouble.goes_on(self._context.now):
@@ -124,20 +131,20 @@ class Readers:
                 )
                 self._context.log("critical", text)
             self._context.arm_in("publish-again", RETRY_MS)
-            self._tell()  # it is committed all the same
+            self._send_answers()  # the writes are committed even so
             return
         if self._trouble.is_over():
             self._context.log("notice", "the CIB can be written to shared memory again")
         self.generation = self._generation_begun
-        done, self._showing = self._showing, []
-        self._put_off_newer(done[-1].snapshot.version)
-        self._tell()
-        self._turn_away()
+        done, self._publishing = self._publishing, []
+        self._defer_newer_answers(done[-1].snapshot.version)
+        self._send_answers()
+        self._drop_restricted_subscribers()
         for shown in done:
             changed = shown.changed(self.generation)
-            passed_over = self._but_status if OF_STATUS.issuperset(changed.sections) else ()
+            skipped = self._but_status if STATUS_SECTIONS.issuperset(changed.sections) else ()
             for subscriber in self._subscribers:
-                if subscriber not in passed_over:
+                if subscriber not in skipped:
                     self._context.answer(subscriber, changed)
         joining, self._joining = self._joining, {}
         for caller, user in joining.items():
@@ -145,48 +152,53 @@ class Readers:
         if self._waiting:
             self._begin()
 
-    def tell_when_shown(self, caller: Caller, written: Written) -> None:
-        """The answer to a write, when all that is committed by now is shown."""
+    def answer_when_published(self, caller: Caller, written: Written) -> None:
+        """Send the answer to a write as soon as all versions committed so far are in shared memory."""
         if self._waiting:
-            self._told_with_waiting.append((caller, written))
-        elif self._showing:
-            self._told_with_showing.append((caller, written))
+            self._answers_after_waiting.append((caller, written))
+        elif self._publishing:
+            self._answers_after_publishing.append((caller, written))
         else:
             self._context.answer(caller, written)
 
-    def _put_off_newer(self, shown: Version) -> None:
-        """An answer can come before its change is committed here. If it is by now, both go with the next generation."""
+    def _defer_newer_answers(self, shown: Version) -> None:
+        """Hold back answers for versions newer than `shown` until the next generation, if one is queued.
+
+        The primary's answer can arrive before its change is committed on this node.
+        """
         if not self._waiting:
             return
-        told, self._told_with_showing = self._told_with_showing, []
-        for caller, written in told:
+        answers, self._answers_after_publishing = self._answers_after_publishing, []
+        for caller, written in answers:
             is_newer = written.version is not None and written.version > shown
-            (self._told_with_waiting if is_newer else self._told_with_showing).append((caller, written))
+            (self._answers_after_waiting if is_newer else self._answers_after_publishing).append((caller, written))
 
-    def _tell(self) -> None:
-        told, self._told_with_showing = self._told_with_showing, []
-        for caller, written in told:
+    def _send_answers(self) -> None:
+        answers, self._answers_after_publishing = self._answers_after_publishing, []
+        for caller, written in answers:
             self._context.answer(caller, written)
 
-    def again(self) -> None:
-        """The timer after a failure: the newest alone, as a whole. To keep the others could take all memory."""
-        newest = (self._showing + self._waiting)[-1]
-        self._waiting, self._showing = [_Shown(newest.snapshot, None, False, newest.term)], []
+    def on_retry_timer(self) -> None:
+        """Retry a failed publication with only the newest version, because queueing all versions could
+        exhaust memory.
+        """
+        newest = (self._publishing + self._waiting)[-1]
+        self._waiting, self._publishing = [_Publication(newest.snapshot, None, False, newest.term)], []
         self._begin()
 
     # Subscribers -----------------------------------------------------------------------------------------------------
 
-    def _turn_away(self) -> None:
-        """Where ACLs are on, whoever they are for sees what he asks for and no more: no whole CIBs, no diffs."""
-        judged = [caller for caller, user in self._subscribers.items() if not user.privileged]
-        root = self._document(self._replica.published).root if judged else None
-        for caller in judged:
+    def _drop_restricted_subscribers(self) -> None:
+        """End the subscriptions of users to whom ACLs now apply, because notifications are not filtered by ACLs."""
+        restricted = [caller for caller, user in self._subscribers.items() if not user.privileged]
+        root = self._document(self._replica.published).root if restricted else None
+        for caller in restricted:
             if root is not None and is_judged(root, self._subscribers[caller]):
                 self._context.log("notice", f"ending the CIB subscription of {caller}: ACLs are enabled")
                 del self._subscribers[caller]
 
-    def subscribe(self, caller: Caller, user: User, but_status: bool = False) -> None:
-        """The first Changed carries the whole CIB that is shown now; later ones, the changes since."""
+    def on_subscribe(self, caller: Caller, user: User, but_status: bool = False) -> None:
+        """Add a subscriber. Its first notification has the whole published CIB, and later ones have the changes."""
         self._but_status.discard(caller)
         if len(self._subscribers) + len(self._joining) >= MAX_SUBSCRIBERS and caller not in self._subscribers:
             self._context.log(
@@ -195,12 +207,13 @@ class Readers:
             return
         if but_status:
             self._but_status.add(caller)
-        if self._showing:
-            self._joining[caller] = user  # after the publication under way: nothing is missed, nothing comes twice
+        if self._publishing:
+            self._joining[caller] = user  # so that it misses no version and gets none twice
             return
         self._join(caller, user, self._replica.published)
 
     def _join(self, caller: Caller, user: User, shown: Snapshot) -> None:
+        """Register a subscriber and send it the whole CIB, unless ACLs apply to its user."""
         if not user.privileged and is_judged(self._document(shown).root, user):
             self._context.log("notice", f"{caller} may not subscribe: ACLs apply to {user.name!r}")
             return
@@ -217,13 +230,15 @@ class Readers:
         self._context.answer(caller, changed)
 
     def forget(self, caller: Caller) -> None:
+        """End the subscription of a caller that has disconnected."""
         self._subscribers.pop(caller, None)
         self._joining.pop(caller, None)
         self._but_status.discard(caller)
 
     # Queries ---------------------------------------------------------------------------------------------------------
 
-    def query(self, caller: Caller, query: Query, user: User) -> None:
+    def on_query(self, caller: Caller, query: Query, user: User) -> None:
+        """Answer a query from the published CIB, filtered by the user's ACLs."""
         snapshot = self._replica.published
         text = _text_of(snapshot, query) if user.privileged else None
         if text is not None:
@@ -247,7 +262,9 @@ class Readers:
         self._context.answer(caller, reply)
 
     def _document(self, snapshot: Snapshot) -> Document:
-        """The published version as a tree: the head when they are the same, else a parsed copy that is kept."""
+        """Return the tree of a published version: the replica's own if it is the head, otherwise a cached
+        parsed copy.
+        """
         if snapshot.digest == self._replica.head.digest:
             return self._replica.document
         if self._tree is None or self._tree[0] != snapshot.digest:
@@ -256,7 +273,7 @@ class Readers:
 
 
 def _seen_by(root: etree._Element, user: User) -> etree._Element:
-    """The CIB as far as the user may see it. Raises Refusal (4) when that is not at all."""
+    """Return the part of the CIB that the user may read. Raises Refusal (4) if that is nothing."""
     if not is_judged(root, user):
         return root
     seen = Permissions(root, user).visible()
@@ -266,7 +283,9 @@ def _seen_by(root: etree._Element, user: User) -> etree._Element:
 
 
 def _text_of(snapshot: Snapshot, query: Query) -> bytes | None:
-    """The answer where it lies ready as text; None when the tree must be asked."""
+    """Return the answer to a query for the whole CIB or a section from the serialised text, or None if it needs the
+    tree.
+    """
     if query.xpath or query.no_children:
         return None
     if query.scope in ("", "cib", "all"):

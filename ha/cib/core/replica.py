@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""This node's copy of the CIB: its head (all that was applied) and what of it may be published (all that is committed).
+"""This node's copy of the CIB: the head, which has all applied changes, and the published version, which is committed.
 
-Between the two lie pending versions: applied here, not yet known to be on every member. Readers never see those, so
-two CIBs of equal version that anybody has seen are byte-equal.
+The versions between the two are pending: applied here, but not known to be on every member. Readers never see them, so
+any two CIBs of equal version that have been read are identical byte for byte.
 """
 
 from __future__ import annotations
@@ -22,24 +22,28 @@ from ha.cib.msg import Ballot, Entry, Known, Version
 
 
 class Pending(Struct, frozen=True):
-    """A version that is applied but not known to be committed. `seq` counts in the ballot in force; 0 is its base.
+    """A version that is applied but not known to be committed.
 
-    The base is never shown by itself: it may hold what no quorum confirmed, under a version that others may have given
-    to something else. The first entry on top of it has a version that is the ballot's own. `term`: see PublishCib.
+    A ballot's base version is never published by itself. It may contain changes that no quorum confirmed, under a
+    version number that another partition also used. The first entry on top of it has a version unique to the ballot.
     """
 
     seq: int
+    """The number of the entry in the current ballot; 0 for the ballot's base version."""
     entry: Entry | None
     snapshot: Snapshot
     term: int
+    """See `PublishCib`."""
 
 
 class Mismatch(Exception):
-    """An entry does not fit what is here: the whole document must be fetched."""
+    """An entry or a received CIB does not produce the expected digest on this node, so the whole CIB must
+    be fetched.
+    """
 
 
 class Replica:
-    """See the module's text. `state` is the ballot of the newest entry that was made with quorum."""
+    """This node's CIB, with its pending versions, its ballots and the ids of recent requests."""
 
     def __init__(self) -> None:
         self.document = Document.empty()
@@ -47,12 +51,15 @@ class Replica:
         self.published: Snapshot = self.head
         self.pending: deque[Pending] = deque()
         self.state: Ballot | None = None
+        """The ballot of the newest entry that was written with quorum."""
         self.promised: Ballot | None = None
+        """The highest ballot that this node has promised."""
         self.requests: OrderedDict[str, Version] = OrderedDict()
+        """The version that each recent write produced, by request id, so that a retry is not applied again."""
 
     @property
     def term(self) -> int:
-        """Of the head, see PublishCib."""
+        """The instance number of the last view with quorum that changed the head, or 0."""
         return self.state.view.instance if self.state is not None else 0
 
     # Changing --------------------------------------------------------------------------------------------------------
@@ -62,13 +69,13 @@ class Replica:
         self.head = document.snapshot()
 
     def begin(self) -> None:
-        """From what was published: the rest of the head, of which nobody knows who has it, is pending."""
+        """Mark the head as pending after loading, if it differs from the published version."""
         self.pending.clear()
         if self.head.digest != self.published.digest:
             self.pending.append(Pending(0, None, self.head, self.term))
 
     def apply(self, entry: Entry) -> None:
-        """Bring the head to the entry's version. Raises Mismatch, with the head as it was."""
+        """Apply an entry and make its version the head. Raises Mismatch, and leaves the head unchanged then."""
         if entry.whole:
             document = Document.from_bytes(entry.whole)
             if document.snapshot().digest != entry.digest:
@@ -84,16 +91,18 @@ class Replica:
                 f"version {entry.version} is based on digest {entry.before}, but this node has version "
                 f"{self.head.version} with digest {self.head.digest}"
             )
-        transaction = self.follow(entry)
+        transaction = self.apply_unverified(entry)
         try:
-            self.head = self.reached(entry)
+            self.head = self.verify(entry)
         except Mismatch:
             transaction.rollback()
             raise
 
-    def follow(self, entry: Entry) -> Transaction:
-        """Carry out the entry's diff; where that leads to is for `reached` to tell. Raises Mismatch, with the document
-        as it was."""
+    def apply_unverified(self, entry: Entry) -> Transaction:
+        """Apply an entry's diff to the document without checking the result, for which there is `verify`.
+
+        Raises Mismatch if the diff does not apply, and leaves the document unchanged then.
+        """
         transaction = Transaction(self.document)
         try:
             apply_diff(transaction, parse(entry.diff, is_own=True))
@@ -102,8 +111,8 @@ class Replica:
             raise Mismatch(f"the diff to {entry.version} does not apply: {refusal}") from refusal
         return transaction
 
-    def reached(self, entry: Entry) -> Snapshot:
-        """What the document is now. Raises Mismatch if the entry's writer had something else."""
+    def verify(self, entry: Entry) -> Snapshot:
+        """Return a snapshot of the document. Raises Mismatch if its digest or version differs from the entry's."""
         snapshot = self.document.snapshot()
         if (snapshot.digest, snapshot.version) != (entry.digest, entry.version):
             raise Mismatch(
@@ -113,21 +122,21 @@ class Replica:
         return snapshot
 
     def add_pending(self, entry: Entry) -> None:
-        """The document is at the entry's version: note what goes with it."""
+        """Make the document, to which `entry` has been applied, the new head and a pending version."""
         self.head = self.document.snapshot()
         assert self.head.digest == entry.digest, "an entry leads to the digest it names"
-        self.obey(entry)
+        self.record_origin(entry)
         self.pending.append(Pending(entry.seq, entry, self.head, self.term))
 
-    def obey(self, entry: Entry) -> None:
-        """Note whose entry was the last one, and which request it answers."""
+    def record_origin(self, entry: Entry) -> None:
+        """Record the request id of an applied entry, and its ballot if it was written with quorum."""
         if entry.quorate:
             self.state = entry.ballot
         if entry.request_id:
             self.remember(entry.request_id, entry.version)
 
     def install(self, xml: str, digest: str, state: Ballot | None, seq: int, requests: tuple[Known, ...]) -> None:
-        """Take another node's CIB as a whole. Raises Mismatch or Refusal, with everything as it was."""
+        """Replace the replica with another node's whole CIB. Raises Mismatch or Refusal, and changes nothing then."""
         document = Document.from_bytes(xml)
         if document.snapshot().digest != digest:
             raise Mismatch(f"the received CIB does not match its digest {digest}")
@@ -140,18 +149,21 @@ class Replica:
         self.pending.append(Pending(seq, None, self.head, self.term))
 
     def take_committed(self, seq: int) -> list[Pending]:
-        """Take off what is pending up to `seq`; return what of it is to be shown."""
+        """Remove the pending versions up to entry `seq`, and return those to publish, which excludes a
+        ballot's base.
+        """
         taken: list[Pending] = []
         while self.pending and self.pending[0].seq <= seq:
             taken.append(self.pending.popleft())
         return [pending for pending in taken if pending.seq > 0]
 
     def renumber(self, seq: int) -> None:
-        """The head stands at `seq` of the ballot in force (0: its base); what is pending is pending together."""
+        """Merge all pending versions into one: the head, as entry `seq` of the current ballot."""
         if self.pending:
             self.pending = deque([Pending(seq, None, self.head, self.term)])
 
     def remember(self, request_id: str, version: Version) -> None:
+        """Record the version that a request produced, and forget the oldest requests beyond MAX_REQUESTS."""
         self.requests[request_id] = version
         while len(self.requests) > MAX_REQUESTS:
             self.requests.popitem(last=False)
@@ -164,15 +176,17 @@ class Replica:
         self.published = snapshot
 
     def promise(self, ballot: Ballot) -> None:
+        """Raise the promised ballot to `ballot`. A lower one is ignored."""
         if self.promised is None or ballot > self.promised:
             self.promised = ballot
 
-    # Telling ---------------------------------------------------------------------------------------------------------
+    # Reading ---------------------------------------------------------------------------------------------------------
 
     def known_requests(self) -> tuple[Known, ...]:
         return tuple(Known(request_id, version) for request_id, version in self.requests.items())
 
     def base(self, snapshot: Snapshot) -> Base:
+        """Return the first record for a journal that starts from `snapshot`."""
         return Base(
             digest=snapshot.digest,
             committed=snapshot.digest == self.published.digest,
@@ -182,6 +196,6 @@ class Replica:
         )
 
     def configuration_digest(self) -> bytes:
-        """Of the configuration alone, to see whether a merge drops any of it."""
+        """Return the serialised configuration section, to detect whether a merge changes it."""
         configuration = self.document.root.find("configuration")
         return etree.tostring(configuration) if configuration is not None else b""

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Who asks: the user behind a connection, as the kernel vouches for the uid, whatever the message says.
+"""Determines the user behind each request from the uid of its connection, which the kernel guarantees.
 
-Root and the cluster's user may ask with another user's rights (CIB_user); all others are who they are.
+Only root and the cluster's user may act with another user's rights (CIB_user). For all others, the name in the message
+is ignored.
 """
 
 from __future__ import annotations
@@ -23,22 +24,27 @@ Request = Write | Query | Subscribe
 
 
 class Users:
-    """Gives `take` each request with its user. A name that must be looked up holds up its own connection alone."""
+    """Passes each request, with its user, to `handle`. A slow user lookup delays only the connection that needs it."""
 
-    def __init__(self, context: Context, take: Callable[[Caller, Request, User], None]) -> None:
+    def __init__(self, context: Context, handle: Callable[[Caller, Request, User], None]) -> None:
         self._context = context
-        self._take = take
+        self._handle = handle
         self._known: dict[tuple[Client, str], User] = {}
         self._waiting: dict[str, tuple[Client, str, list[Request]]] = {}
         self._gone: set[Client] = set()
-        """Who has hung up before it was known who that was: of them only writes are carried out."""
+        """The clients that disconnected during their user lookup. Their writes are still executed, their other requests
+        not.
+        """
         self._serial = 0
 
-    def ask(self, caller: Caller, request: Request) -> None:
+    def on_request(self, caller: Caller, request: Request) -> None:
+        """Pass a request on with its user, looking the user up first if needed. Refuse invalid names and expensive
+        XPaths.
+        """
         wanted = "" if isinstance(request, Subscribe) else request.user
         if not isinstance(caller, Client):
             assert isinstance(caller, Local), caller
-            self._take(caller, request, WORKER)
+            self._handle(caller, request, WORKER)
         elif not isinstance(request, Subscribe) and request.xpath and not is_direct(request.xpath):
             self._refuse(
                 caller,
@@ -49,18 +55,19 @@ class Users:
         elif len(wanted) > MAX_USER_LENGTH or not wanted.isprintable():
             self._refuse(caller, request, f"invalid user name {wanted[:40]!a}", Rc.USAGE)
         elif caller.uid == 0 and wanted in PRIVILEGED_NAMES:
-            self._take(caller, request, User(wanted or "root", privileged=True))
+            self._handle(caller, request, User(wanted or "root", privileged=True))
         elif (caller, wanted) in self._known:
-            self._take(caller, request, self._known[caller, wanted])
+            self._handle(caller, request, self._known[caller, wanted])
         else:
             self._find(caller, wanted, request)
 
     def _find(self, caller: Client, wanted: str, request: Request) -> None:
+        """Queue a request until its user has been looked up, and start the lookup unless it is running already."""
         if sum(len(requests) for _, _, requests in self._waiting.values()) >= MAX_WAITING:
             self._refuse(caller, request, f"{MAX_WAITING} requests are already waiting for a user lookup")
             return
-        for asker, name, requests in self._waiting.values():
-            if (asker, name) == (caller, wanted):
+        for requester, name, requests in self._waiting.values():
+            if (requester, name) == (caller, wanted):
                 requests.append(request)
                 return
         self._serial += 1
@@ -77,7 +84,8 @@ class Users:
         else:
             self._context.log("warning", f"{caller.program} may not subscribe: {reason}")
 
-    def finished(self, operation: str, outcome: object) -> None:
+    def on_finished(self, operation: str, outcome: object) -> None:
+        """Pass on the requests that waited for this user lookup, or refuse them if it failed."""
         caller, wanted, requests = self._waiting.pop(operation)
         if isinstance(outcome, OSError):
             for request in requests:
@@ -88,11 +96,12 @@ class Users:
             self._known[caller, wanted] = outcome
         for request in requests:
             if caller not in self._gone or isinstance(request, Write):
-                self._take(caller, request, outcome)
-        self._gone &= {asker for asker, _, _ in self._waiting.values()}
+                self._handle(caller, request, outcome)
+        self._gone &= {requester for requester, _, _ in self._waiting.values()}
 
     def forget(self, client: Client) -> None:
-        if any(asker == client for asker, _, _ in self._waiting.values()):
+        """Drop the cached users of a client that has disconnected."""
+        if any(requester == client for requester, _, _ in self._waiting.values()):
             self._gone.add(client)
         for key in [key for key in self._known if key[0] == client]:
             del self._known[key]

@@ -7,7 +7,7 @@ from collections import deque
 
 import pytest
 
-from ha.cib.core.journal import LATE_MS
+from ha.cib.core.journal import WRITE_TIMEOUT_MS
 from ha.cib.language.refusal import Rc
 from ha.cib.model.store import AppendRecords, CheckpointCib
 from ha.cib.msg import Changed, GetStorage, Storage, Write
@@ -85,7 +85,7 @@ def test_a_write_that_hangs_in_the_disk_counts_as_failed_until_it_ends() -> None
     while not any(isinstance(operation.request, AppendRecords) for operation in node.operations):
         world.happen(world.choices()[0])
     hanging, node.operations = node.operations, deque()
-    world.settle(LATE_MS // 1000 + 1)
+    world.settle(WRITE_TIMEOUT_MS // 1000 + 1)
     assert world.nodes["n1"].written(request).outcome == "committed"  # type: ignore[union-attr]
     assert any("has not finished" in note for note in node.notes)
     node.operations = hanging

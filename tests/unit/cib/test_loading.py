@@ -10,7 +10,7 @@ from lxml import etree
 from msgspec.structs import replace
 
 from ha.ccm.msg import ViewId
-from ha.cib.core.loading import AT_A_TIME, Rebuilt, rebuild
+from ha.cib.core.loading import BATCH_SIZE, Rebuilt, rebuild
 from ha.cib.core.replica import Replica
 from ha.cib.model.document import Document, Snapshot, attributes_of
 from ha.cib.model.edit import Transaction
@@ -64,7 +64,7 @@ def loaded(changes: list[Entry], xml: bytes = EMPTY) -> LoadedCib:
 
 def test_a_long_journal_is_applied_in_pieces() -> None:
     """Thousands of changes take seconds: the worker would be taken for hung, and its successor, too."""
-    changes, replica = entries(3 * AT_A_TIME + 1), Replica()
+    changes, replica = entries(3 * BATCH_SIZE + 1), Replica()
     assert len(list(rebuild(replica, loaded(changes)))) == 4
     assert (replica.head.version, replica.head.digest) == (changes[-1].version, changes[-1].digest)
     assert replica.published.version == changes[-2].version
@@ -85,8 +85,8 @@ def test_changes_that_the_document_has_already_are_skipped() -> None:
 @pytest.mark.parametrize("applies", [True, False])
 def test_changes_from_one_on_that_leads_elsewhere_do_not_count(applies: bool) -> None:
     """The cib ended at every start, and the node never came up again."""
-    changes, replica = entries(2 * AT_A_TIME), Replica()
-    bad = AT_A_TIME + 7
+    changes, replica = entries(2 * BATCH_SIZE), Replica()
+    bad = BATCH_SIZE + 7
     operation = "modify" if applies else "none"
     stray = f'<change operation="{operation}" path="/cib/status"><change-result><status stray="1"/></change-result>'
     diff = changes[bad].diff.replace("</diff>", f"{stray}</change></diff>")
@@ -97,5 +97,5 @@ def test_changes_from_one_on_that_leads_elsewhere_do_not_count(applies: bool) ->
     assert f"request-{bad + 1}" not in replica.requests
     assert not rebuilt.is_stored
     assert str(changes[bad].version) in rebuilt.fault
-    assert rebuilt.given_up is not None
-    assert rebuilt.given_up.version == (changes[-1] if applies else changes[bad - 1]).version
+    assert rebuilt.discarded is not None
+    assert rebuilt.discarded.version == (changes[-1] if applies else changes[bad - 1]).version
