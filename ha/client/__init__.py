@@ -4,6 +4,4 @@
 Functions take the node's `ha.root.Root`, return typed records, and raise `errors.ClientError`. They never print. A
 change is proposed first, which changes nothing, and then committed (`proposals`). docs/reference/python.md lists the
 modules and functions that are offered; the others may change.
-
-This file imports nothing, so that a command loads only what it uses.
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Lines for the cluster's log from programs that are not workers."""
+"""Lets programs that are not workers write to the cluster's log."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ha.root import Root
 
 
 class AuditLog:
-    """Never waits for logd. While logd is away, lines are held until the next `write` or `flush`."""
+    """Sends log lines to logd without blocking. While logd is down, they are kept until the next `write` or `flush`."""
 
     def __init__(self, root: Root, program: str) -> None:
         self._journal = Journal(program, root.node_name(), root)

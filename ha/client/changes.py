@@ -51,10 +51,10 @@ from ha.root import Root
 PROGRAM = "ha"
 DEFAULT_TIMEOUT_S = 1200.0
 WRITE_TIMEOUT_S = 30.0
-"""How long a write is repeated while only the status changes under it."""
+"""How long a write is retried if it conflicts only with changes of the status section."""
 PROGRESS_EVERY_S = 0.2
 _INSTANCE = re.compile(r"(:|-(docker|podman|rkt)-)\d+$")
-"""What the name of a clone's instance, or of a bundle's container, adds to the configured name."""
+"""Matches the suffix that a clone instance or a bundle's container adds to the configured name."""
 
 _author: ContextVar[str] = ContextVar("author", default=PROGRAM)
 

@@ -31,7 +31,7 @@ from ha.root import Root
 from ha.runner.places import SYSTEM_PATH
 
 ANCHOR = "/usr/lib/ha-commands"
-"""A link to the installation that has the names. init/uninstall reads it too."""
+"""A symbolic link to the installation that currently provides the commands. init/uninstall reads it too."""
 PACKAGE = "heartbeat-ha"
 KEPT = ".before-ha"
 TOOLS = (
@@ -55,7 +55,7 @@ Provider = Literal["heartbeat", "other", "none"]
 
 
 class Name(Struct, frozen=True):
-    """A path in the system, and whose command or man page it leads to."""
+    """The path of a command or man page in the system, and the package that currently provides it."""
 
     path: str
     provider: Provider
@@ -142,9 +142,9 @@ def restore(installation: Installation, *, dry_run: bool = False) -> list[str]:
 
 
 def after_installation(installation: Installation, *, is_upgrade: bool) -> bool:
-    """Take the names if nothing else has them; an upgrade keeps the operator's choice. Return True if they are taken.
+    """Switch the command names to this installation unless another package provides them. Raises ClientError.
 
-    Raises ClientError.
+    An upgrade keeps the operator's earlier choice. Returns True if the names now lead to this installation.
     """
     root = installation.root
     if not root.prefix and running_pacemaker() is not None:

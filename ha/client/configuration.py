@@ -56,7 +56,7 @@ class Proposal(NamedTuple):
 
 
 class Compiled(NamedTuple):
-    """A file as a <configuration> element."""
+    """A YAML file compiled to a <configuration> element, with the sources of its secrets and its warnings."""
 
     configuration: Element
     secrets: tuple[SecretSource, ...]
@@ -69,7 +69,7 @@ class Initial(NamedTuple):
     xml: bytes
     """A <configuration> or <cib> in UTF-8."""
     secrets: tuple[SecretSource, ...] = ()
-    """For `store_secrets`."""
+    """The secrets to pass to `store_secrets`."""
     warnings: tuple[str, ...] = ()
 
 
@@ -149,7 +149,7 @@ def read_initial(root: Root, path: Path, nodes: Sequence[str]) -> Initial:
 
 
 def plan_form(root: Root, form: Form) -> Proposal:
-    """Plan to make the form's sections the configuration."""
+    """Return the plan that replaces the configuration's sections by those in the form."""
     cib = changes.current_cib(root)
     compiled = compile_form(root, form, cib, offline=not changes.is_live())
     warnings = list(compiled.warnings)

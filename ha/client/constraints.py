@@ -34,7 +34,7 @@ class Constraint(Struct, frozen=True):
     resources: tuple[str, ...]
     text: str
     attributes: dict[str, str]
-    """As in the CIB."""
+    """The XML attributes of the constraint's element."""
 
 
 def configured(root: Root, resource: str | None = None) -> list[Constraint]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Additions to the configuration. They go through the YAML form, so they get its elements, ids and default monitors."""
+"""Adds definitions to the configuration through the YAML form, so that they get the same ids and default monitors."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Exit codes of all commands, with their words. Source: the table that pcs, crmsh and agents rely on."""
+"""The exit codes of all commands, with descriptions. They are Pacemaker's, because pcs, crmsh and agents rely on them."""
 
 from __future__ import annotations
 
@@ -100,5 +100,5 @@ WORDS: dict[int, str] = {
 
 
 def words(code: int) -> str:
-    """What an exit code means, in a few words."""
+    """Return the short description of an exit code."""
     return WORDS.get(code, "Unknown exit status")

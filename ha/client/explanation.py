@@ -27,7 +27,7 @@ from ha.pe.view import primitives
 from ha.root import Root
 
 MAX_SEARCHED_NODES = 8
-"""In a larger cluster, changes are searched only for a node that is named."""
+"""In a cluster with more nodes, suggestions are computed only for a node that the caller names."""
 
 SearchResult = Literal["skipped", "found", "nothing", "timeout"]
 
@@ -111,7 +111,7 @@ def explain_cib(
 
 
 def _resource(judged: Judgement, name: str) -> Resource:
-    """The configured name of something that is cloned stands for its clone or bundle."""
+    """Return the resource with this name. For the id of a cloned resource, return its clone or bundle."""
     parts = list(primitives(judged.cluster.resources))
     for part in parts:
         is_named = name == part.xml_id or (part.parent is not None and name == part.parent.xml_id)

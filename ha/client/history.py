@@ -54,11 +54,11 @@ class Revision(msgspec.Struct, frozen=True, kw_only=True):
     program: str
     node: str
     differences: tuple[Difference, ...] | None
-    """From the previous stored configuration; None for the oldest."""
+    """The changes since the previous stored configuration, or None for the oldest."""
 
     @property
     def name(self) -> str:
-        """The text by which `diff` and `plan_restore` find it."""
+        """Return the identifier that `diff` and `plan_restore` accept for this configuration."""
         return f"{self.admin_epoch}.{self.number}" if self.admin_epoch else str(self.number)
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Waiting until the cluster has nothing left to do."""
+"""Waits until the cluster is idle."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ ASK_TIMEOUT_MS = 5_000
 BUSY_TIMEOUT_S = 60
 """How long a worker may be busy with one step on a large CIB."""
 STALLED_AFTER_S = 2.0
-"""A shorter back-off is normal: the record of a failure ends it, and the next transition recovers the resource."""
+"""The DC counts as stalled after backing off for this long. It backs off briefly after every failed action."""
 
 
 class Stalled(ClientError):
@@ -30,10 +30,10 @@ class Stalled(ClientError):
 def await_idle(
     root: Root, deadline: float, while_busy: Callable[[], None] | None = None, *, unless_stalled: bool = False
 ) -> bool:
-    """Return True once the DC is idle and has seen the present CIB, or False at `deadline` (time.monotonic()).
+    """Return True once the DC is idle and has scheduled the current CIB, or False at `deadline` (time.monotonic()).
 
-    What the cluster did until then is in this node's copy of the CIB. Raises NotConnected when the cluster does not run
-    on this node and, with `unless_stalled`, Stalled when waiting would not help.
+    After True, this node's copy of the CIB has the results of all actions. Raises NotConnected if the cluster is not
+    running on this node. With `unless_stalled`, raises Stalled if the DC only retries a failing transition.
     """
     timeout_ms = max(ASK_TIMEOUT_MS, int(min(deadline - time.monotonic(), BUSY_TIMEOUT_S) * 1000))
     with (
@@ -43,7 +43,7 @@ def await_idle(
         wanted = _version_here(cib, timeout_ms)
         active_at = time.monotonic()
         while time.monotonic() < deadline:
-            with contextlib.suppress(TimedOut):  # the DC's node was just lost, say
+            with contextlib.suppress(TimedOut):  # for example, if the DC has just failed
                 state = crmd.ask_patiently(GetState(request_id=crmd.new_request_id(), node="dc"), ASK_TIMEOUT_MS)
                 if isinstance(state, State) and state.idle and state.version is not None:
                     decided = _number(state.version)

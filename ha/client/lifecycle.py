@@ -235,7 +235,7 @@ def _rmd(root: Root, *options: str) -> list[str]:
 
 
 def _has_unit(root: Root) -> bool:
-    """Outside its unit, a node would not be stopped cleanly when the machine shuts down."""
+    """Return True if systemd has a unit for the node. The unit stops it cleanly when the machine shuts down."""
     return not root.prefix and Path("/run/systemd/system").is_dir() and not _run(["systemctl", "cat", UNIT]).returncode
 
 

@@ -30,10 +30,12 @@ FOLLOW_S = 0.2
 FOLLOW_MEMBERS_S = 2.0
 """The pause between two rounds of asking the other nodes, each of which runs a process to answer."""
 FOLLOW_RECENT_S = 300
-"""After the first round, the other nodes send only the files that were written within so long."""
+"""After the first round, the other nodes send only files that were modified within this many seconds."""
 
 
 class Logs(Struct, frozen=True):
+    """The result of reading logs: the parsed files, and messages about those that are missing."""
+
     files: list[LogFile]
     """Sorted by their first line."""
     unasked: list[str]

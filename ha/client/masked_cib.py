@@ -50,7 +50,7 @@ def masked(cib: Element) -> Element:
 
 
 def secrets_of(cib: Element) -> set[str]:
-    """Return the secret values of a <cib>, except plain settings such as `true`, and the names of things in it."""
+    """Return the secret values of a <cib>, except plain settings such as `true`, and the CIB's ids and names."""
     private, found = _private(cib), set()
     for element, attribute, text in _free_texts(cib):
         found |= {text} if _is_secret(element, attribute, private) else _embedded(text)

@@ -17,13 +17,13 @@ CREDENTIAL_NAME = re.compile(
 """Matches the names of passwords, tokens and keys."""
 ACCOUNT_NAME = re.compile(r"login|^user(name)?$", re.IGNORECASE)
 SECRET_NAME = re.compile(f"{CREDENTIAL_NAME.pattern}|{ACCOUNT_NAME.pattern}", re.IGNORECASE)
-"""For a report, which is given to outsiders: account names are secret too."""
+"""Matches credentials and also account names. It is used for reports, which are given to outsiders."""
 URL = re.compile(
     r"[a-z]://(?:(?P<user>[^/\s@]+)@)?(?:(?!https?://)[^\s?])*(?:\?(?P<query>\S+))?", re.IGNORECASE
 )  # fmt: skip
 ASSIGNMENT = re.compile(r"""\b(?P<name>\w+) *= *(?=(?P<value>"[^"\n]*"|'[^'\n]*'|[^\s,]+))""")
 LEAST_SECRET_LENGTH = 4
-"""A shorter value is masked where it stands, but not looked for elsewhere: "no" would be everywhere."""
+"""A shorter secret is masked in its own field but not searched for in other text, where "no" would match everywhere."""
 
 
 def private_names(cib: Element) -> set[str]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Why a node was declared dead, and going on without nodes that stay away. All functions raise ClientError."""
+"""Reports why a node was declared dead, and forces quorum without lost nodes. All functions raise ClientError."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ POLL_S = 0.1
 
 
 class Remaining(Struct, frozen=True):
-    """The nodes that go on with quorum, and the lost nodes that were deleted from the cluster."""
+    """The nodes that now have quorum, and the lost nodes that were deleted from the cluster."""
 
     members: tuple[str, ...]
     deleted: tuple[str, ...]
@@ -40,14 +40,14 @@ def failure_reports(root: Root, node: str) -> Accusations:
 
 
 def check_going_on(root: Root, names: Iterable[str]) -> tuple[str, ...]:
-    """Return the lost nodes as the cluster spells them. Fails if `go_on_without` would be refused."""
+    """Check that `go_on_without` would be accepted, and return the normalised names of the lost nodes."""
     lost = tuple(dict.fromkeys(map(node_key, names)))
     _ask_ccm(root, GoOnWithout(nodes=lost, dry_run=True))
     return lost
 
 
 def go_on_without(root: Root, names: Iterable[str]) -> Remaining:
-    """Give the remaining nodes quorum. The caller vouches that the named nodes, all that are lost, are off."""
+    """Force quorum for the remaining nodes. `names` must list all lost nodes; the caller confirms that they are off."""
     lost = check_going_on(root, names)
     for name in lost:
         confirm(root, name)

@@ -102,7 +102,7 @@ def _sets_with_rules(draft: Draft) -> set[str | None]:
 
 
 def _unconditional(draft: Draft, pairs: Pairs, name: str) -> list[Pair]:
-    """Return the option's pairs under all its names, in the sets without a rule: any one left out might win."""
+    """Return the option's nvpairs, under any of its names, from all sets without a rule."""
     with_rules = _sets_with_rules(draft)
     return [pair for pair in pairs.find() if pair.name in _spellings(name) and pair.set_id not in with_rules]
 

@@ -35,7 +35,7 @@ from ha.pe.model.roles import Role
 from ha.root import Root
 
 MAX_NAMED = 10
-"""How many resources one sentence names."""
+"""The most resources that one message lists by name."""
 
 
 class Goal(Struct, frozen=True):
@@ -43,9 +43,9 @@ class Goal(Struct, frozen=True):
 
     state: Literal["running", "promoted", "stopped", "not promoted"]
     resource: str = ""
-    """Empty, with the state "stopped": every managed resource."""
+    """The resource's id. If empty, with the state "stopped", the goal applies to every managed resource."""
     node: str = ""
-    """Empty: on any node for running and promoted, else on all nodes."""
+    """If empty, "running" and "promoted" must hold on some node, and the other states on all nodes."""
 
 
 class TransientValue(Struct, frozen=True):

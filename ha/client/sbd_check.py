@@ -33,7 +33,7 @@ def sbd_findings(root: Root, cib: bytes | None) -> Iterator[SbdFinding]:
 
 
 def _settings(root: Root) -> Iterator[SbdFinding]:
-    """Raises ConfigError."""
+    """Yield the mistakes in sbd's settings. Raises ConfigError if they are unreadable or name apphbd's watchdog."""
     sbd = read_sbd_settings(root)
     if sbd is None:
         return

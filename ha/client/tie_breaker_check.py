@@ -43,9 +43,10 @@ def tie_breaker_errors(root: Root, config: TieBreakerConfig) -> Iterator[tuple[s
 
 
 def _race_in_child(register: Register, owner: tuple[int, int] | None, timeout_ms: int) -> Proof:
-    """Race as the user that ccm runs as, in a child process, which can be abandoned if a share hangs.
+    """Test that concurrent writes to the register have exactly one winner, and return the result.
 
-    The child writes a blank for each step that it completes, and then the proof as JSON.
+    The test runs as ccm's user in a child process, which can be killed if a network share hangs. The child writes a
+    space for each completed step, and then the result as JSON.
     """
     ours, theirs = os.pipe()
     pid = os.fork()

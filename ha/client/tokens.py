@@ -131,7 +131,7 @@ def _check_name(name: str) -> None:
 
 
 def _require_root(root: Root, verb: str) -> None:
-    """Pass root, and the owner of a node that has a root directory of its own. The cib checks this again."""
+    """Raise ClientError unless the caller is root or owns the node's root directory. The cib checks this again."""
     if os.geteuid() == 0:
         return
     with contextlib.suppress(OSError):  # whoever cannot see the directory does not own it

@@ -1,2 +1,4 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha config`: whether the files of a node go together, and configurations of other programs made ours."""
+"""The cluster's configuration: its YAML form, validation against the installed agents, and conversion from other
+formats.
+"""

@@ -64,7 +64,7 @@ class CachedAgentFiles:
             return ""  # running the agent reports the cause
 
     def _store(self, path: Path, entry: Entry) -> None:
-        """Do nothing on a node that has not started since its boot, or for a user who may not write."""
+        """Write a cache entry. Skip it if the run directory is missing or this user may not write there."""
         with contextlib.suppress(OSError):
             self._directory.mkdir(mode=0o755, exist_ok=True)
             if not self._directory.is_symlink():

@@ -44,7 +44,9 @@ class Parameter(Struct, frozen=True):
 
     @property
     def must_be_given(self) -> bool:
-        """Many agents mark a parameter as required although it has a default or a successor."""
+        """Return True if the parameter is required, has no default and is not deprecated. Many agents overuse
+        `required`.
+        """
         return self.required and not self.default and not self.deprecated
 
 

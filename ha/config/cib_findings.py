@@ -25,8 +25,7 @@ if TYPE_CHECKING:
 
 
 class Findings:
-    """Sentences. An error makes the configuration invalid, a warning does not; a notice tells what the scheduler would
-    do."""
+    """The messages of `crm_verify`. Only errors make a configuration invalid. Notices list the scheduler's actions."""
 
     def __init__(self, errors: Iterable[str] = (), warnings: Iterable[str] = ()) -> None:
         self.errors = list(errors)
@@ -35,8 +34,10 @@ class Findings:
 
 
 def examine(data: bytes, now_s: int, *, decide: bool = False) -> Findings:
-    """Everything found in the text of a CIB, or of its configuration alone, as crmsh gives it before each commit.
-    Notices come with `decide` alone: they take as long as a decision. `now_s` is seconds since the epoch."""
+    """Check a CIB, with or without its status section, at the Unix time `now_s`.
+
+    With `decide`, also run the scheduler and add its actions as notices.
+    """
     try:
         document = _document(data)
     except Refusal as refusal:
@@ -54,7 +55,7 @@ def examine(data: bytes, now_s: int, *, decide: bool = False) -> Findings:
 
 
 def _document(data: bytes) -> Document:
-    """With a status, even if it has none. Raises Refusal."""
+    """Parse the CIB, and add the status section if it is missing, as in crmsh's input. Raises Refusal."""
     document = Document.from_bytes(data)
     if document.root.tag != "cib" or document.root.find("status") is not None:
         return document
@@ -63,7 +64,7 @@ def _document(data: bytes) -> Document:
 
 
 def _breaches(document: Document) -> Iterator[str]:
-    """Of the grammar; identifiers given twice, references to nothing, ACLs that are not evaluated."""
+    """Yield the schema violations, duplicate ids, dangling references and ACLs that cannot be evaluated."""
     breach = load_schema().check(document)
     if breach is not None:
         yield str(breach)

@@ -22,7 +22,7 @@ from ha.pe.view import primitives
 Trap = tuple[str, str]
 """The behaviour, and the remedy."""
 
-OF_SAFETY = ("maintenance-mode", "no-quorum-policy", "stonith-enabled", "fencing-enabled", "takeover-grace")
+SAFETY_OPTIONS = ("maintenance-mode", "no-quorum-policy", "stonith-enabled", "fencing-enabled", "takeover-grace")
 
 
 def traps(cluster: Cluster) -> Iterator[Trap]:
@@ -30,17 +30,17 @@ def traps(cluster: Cluster) -> Iterator[Trap]:
     services = {
         base_name(one.id): one for one in primitives(cluster.resources) if not (one.fence_device or one.removed)
     }
-    yield from _unwatched(services)
+    yield from _unmonitored(services)
     yield from _options_by_rule(cluster)
     if len(cluster.nodes) > 1:
-        yield from _unaimed(cluster)
-        yield from _moving(services)
+        yield from _devices_without_hosts(cluster)
+        yield from _without_stickiness(services)
         yield from _banned_for_good(services)
         yield from _infinite_preferences(cluster)
 
 
-def _unwatched(services: dict[str, Resource]) -> Iterator[Trap]:
-    names = [name for name, resource in services.items() if not _is_watched(resource)]
+def _unmonitored(services: dict[str, Resource]) -> Iterator[Trap]:
+    names = [name for name, resource in services.items() if not _is_monitored(resource)]
     if names:
         yield (
             f"no recurring monitor operation: {', '.join(names)}. Failures are not detected",
@@ -48,14 +48,14 @@ def _unwatched(services: dict[str, Resource]) -> Iterator[Trap]:
         )
 
 
-def _is_watched(resource: Resource) -> bool:
+def _is_monitored(resource: Resource) -> bool:
     return any(op.get("name") == "monitor" and interval_ms(op.get("interval")) > 0 for op in resource.operations)
 
 
 def _options_by_rule(cluster: Cluster) -> Iterator[Trap]:
     section = cluster.document.section("crm_config")
     for properties in children(section, "cluster_property_set") if section is not None else ():
-        names = [name for pair in children(properties, "nvpair") if (name := pair.get("name") or "") in OF_SAFETY]
+        names = [name for pair in children(properties, "nvpair") if (name := pair.get("name") or "") in SAFETY_OPTIONS]
         if names and children(properties, "rule"):
             yield (
                 f"{properties.get('id')} has a rule for {', '.join(names)}. Only the scheduler evaluates it: for "
@@ -64,8 +64,11 @@ def _options_by_rule(cluster: Cluster) -> Iterator[Trap]:
             )
 
 
-def _unaimed(cluster: Cluster) -> Iterator[Trap]:
-    """Several devices of one agent are usually one per node, and such an agent ignores the target's name."""
+def _devices_without_hosts(cluster: Cluster) -> Iterator[Trap]:
+    """Report fence devices that share an agent and do not list their nodes.
+
+    Such devices are usually one per node and ignore the target's name, so the wrong machine may be fenced.
+    """
     by_agent: dict[str | None, set[str]] = {}
     for device in primitives(cluster.resources):
         sets = children(device.xml, "instance_attributes") if device.fence_device else ()
@@ -82,7 +85,7 @@ def _unaimed(cluster: Cluster) -> Iterator[Trap]:
             )
 
 
-def _moving(services: dict[str, Resource]) -> Iterator[Trap]:
+def _without_stickiness(services: dict[str, Resource]) -> Iterator[Trap]:
     names = [name for name, one in services.items() if one.stickiness == 0 and not one.top.is_clone]
     if names:
         yield (
@@ -105,25 +108,28 @@ def _banned_for_good(services: dict[str, Resource]) -> Iterator[Trap]:
 
 
 def _infinite_preferences(cluster: Cluster) -> Iterator[Trap]:
-    """Infinite scores for and against the same place, and those that stickiness cannot hold against."""
+    """Report INFINITY location scores that conflict with a ban or with stickiness, or that cause a failback."""
     section = cluster.document.section("constraints")
     against: dict[tuple[str, str], str] = {}
-    wished: list[tuple[str, str, str]] = []
+    preferred: list[tuple[str, str, str]] = []
     for constraint in children(section, "rsc_location") if section is not None else ():
         id, name, node = (constraint.get(key) or "" for key in ("id", "rsc", "node"))
         score = scores.parse_or(constraint.get("score"))
         if name and node and score <= MINUS_INFINITY:
             against[name, node_key(node)] = id
         elif name and node and score >= INFINITY:
-            wished.append((id, name, node))
-    for id, name, node in wished:
+            preferred.append((id, name, node))
+    for id, name, node in preferred:
         resource = cluster.find(name)
-        wish = f"{id} wants {name} on {node} with INFINITY"
+        preference = f"{id} wants {name} on {node} with INFINITY"
         if ban := against.get((name, node_key(node))):
             remedy = f"delete one of them: ha constraint delete {id}"
-            yield f"{wish}, and {ban} forbids it there: the ban wins", remedy
+            yield f"{preference}, and {ban} forbids it there: the ban wins", remedy
         elif resource is not None and resource.stickiness >= INFINITY:
-            yield f"{wish}, but resource-stickiness is INFINITY, too: it stays where it is", "make one of them finite"
+            yield (
+                f"{preference}, but resource-stickiness is INFINITY, too: it stays where it is",
+                "make one of them finite",
+            )
         elif not id.startswith("cli-prefer-"):
             remedy = "a score below its resource-stickiness lets it stay where it is"
-            yield f"{wish}: whenever {node} comes back, it is moved there, which interrupts it", remedy
+            yield f"{preference}: whenever {node} comes back, it is moved there, which interrupts it", remedy

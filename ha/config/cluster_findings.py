@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The checks of a cluster's view that `crm_verify`, `ha config check` and `ha status` share. None schedules."""
+"""The checks that `crm_verify`, `ha config check` and `ha status` share. None of them runs the scheduler."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ if TYPE_CHECKING:
     from ha.pe.model.cluster import Cluster
     from ha.pe.model.resource import Resource
 
-LIKE_ENOUGH = 0.85
-"""How like a known option an unknown one must be to count as a typo."""
+TYPO_SIMILARITY = 0.85
+"""How similar an unknown option's name must be to a known one to count as a typo."""
 
 
 def value_errors(cluster: Cluster) -> Iterator[str]:
-    """Values that the grammar allows and their options do not."""
+    """Yield a message for each option or meta attribute whose value passes the schema but is invalid."""
     yield from map(str, invalid_values(cluster.document.root))
     for resource in _all(cluster.resources):
         yield from _target_role_errors(resource)
@@ -30,7 +30,7 @@ def value_errors(cluster: Cluster) -> Iterator[str]:
 
 
 def fences(cluster: Cluster) -> bool:
-    """Whether the configuration names any means of fencing: a device, or the nodes' own watchdogs."""
+    """Return True if the configuration has a means of fencing: a fence device, or watchdog self-fencing."""
     return cluster.have_fencing or fences_by_watchdog(cluster)
 
 
@@ -39,9 +39,9 @@ def fences_by_watchdog(cluster: Cluster) -> bool:
 
 
 def unknown_options(cluster: Cluster) -> Iterator[str]:
-    """Any name is allowed, so only a probable typo is reported."""
+    """Yield a message for each unknown cluster option that looks like a typo. Other unknown names are allowed."""
     for name in sorted(cluster.options.keys() - KNOWN_NAMES):
-        if like := nearest(name, KNOWN_NAMES, LIKE_ENOUGH):
+        if like := nearest(name, KNOWN_NAMES, TYPO_SIMILARITY):
             yield with_suggestion(f"unknown cluster option {name!r} is ignored", like)
 
 
@@ -52,7 +52,7 @@ def _all(resources: list[Resource]) -> Iterator[Resource]:
 
 
 def _target_role_errors(resource: Resource) -> Iterator[str]:
-    """A value that a member inherits is reported for its group or clone only."""
+    """Yield a message if target-role is invalid. An inherited value is reported only for the group or clone."""
     value = resource.meta.get("target-role")
     above = None if resource.parent is None else resource.parent.meta.get("target-role")
     if value is None or value == above or value.lower() == "default":
@@ -65,7 +65,7 @@ def _target_role_errors(resource: Resource) -> Iterator[str]:
 
 
 def _limit_errors(resource: Resource) -> Iterator[str]:
-    """Once for each, where it is written or comes to bear first."""
+    """Yield a message for each invalid resource limit. An inherited value is reported only for the group or clone."""
     for name in LIMITS:
         value = resource.meta.get(name)
         if value is None or (resource.parent is not None and resource.parent.meta.get(name) == value):

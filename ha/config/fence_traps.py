@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Parameters of fence devices that are ignored, and what fence_scsi and fence_mpath lack; each with its remedy."""
+"""Finds fence device parameters that are ignored, and missing prerequisites of fence_scsi and fence_mpath."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ PROGRAMS = {
 }
 """By agent: the parameter that names a program, its default, and Debian's package."""
 RESERVATION_KEY = re.compile(r"[1-9a-f][0-9a-f]{0,15}")
-"""As mpathpersist prints a key. fence_mpath compares keys as text, so it never finds one in another spelling."""
+"""Matches a key as mpathpersist prints it. fence_mpath compares keys as text, so no other spelling works."""
 
 
 def fence_traps(cib: bytes) -> Iterator[tuple[str, str]]:

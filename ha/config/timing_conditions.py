@@ -15,35 +15,38 @@ from ha.crm.model.self_fencing import least_wait_ms, wait_of
 from ha.crm.model.takeover import HUNG_WORKER_MS, SKEW_DEADTIMES
 
 BACK_MS = 150
-"""From the death of heartbeat or rmd to the first packet of the next heartbeat worker, on a machine with four busy
-processes per core: 64 to 115 ms were measured, and 139 when a core was dumped (docs/benchmarks.md)."""
+"""The time from a crash of heartbeat or rmd to the first packet of the new heartbeat worker.
+
+With four busy processes per core, 64 to 115 ms were measured, and 139 ms with a core dump (docs/benchmarks.md).
+"""
 
 PAIR_BACK_MS = 500
-"""From the kill of a frozen half of the root pair until the watchdog is petted again, also by a fresh interpreter
-(350 ms)."""
+"""The time from killing a frozen rmd or apphbd until the watchdog is petted again. A new interpreter takes 350 ms."""
 
 MIN_HANG_MS = 50
 """heartbeat counts as hung after a third of deadtime, but no sooner than this."""
 
 
 class Timing(Struct, frozen=True):
-    """Milliseconds. `watchdog_timeout_ms`: 0 without a device, or where the device's own holds. `takeover_grace_ms`
-    None: auto. `fencing` None: the CIB is not known, and what depends on it is not judged.
-    `watchdog_wait_ms` is stonith-watchdog-timeout, negative: twice the watchdog's timeout."""
+    """The deadlines of ha.cf, rmd.cf, apphbd.cf and the CIB, in milliseconds."""
 
     keepalive_ms: int = 200
     deadtime_ms: int = 1_000
     fencing: bool | None = None
+    """None if the CIB is unknown. Conditions that depend on it are then skipped."""
     takeover_grace_ms: int | None = None
+    """None means `auto`."""
     stop_chain_ms: int = 0
     watchdog_interval_ms: int = 1_000
     watchdog_timeout_ms: int = 0
+    """0 if there is no watchdog device, or the device's own timeout applies."""
     watchdog_wait_ms: int = 0
+    """stonith-watchdog-timeout. A negative value means twice the watchdog's timeout."""
     tie_breaker_wait_ms: int = 0
     pair_deadline_ms: int = 1_000
     leave_timeout_ms: int = 20 * 60_000
     least_deadtime_ms: int = 0
-    """Of an adaptive detector; 0: it is fixed."""
+    """The lower bound of an adaptive deadtime, or 0 if deadtime is fixed."""
     expects_pauses: bool = False
     """The profile is `vm`: the whole machine may pause for almost a deadtime."""
 
@@ -54,7 +57,9 @@ class Timing(Struct, frozen=True):
 
     @property
     def silence_ms(self) -> int:
-        """The longest silence of a healthy host."""
+        """Return the longest time for which a healthy host sends no packet, while its hung heartbeat worker is
+        replaced.
+        """
         return self.keepalive_ms + max(self.shortest_ms // 3, MIN_HANG_MS) + BACK_MS
 
     @property
@@ -97,7 +102,7 @@ def breaches(timing: Timing) -> Iterator[Breach]:
 
 
 def _silence(timing: Timing) -> Iterator[Breach]:
-    """A heartbeat worker that hangs is replaced before its node is declared dead."""
+    """Check that a hung heartbeat worker is replaced before its node is declared dead."""
     if timing.silence_ms < timing.shortest_ms:
         return
     name = "the least deadtime of the detector," if timing.least_deadtime_ms else "deadtime"
@@ -122,7 +127,7 @@ def least_deadtime_ms(keepalive_ms: int) -> int:
 
 
 def _grace(timing: Timing) -> Iterator[Breach]:
-    """A partitioned node has stopped its resources before its peers start them."""
+    """Check that, without fencing, a partitioned node stops its resources before its peers start them."""
     if timing.fencing is not False or not timing.takeover_grace_ms:
         return
     if timing.takeover_grace_ms < timing.stopped_ms:
@@ -135,7 +140,7 @@ def _grace(timing: Timing) -> Iterator[Breach]:
 
 
 def _self_fencing(timing: Timing) -> Iterator[Breach]:
-    """Peers that count on a node's watchdog wait until it must have acted."""
+    """Check that peers which rely on a node's watchdog wait until it must have reset the node."""
     timeout_ms = timing.watchdog_timeout_ms
     wait_ms = wait_of(timing.watchdog_wait_ms, timeout_ms)
     if timing.watchdog_wait_ms and not timeout_ms:

@@ -50,7 +50,7 @@ def errors(root: Root, cluster: Cluster, *, quick: bool = False) -> Iterator[Fin
 
 
 def warnings(root: Root, data: bytes, cluster: Cluster) -> Iterator[Finding]:
-    """Yield what is valid but probably not meant, and the mistakes that `errors` leaves out."""
+    """Yield warnings about settings that are valid but probably unintended, and about mistakes that `errors` omits."""
     yield from _without_fencing(cluster)
     yield from (Finding("warning", warning, code="option") for warning in unknown_options(cluster))
     active = _active(cluster)
@@ -85,7 +85,10 @@ def _active(cluster: Cluster) -> set[str]:
 
 
 def _is_error(finding: validation.Finding, active: set[str]) -> bool:
-    """A resource that runs has what it needs, at least on its node, whatever this node's agent declares."""
+    """Return True if the finding prevents a start and its resource is not running.
+
+    A running resource evidently has what it needs on its node, whatever the local agent declares.
+    """
     return finding.severity == "error" and finding.kind in PREVENT_A_START and finding.element not in active
 
 

@@ -33,7 +33,7 @@ def files_stamp(root: Root) -> str:
 
 
 def store(root: Root, stamp: str, findings: list[Finding]) -> None:
-    """Store the result. Do nothing on a node that has not started since its boot, or for a user who may not write."""
+    """Store the result. Skip it if the run directory is missing or this user may not write there."""
     result = LastResult(int(time.time()), stamp, findings)
     with contextlib.suppress(OSError):
         whole_file.replace(_path(root), msgspec.json.encode(result), mode=0o644, durable=False)

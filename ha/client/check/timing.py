@@ -42,7 +42,7 @@ def timing_findings(root: Root, ha_cf: HaCf | None, data: bytes | None) -> Itera
 
 
 def _with_the_root_pair(root: Root, timing: Timing) -> Timing:
-    """Raises ConfigError."""
+    """Return `timing` with the deadlines of rmd.cf and apphbd.cf filled in. Raises ConfigError."""
     rmd, apphbd = read_rmd_settings(root), read_apphbd_settings(root)
     return replace(
         timing,
@@ -54,7 +54,7 @@ def _with_the_root_pair(root: Root, timing: Timing) -> Timing:
 
 
 def _with_the_cib(data: bytes, timing: Timing) -> Timing:
-    """Return `timing` unchanged for an invalid CIB, which is reported elsewhere."""
+    """Return `timing` with the CIB's deadlines filled in. An invalid CIB is skipped here and reported elsewhere."""
     try:
         element = lxml_tree(data).find("configuration")
     except CibError:

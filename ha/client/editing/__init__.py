@@ -9,6 +9,4 @@ references  delete elements with all that refers to them
 restart     stop a resource and let it start again
 failures    cleanup
 transient   node attributes that last until the node leaves
-
-crm_resource and crm_attribute import most of these modules, so they stay cheap to import.
 """

@@ -129,7 +129,7 @@ def _locations(editor: Editor) -> list[Element]:
 
 
 def _write(editor: Editor, identity: str, name: str, node: str, score: str, promoted: bool, end: str | None) -> None:
-    """Write a constraint. An existing one is replaced: a merge would mix one that ends with one that does not."""
+    """Write a location constraint. An existing one is replaced, because a merge could leave both a node and a rule."""
     role = "Promoted" if promoted else "Started"
     xml = f'<rsc_location id={quoteattr(identity)} rsc={quoteattr(name)} role="{role}"'
     if end is None:

@@ -58,7 +58,7 @@ def _remove(element: Element) -> Element:
 
 
 def _move_shared_definitions(configuration: Element, definitions: dict[str, Element]) -> set[str]:
-    """Return the ids that are defined again."""
+    """Move each deleted definition that an id-ref still uses to its first user. Return the ids that were saved."""
     kept: set[str] = set()
     while True:
         users = configuration.iterfind(".//*[@id-ref]")

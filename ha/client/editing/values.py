@@ -81,7 +81,7 @@ class Values:
         return [block for block in sets if block.get("id") and self._set_id in (None, block.get("id"))]
 
     def _find(self, element: Element, name: str) -> tuple[Element | None, Element | None]:
-        """Return the first matching nvpair of that name, after its set."""
+        """Return (set, nvpair) for the first matching nvpair of that name, or (None, None)."""
         for block in self._sets(element):
             for pair in children(block, "nvpair"):
                 if pair.get("name") == name and self._pair_id in (None, pair.get("id")):

@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Fencing.
+"""Configures fence devices, requests fencing and reads its history.
 
-devices   fence devices and levels in the configuration
-requests  fence, confirm, history, status and tests, asked of stonithd
-by_hand   the checks before an operator fences a node
-arming    the cluster option that suspends fencing
-history   the history as crm_mon and stonith_admin show it
+devices fence devices and levels in the configuration requests requests to stonithd: fence, confirm, history, status and
+device tests by_hand the checks before an operator fences a node arming the cluster option that suspends fencing history
+the history as crm_mon and stonith_admin show it document the JSON form of the fencing status
 """

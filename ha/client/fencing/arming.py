@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The cluster option `fencing-disarmed-until`: written by `ha fencing`, heeded by every stonithd."""
+"""The cluster option `fencing-disarmed-until`, which `ha fencing` sets and every stonithd honours."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from ha.client.source.cib import CibSource
 from ha.machine import Message
 
 Question = Callable[[str], Message]
-"""Makes the message from a request id."""
+"""A function that builds a request from its request id."""
 
 OPTION = "fencing-disarmed-until"
 PAIR_ID = f"cib-bootstrap-options-{OPTION}"
 
 
 def write(cib: CibSource, until_s: int | None) -> None:
-    """Set the option (Unix time), or take it away. Raises SourceError when the cluster refuses."""
+    """Set the option to this Unix time, or delete it if `until_s` is None. Raises SourceError if the write fails."""
     if until_s is None:
         written = cib.write("delete-all", xpath=f"/cib/configuration/crm_config//nvpair[@name='{OPTION}']")
     else:
@@ -33,6 +33,6 @@ def write(cib: CibSource, until_s: int | None) -> None:
 
 
 def disarmed_for_s(options: Mapping[str, str], now_s: float) -> int:
-    """How long fencing is still disarmed by these cluster options; 0 when it is armed."""
+    """Return for how many more seconds these cluster options suspend fencing, or 0 if it is armed."""
     text = options.get(OPTION, "0")
     return max(0, int(text) - int(now_s)) if text.isascii() and text.isdigit() and len(text) <= 15 else 0

@@ -28,7 +28,7 @@ class Target(Struct, frozen=True):
     resources: tuple[str, ...]
     """The resources that are active there."""
     action: Literal["reboot", "off"]
-    """What the cluster itself would do."""
+    """The cluster's configured stonith-action."""
 
 
 def target(root: Root, name: str, *, must_be_lost: bool = False) -> Target:

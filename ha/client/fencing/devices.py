@@ -27,7 +27,7 @@ _LEVELS = "configuration/fencing-topology/fencing-level"
 
 
 class Level(Struct, frozen=True):
-    """Levels are tried by rising `index` until one works. All devices of a level must succeed."""
+    """A fencing level. Levels are tried by rising `index` until one works. All devices of a level must succeed."""
 
     target: str
     """A node's name, `/PATTERN/` or `ATTRIBUTE=VALUE`."""

@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The fence history as crm_mon and stonith_admin show it: which events, their sentences, their XML elements.
+"""Fetches the fencing history, and renders it as the text and XML of crm_mon and stonith_admin.
 
-| Level | Shown |
-|---|---|
-| 0 | nothing |
-| 1 | failures and what is under way |
-| 2 | successes too, of each kind the newest |
-| 3 | everything |
+Level   Events shown
+0       none
+1       failed and pending
+2       also the newest success for each target and action
+3       all
 """
 
 from __future__ import annotations
@@ -25,17 +24,18 @@ from ha.stonith.msg import FenceEvent, FenceHistory, GetFenceHistory
 FULL = 3
 LEVELS = ("0", "1", "2", "3")
 ASK_TIMEOUT_MS = 2_000
-"""A hung stonithd is replaced within a second; the rest of the report does not wait longer."""
+"""How long to wait for stonithd. A hung one is replaced within a second, so a longer wait would only delay the report.
+"""
 STATUS_WORDS = {"success": "successful", "failed": "failed", "pending": "pending"}
 HEADINGS = {"failed": "Failed Fencing Actions", "pending": "Pending Fencing Actions", "success": "Fencing History"}
 
 
 class HistoryError(Exception):
-    """stonithd cannot be asked; the text says why."""
+    """The history could not be fetched from stonithd. The message gives the cause."""
 
 
 def ask(root: Root, program: str) -> list[FenceEvent]:
-    """All that this node's stonithd knows, newest first. Raises HistoryError."""
+    """Return the fencing history from this node's stonithd, newest first. Raises HistoryError."""
     try:
         with Connection.open(root, "stonithd", program=program, timeout_ms=ASK_TIMEOUT_MS) as link:
             answer = link.ask(GetFenceHistory(request_id=link.new_request_id()), ASK_TIMEOUT_MS)
@@ -47,7 +47,7 @@ def ask(root: Root, program: str) -> list[FenceEvent]:
 
 
 def shown(events: Sequence[FenceEvent], level: int) -> list[FenceEvent]:
-    """What the level shows of events, newest first."""
+    """Return the events that this detail level displays, newest first."""
     if level >= FULL:
         return list(events)
     states = {0: (), 1: ("failed", "pending"), 2: ("failed", "pending", "success")}[level]
@@ -60,7 +60,7 @@ def shown(events: Sequence[FenceEvent], level: int) -> list[FenceEvent]:
 
 
 def lines(events: Sequence[FenceEvent], level: int) -> Iterator[str]:
-    """The sections of crm_mon's text; a failure says when the same was done after it."""
+    """Yield the fencing sections of crm_mon's text output. A failure is annotated if a later attempt succeeded."""
     chosen = shown(events, level)
     if level >= FULL:
         if chosen:
@@ -98,7 +98,7 @@ def sentence(event: FenceEvent, events: Sequence[FenceEvent], *, full: bool) -> 
 
 
 def append_events(parent: Element, events: Sequence[FenceEvent]) -> None:
-    """One <fence_event> each, as pcs reads them."""
+    """Append one <fence_event> per event to `parent`, in the form that pcs reads."""
     for event in events:
         attributes = {
             "action": event.action, "target": event.target, "client": event.client, "origin": event.origin,

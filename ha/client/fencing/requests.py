@@ -96,7 +96,7 @@ def drill(root: Root, device: str = "", *, timeout_s: float = FENCE_TIMEOUT_S) -
 
 
 def await_arming(root: Root, disarmed_until_s: int, timeout_s: float) -> None:
-    """Wait until stonithd has applied the end of a disarming: this Unix time, or 0 for armed."""
+    """Wait until stonithd reports that fencing is disarmed until this Unix time, or armed if the time is 0."""
     deadline = time.monotonic() + timeout_s
     while status(root).disarmed_until_s != (disarmed_until_s if disarmed_until_s > time.time() else 0):
         if time.monotonic() > deadline:

@@ -20,7 +20,7 @@ from ha.rmd.io.mode import haresources_mode
 from ha.root import Root
 
 PROBE_TIMEOUT_MS = 500
-"""For all questions together."""
+"""The total time for all requests of one probe."""
 
 M = TypeVar("M", bound=Message)
 

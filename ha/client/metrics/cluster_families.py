@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a CIB tells: nodes, resources, failures, constraints.
+"""The metrics that come from the CIB: nodes, resources, failures and constraints.
 
-Source: names, labels and meanings are those of ClusterLabs' ha_cluster_exporter (doc/metrics.md), so that its
-dashboards and alert rules work on.
+Source: names, labels and meanings follow ClusterLabs' ha_cluster_exporter (doc/metrics.md), so that its dashboards and
+alert rules keep working.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def families_of(cluster: Cluster) -> Iterator[Family]:
 
 
 def last_change_s(text: str) -> float | None:
-    """Unix seconds of cib-last-written, which is UTC; None for what is no date."""
+    """Convert a cib-last-written value, which is in UTC, to Unix seconds. Return None if it is not a valid date."""
     try:
         return datetime.strptime(" ".join(text.split()), "%a %b %d %H:%M:%S %Y").replace(tzinfo=UTC).timestamp()
     except ValueError:
@@ -86,7 +86,7 @@ def _resources(cluster: Cluster) -> Family:
     nowhere: set[str] = set()
     for resource in primitives(cluster.resources):
         if not resource.active:
-            # Instances of an anonymous clone that run nowhere are not told apart.
+            # The stopped instances of an anonymous clone have equal labels, so only one is reported.
             if resource.printable_id in nowhere:
                 continue
             nowhere.add(resource.printable_id)
@@ -108,7 +108,7 @@ def _resources(cluster: Cluster) -> Family:
 
 
 def _collections(resource: Resource) -> tuple[str, str]:
-    """(group, clone) that a primitive is part of, "" for none."""
+    """Return the ids of the group and the clone that contain a primitive, with "" where there is none."""
     group = clone = ""
     level = resource.parent
     while level is not None:
@@ -138,7 +138,7 @@ def _location_constraints(cluster: Cluster) -> Family:
     section = cluster.document.section("constraints")
     for constraint in children(section, "rsc_location") if section is not None else ():
         score = scores.parse(constraint.get("score"))
-        if score is not None:  # else it names an attribute of nodes
+        if score is not None:  # otherwise the score comes from a node attribute or a rule
             family.add(
                 _score(score), constraint=constraint.get("id") or "", node=constraint.get("node") or "",
                 resource=constraint.get("rsc") or "", role=(constraint.get("role") or "").lower(),

@@ -17,7 +17,7 @@ CONTENT_TYPES = {
 }
 FORMATS = tuple(CONTENT_TYPES)
 END = "# EOF\n"
-"""Ends both formats, so that a reader can tell a complete file. In Prometheus' format it is a comment."""
+"""The last line in both formats, which shows that the text is complete. In Prometheus' format it is a comment."""
 
 
 class _Collected(Collector):

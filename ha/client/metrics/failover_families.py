@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The phases of the last recovery in this node's log."""
+"""The metrics of the last recovery in this node's log: when it began, how long each phase took, and its result."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from ha.client.timeline.log_lines import read_log
 from ha.client.timeline.release_0_1 import PHASE_MARK
 
 MAX_LOG_BYTES = 8 * 1024 * 1024
-"""Of each log file only so much of its end is read: a scrape is to be quick."""
+"""At most this much is read from the end of each log file, to keep a scrape fast."""
 _PHASE_MARKS = (b'"name":"recovery-', PHASE_MARK)
-"""Lines without one of these are not even parsed."""
+"""Only log lines that contain one of these texts are parsed."""
 
 
 def last_recovery(paths: list[Path]) -> Incident | None:

@@ -14,15 +14,15 @@ from typing import Literal
 from msgspec import Struct
 
 MAX_SAMPLES = 20_000
-"""Of one family; what is more is left out and counted."""
+"""The most samples in one family. Further samples are dropped and counted in `left_out`."""
 MAX_LABEL_CHARACTERS = 256
-"""A longer value is cut."""
+"""A longer label value is truncated."""
 
 _NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
 
 
 class Family(Struct):
-    """`name` is without a counter's `_total`; with a `unit` it ends in that."""
+    """One metric with its samples. `name` omits a counter's `_total`, and ends in the `unit` if there is one."""
 
     name: str
     help: str
@@ -30,7 +30,7 @@ class Family(Struct):
     unit: str = ""
     samples: dict[tuple[tuple[str, str], ...], float] = {}
     left_out: int = 0
-    """Samples that were one too many, or had the labels of another."""
+    """The number of samples that were dropped because of MAX_SAMPLES or duplicate labels."""
 
     def __post_init__(self) -> None:
         assert _NAME.fullmatch(self.name), self.name
@@ -38,7 +38,7 @@ class Family(Struct):
         assert not self.name.endswith("_total"), self.name
 
     def add(self, value: float, /, **labels: str) -> None:
-        """An empty label is the same as none. Of two samples with equal labels the first one stays."""
+        """Add a sample without its empty labels. Drop it if the family is full or already has these labels."""
         key = tuple((name, _cut(text)) for name, text in sorted(labels.items()) if text)
         if key in self.samples or len(self.samples) >= MAX_SAMPLES:
             self.left_out += 1
@@ -57,6 +57,6 @@ def duration_families(name: str, help: str, samples: Sequence[tuple[int, dict[st
 
 
 def _cut(text: str) -> str:
-    """Return a label value that is within the limit and can be encoded, which a lone surrogate cannot."""
+    """Truncate a label value to the limit, and escape lone surrogates, which UTF-8 cannot encode."""
     text = text.encode("utf-8", "backslashreplace").decode("utf-8")
     return text if len(text) <= MAX_LABEL_CHARACTERS else f"{text[: MAX_LABEL_CHARACTERS - 3]}..."

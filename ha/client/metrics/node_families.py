@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the workers of this node say, each asked on its own: who does not answer in time is down, and costs nobody else.
+"""The metrics that come from this node's workers.
 
-ha_up says of every source whether it answered; what it would have told is left out otherwise.
+All workers are queried in parallel, so a hung one does not delay the others. A worker that does not answer in time is 0
+in ha_up, and its metrics are left out.
 """
 
 from __future__ import annotations
@@ -27,10 +28,10 @@ from ha.root import Root
 from ha.stonith.msg import FenceHistory, GetFenceHistory
 
 ANSWER_TIMEOUT_MS = 2_000
-"""For the connection and for the answer. Prometheus waits 10 s for all."""
+"""The timeout for connecting to a worker, and again for its answer. Prometheus allows 10 s for a whole scrape."""
 ASKED = tuple(worker for worker in WORKERS if worker in PROGRAMS_MAY_DIAL)
 STATES = ("starting", "well", "late", "hung")
-"""Of a client of apphbd, from the best to the worst; `starting` has not beaten yet."""
+"""The states of an apphbd client, from best to worst. A `starting` client has not sent a heartbeat yet."""
 
 M = TypeVar("M", bound=Message)
 
@@ -38,7 +39,10 @@ M = TypeVar("M", bound=Message)
 def ask_all(
     root: Root, workers: Sequence[str] = ASKED, timeout_ms: int = ANSWER_TIMEOUT_MS
 ) -> dict[str, Message | None]:
-    """The answers of all workers that live: None of those that are not asked more than whether they let us in."""
+    """Query the workers in parallel, and return the answers by worker. Workers that do not respond are left out.
+
+    The answer is None for a worker that is only checked by connecting to it.
+    """
     with ThreadPoolExecutor(len(workers)) as pool:
         asked = {worker: pool.submit(_ask, root, worker, timeout_ms) for worker in workers}
     return {worker: answer for worker, (lives, answer) in ((w, f.result()) for w, f in asked.items()) if lives}
@@ -72,7 +76,7 @@ def _ask(root: Root, worker: str, timeout_ms: int) -> tuple[bool, Message | None
 def families_of(
     answers: dict[str, Message | None], sources: dict[str, bool], asked: Sequence[str] = ASKED
 ) -> Iterator[Family]:
-    """`sources` are what else was read, and whether it could be."""
+    """Yield ha_up and the metrics in the workers' answers. `sources` maps each other source to whether it was read."""
     up = Family("ha_up", "Whether a worker of this node answers, or a source of these metrics could be read.")
     for worker in asked:
         up.add(worker in answers, module=worker)
@@ -113,7 +117,7 @@ def is_cib_current(answers: dict[str, Message | None]) -> bool:
 
 
 def _of(answers: dict[str, Message | None], worker: str, kind: type[M]) -> M | None:
-    """None also for a worker of another release that answers in words of its own."""
+    """Return the worker's answer, or None if there is none or it has another type, as from another release."""
     answer = answers.get(worker)
     return answer if isinstance(answer, kind) else None
 
@@ -187,7 +191,7 @@ def _last_fencing(history: FenceHistory) -> Family:
 
 
 def _clients(lines: list[ClientLine]) -> Iterator[Family]:
-    """Of several clients with one name the one that is worst counts: it is what somebody has to look at."""
+    """Yield the state and heartbeat age of each apphbd client. Of several with one name, the worst is reported."""
     worst: dict[tuple[str, str], ClientLine] = {}
     for line in sorted(lines, key=lambda line: (STATES.index(line.state), line.silent_ms)):
         worst[line.module, line.kind] = line

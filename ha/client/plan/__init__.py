@@ -4,9 +4,9 @@
 model           a plan and its file
 edits           a change made on a copy of the CIB, by a command or an editor
 isolation       runs that command away from the cluster, with `sandbox` and `pcs`
-differences     the change in an operator's words
+differences     the change in terms of resources, constraints and options
 deletion        stops deleted resources before they are removed
-foresight       the actions, in order, until the cluster is idle
-cluster_player  plays a transition on a copy, as a cluster does
+foresight       predicts the actions, in order, until the cluster is idle
+cluster_player  simulates a transition on a copy of the CIB
 outcome         progress and result, read from the status
 """

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Plays a transition as a cluster carries it out.
+"""Simulates a transition with all the effects that it has on the status of a real cluster.
 
-crm_simulate only mentions what is cancelled, forgotten, cleared or shut down; here it is done as well, for without it
-what comes after a transition could never come to rest.
+crm_simulate only prints cancellations, history deletions, fail count resets and shutdowns. This player also applies
+them, or else the scheduler would request them again in every later transition.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from ha.pe.simulate.play import Player
 
 
 class ClusterPlayer(Player):
-    """Every action succeeds, and leaves in the status what it leaves there in a cluster."""
+    """Simulates every action as successful, and updates the CIB status as a real cluster would."""
 
     @cached_property
     def _failure_attributes(self) -> dict[Element, dict[str, list[Element]]]:
-        """By node state and resource. No action fails, so playing adds none."""
+        """Return the cache of failure attributes, by node_state and resource. No action fails, so it stays valid."""
         return {}
 
     def _do(self, action: Element) -> None:
@@ -31,7 +31,7 @@ class ClusterPlayer(Player):
             super()._do(action)
         task, node = str(action.get("operation")), action.get("on_node")
         for down in action.iterfind("downed/node"):
-            self._lose(str(down.get("id")))
+            self._mark_node_down(str(down.get("id")))
         if action.tag == "pseudo_event" or node is None:
             return
         if task in ("start", "reload", "reload-agent"):
@@ -46,20 +46,20 @@ class ClusterPlayer(Player):
         elif task == "stop":
             self._end_recurring(action, node)
         elif task == "start":
-            self._gain(action)
+            self._mark_remote_node_up(action)
         elif task == "clear_failcount":
             self._clear_failures(action, node)
 
-    def _lose(self, id: str) -> None:
-        """A node that goes down takes its history along."""
+    def _mark_node_down(self, id: str) -> None:
+        """Mark the node with this id as down, and erase its operation history."""
         states = [s for s in self.cib.status.iterchildren("node_state") if s.get("id") == id]
         for state in states:
             name = str(state.get("uname", id))
             self.cib.set_node(name, up=False)
             self.cib.forget_node(name)
 
-    def _gain(self, action: Element) -> None:
-        """The start of a connection brings up a remote or guest node, with nothing on it that is known."""
+    def _mark_remote_node_up(self, action: Element) -> None:
+        """If this start is that of a remote connection, mark its remote or guest node as up, with an empty history."""
         primitive = action.find("primitive")
         assert primitive is not None
         if primitive.get("type") != "remote" or primitive.get("provider") != "pacemaker":
@@ -69,7 +69,10 @@ class ClusterPlayer(Player):
         self.cib.set_node(name, up=True)
 
     def _drop_old_digests(self, action: Element, node: str) -> None:
-        """A simulated result replaces only op-digest. The other digests would still describe the old parameters."""
+        """Remove the restart and secure digests from simulated results.
+
+        A simulated result replaces only op-digest, so the others would still describe the old parameters.
+        """
         for history in self._histories(action, node):
             for op in history.iterchildren("lrm_rsc_op"):
                 if op.get("crm-debug-origin") == PROGRAM:
@@ -77,7 +80,7 @@ class ClusterPlayer(Player):
                         op.attrib.pop(name, "")
 
     def _end_recurring(self, action: Element, node: str) -> None:
-        """The executor runs no monitor of what it has stopped. The last failure stays: on-fail depends on it."""
+        """Remove the recurring operations of a stopped resource. Keep its last failure, on which on-fail depends."""
         for history in self._histories(action, node):
             for op in history.findall("lrm_rsc_op"):
                 if op.get("interval", "0") != "0" and not _is_failure(op):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The difference between two configurations in an operator's words: resources, constraints and options, not XML."""
+"""Describes the difference between two configurations in terms of resources, constraints and options."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class _Object(NamedTuple):
 
 
 def differences(before: Element, after: Element) -> tuple[Difference, ...]:
-    """Return what turns the configuration of one <cib> into that of another."""
+    """Return the objects and options that are added, changed or deleted between two <cib> elements."""
     found = list(_of_root(before, after))
     old_sections, new_sections = _sections(before), _sections(after)
     for tag in {**new_sections, **old_sections}:
@@ -98,7 +98,7 @@ def _objects(parent: Element) -> Iterator[_Object]:
 
 
 def _settings_of(element: Element) -> dict[str, str]:
-    """Return everything that an object says, by a label that does not depend on ids."""
+    """Return all settings of an object, keyed by labels that do not depend on XML ids."""
     pairs = list(_settings(element, ""))
     if members := [child.get("id", "") for child in element if child.tag in RESOURCE_KINDS]:
         pairs.insert(0, ("members", ", ".join(members)))
@@ -153,7 +153,7 @@ def _line(name: str, value: str) -> str:
 
 
 def _shown(name: str, value: str) -> str:
-    """Return a value for a terminal or a log, which are no place for passwords."""
+    """Return a value for display, with secrets and passwords hidden."""
     if value == "lrm://":
         return "(secret)"
     return "(hidden)" if CREDENTIAL_NAME.search(name.partition(" (")[0]) else value or '""'

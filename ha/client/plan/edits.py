@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A change, made on a copy of the CIB by an editor, or by the command that the operator would use on the cluster."""
+"""Lets an editor or a command change a copy of the CIB, and turns the result into a patch."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ REQUEST_ID = "ha-plan"
 
 
 def by_command(cib: bytes, command: Sequence[str], root: Root | None = None) -> bytes:
-    """Return the copy as `command` leaves it. Raises PlanError if the command is refused, cannot be run, or fails."""
+    """Run `command` on a copy of the CIB and return the changed copy. Raises PlanError if it is refused or fails."""
     limit = ". Only changes of the CIB can be planned: the command has no access to the running cluster"
     with _copy_of(cib) as copy:
         _run(lambda: run_on_copy(command, copy, root or Root.choose()), shlex.join(command), limit)
@@ -41,7 +41,7 @@ def by_command(cib: bytes, command: Sequence[str], root: Root | None = None) -> 
 
 
 def by_editor(cib: bytes) -> bytes:
-    """The copy as the operator leaves it. Raises PlanError."""
+    """Open a copy of the CIB in the user's editor and return the edited text. Raises PlanError."""
     root = parse_own(cib, comments=True)
     etree.indent(root)
     with _copy_of(etree.tostring(root, pretty_print=True)) as copy:
@@ -79,7 +79,7 @@ def _run(run: Callable[[], int], name: str, hint: str = "") -> None:
 
 
 def from_file(path: Path) -> bytes:
-    """A changed copy that is there already. Raises PlanError."""
+    """Read a changed copy of the CIB from a file. Raises PlanError."""
     try:
         return read_file(path)
     except SourceError as error:
@@ -87,15 +87,18 @@ def from_file(path: Path) -> bytes:
 
 
 class Edit(Struct, frozen=True):
-    """`patch` turns the CIB of `revision` into `cib`, as the cluster will have it; "" when nothing is changed."""
+    """A change of the CIB, both as a patch and as its result."""
 
     revision: str
+    """The version of the CIB before the change."""
     patch: str
+    """A v2 diff, or "" if nothing changes."""
     cib: bytes
+    """The CIB after the patch."""
 
 
 def edit_between(before: bytes, after: bytes) -> Edit:
-    """Raises PlanError when no patch can tell what became of the copy, or the cluster would refuse it."""
+    """Return the change from `before` to `after`. Raises PlanError if no patch expresses it or it would be refused."""
     try:
         old, new = Document.from_bytes(before), Document.from_bytes(after)
         revision = str(old.version)
@@ -105,7 +108,7 @@ def edit_between(before: bytes, after: bytes) -> Edit:
                 f"the copy is of revision {new.version}, and the cluster's CIB is at {revision}: change a new copy, or "
                 "the plan would take back what was changed since",
             )
-        _with_the_moment_of(old.root, new.root)
+        _copy_version_attributes(old.root, new.root)
         diff = diff_of(old, new)
         if diff is None:
             raise PlanError(Exit.DATA_ERROR, "cannot express the change as a patch: give the changed elements ids")
@@ -120,8 +123,8 @@ def edit_between(before: bytes, after: bytes) -> Edit:
         raise PlanError(refusal.rc, f"the cluster would refuse it: {refusal}") from refusal
 
 
-def _with_the_moment_of(old: etree._Element, new: etree._Element) -> None:
-    """The tool that made the change counted for itself; the cluster does so on its own."""
+def _copy_version_attributes(old: etree._Element, new: etree._Element) -> None:
+    """Copy the version counters and write stamps from `old` to `new`, because the cluster sets those itself."""
     for name in PASSING_ATTRIBUTES:
         if (value := old.get(name)) is not None:
             new.set(name, value)

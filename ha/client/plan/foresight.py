@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the cluster will do, decided by its own policy engine and played on a copy until nothing is left to do."""
+"""Predicts the cluster's actions by running the scheduler and simulating its transitions until none is left."""
 
 from __future__ import annotations
 
@@ -17,20 +17,24 @@ from ha.pe.simulate.edited_cib import EditedCib
 from ha.pe.simulate.summary import TransitionSummary
 
 MAX_TRANSITIONS = 6
-"""Who is not at rest by then swings between two states: no list of steps would be complete."""
+"""A cluster that is not idle after this many transitions is assumed to oscillate, and the prediction stops."""
 
 
 class Foresight(Struct, frozen=True):
+    """The predicted actions of the cluster."""
+
     summary: tuple[str, ...]
+    """The lines of the first transition's summary."""
     steps: tuple[Step, ...]
     rests: bool
+    """True if the cluster is idle after the last step."""
 
 
 class _Recorder(ClusterPlayer):
-    """Keeps the actions of one transition in the order in which they may be done."""
+    """Simulates one transition and records its actions in an order that respects their dependencies."""
 
     def __init__(self, cib: EditedCib, graph: bytes, cluster: Cluster, transition: int) -> None:
-        super().__init__(cib, graph, (), lambda name: cluster.find(name) is not None, _nothing, _nothing)
+        super().__init__(cib, graph, (), lambda name: cluster.find(name) is not None, _discard, _discard)
         self.transition = transition
         self.recorded: list[Step] = []
 
@@ -41,12 +45,12 @@ class _Recorder(ClusterPlayer):
         super()._do(action)
 
 
-def _nothing(told: object) -> None:
-    """The plan tells it in its own words."""
+def _discard(output: object) -> None:
+    """Discard the player's progress output."""
 
 
 def step_of(action: Element, transition: int) -> Step | None:
-    """None for a mark, or for what the cluster does to its own records."""
+    """Return the plan step for an action of the graph, or None for a pseudo action or internal bookkeeping."""
     node, operation = str(action.get("on_node")), str(action.get("operation"))
     if action.tag == "crm_event" and operation == "stonith":
         return Step(transition=transition, operation="fence", node=node)
@@ -62,7 +66,7 @@ def step_of(action: Element, transition: int) -> Step | None:
 
 
 def foresee(cib: bytes, now_s: int) -> Foresight:
-    """Every action succeeds in it. Raises `ha.pe.model.document.CibError`."""
+    """Predict the actions for this CIB, assuming that all succeed. Raises `ha.pe.model.document.CibError`."""
     edited = EditedCib(cib)
     summary: tuple[str, ...] = ()
     steps: list[Step] = []
@@ -72,7 +76,7 @@ def foresee(cib: bytes, now_s: int) -> Foresight:
         steps.extend(recorded)
         if not recorded or not finished:
             return Foresight(summary, tuple(steps), finished)
-        gc.collect()  # a decision is full of cycles, and holds as much memory as the next one needs
+        gc.collect()  # a scheduler run leaves reference cycles, which would double the memory in use
     return Foresight(summary, tuple(steps), False)
 
 

@@ -13,7 +13,7 @@ from ha.client.exit_codes import Exit
 from ha.saved_text import ConfigError, decoded
 
 MAX_PLAN_BYTES = 64 * 1024 * 1024
-"""Of a plan's file: a CIB may be as large, and a change may replace it all."""
+"""The size limit of a plan file. It is that of a CIB, since a plan may replace the whole configuration."""
 
 
 class PlanError(ClientError):
@@ -21,12 +21,12 @@ class PlanError(ClientError):
 
 
 class Step(msgspec.Struct, frozen=True, kw_only=True):
-    """One action of the cluster. Those of `transition` 1 follow from the change at once, those of later ones when the
-    cluster looks again: because something happened, or after cluster-recheck-interval."""
+    """One action that a plan predicts."""
 
     transition: int
+    """1 if the change causes the action at once. Later transitions follow an event or cluster-recheck-interval."""
     operation: str
-    """As agents know it (start, stop, monitor, promote, ...), or "fence"."""
+    """The agent action (start, stop, monitor, promote, ...), or "fence"."""
     resource: str = ""
     node: str
     interval_ms: int = 0
@@ -34,12 +34,12 @@ class Step(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_minor(self) -> bool:
-        """The step does not change the state of a resource."""
+        """Return True if the step does not change the state of a resource."""
         return self.is_probe or self.operation in {"monitor", "notify", "meta-data", "delete", "cancel"}
 
     @property
     def is_interruption(self) -> bool:
-        """The step interrupts a service."""
+        """Return True if the step interrupts a service."""
         return self.operation in ("stop", "demote", "fence")
 
     def __str__(self) -> str:
@@ -84,12 +84,12 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     """One line for every resource or node that changes its state."""
     steps: tuple[Step, ...]
     rests: bool
-    """The cluster is idle after the last step. If it is not, `steps` has only the first transitions."""
+    """True if the cluster is idle after the last step. Otherwise `steps` has only the first transitions."""
     differences: tuple[Difference, ...] = ()
     configuration: str = ""
-    """The digest of the configuration that the plan needs. Without one it needs exactly `revision`."""
+    """The digest of the configuration that the plan applies to. If empty, the CIB must be at exactly `revision`."""
     made_at: int = 0
-    """Unix seconds."""
+    """When the plan was made, in Unix seconds."""
     stop_first: tuple[str, ...] = ()
     """Ids of deleted elements that `patch` keeps until their resources have stopped; see `deletion`."""
     secrets: tuple[SecretSource, ...] = ()
@@ -97,7 +97,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_empty(self) -> bool:
-        """The plan changes nothing."""
+        """Return True if the plan changes nothing."""
         return not self.patch and not self.secrets
 
     @property
@@ -111,7 +111,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
         return tuple(step for step in self.steps if step.is_interruption)
 
     def save(self, path: Path) -> None:
-        """Raises PlanError."""
+        """Write the plan to a JSON file. Raises PlanError."""
         try:
             path.write_bytes(msgspec.json.format(msgspec.json.encode(self), indent=1) + b"\n")
         except OSError as error:
@@ -119,7 +119,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def load(path: Path) -> Plan:
-    """Raises PlanError for a file that is missing, too large, or no plan."""
+    """Read a saved plan. Raises PlanError if the file is missing, too large or invalid."""
     try:
         with path.open("rb") as stream:
             return decode(stream.read(MAX_PLAN_BYTES + 1), str(path))

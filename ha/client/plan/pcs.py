@@ -15,7 +15,7 @@ from ha.client.plan.model import PlanError
 
 TOOLS = ("cibadmin", "crm_attribute", "crm_diff", "crm_mon", "crm_node", "crm_resource", "crm_rule", "crm_simulate",
          "crm_verify")  # fmt: skip
-"""What pcs calls in /usr/sbin."""
+"""The tools that pcs calls by their path in /usr/sbin."""
 _ON_THE_CIB = ("acl", "alert", "constraint", "help", "node", "property", "resource", "status", "stonith", "tag")
 _ONLY = {
     "cluster": ("cib", "cib-push", "cib-upgrade", "edit", "help", "status", "verify"),

@@ -51,7 +51,7 @@ class Files(NamedTuple):
     emptied: list[str]
     """Replaced by an empty, writable folder that disappears with the command."""
     replaced: dict[str, str]
-    """Programs, and those that the command finds in their place."""
+    """Maps the path of a program to the program that is mounted over it."""
 
 
 def run(command: Sequence[str], environment: Mapping[str, str], files: Files) -> int:

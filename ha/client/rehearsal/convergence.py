@@ -22,21 +22,21 @@ ASSUMED_PROMOTION_SCORE = 5
 
 
 class Converged(NamedTuple):
-    """The end of a case."""
+    """The state of the cluster when a rehearsed case has converged."""
 
     cluster: Cluster
     """The last decision."""
     census: Census
     performed: list[Performed]
     fences: dict[str, Fence | Reason]
-    """For each node that the scheduler wanted fenced."""
+    """The result of fencing, for each node that the scheduler wanted fenced."""
     scored: set[str]
     """The primitives that were given ASSUMED_PROMOTION_SCORE."""
     is_idle: bool
 
 
 class Simulator:
-    """`durations` are the measured times that it adds up beside the timeouts."""
+    """Plays transitions until the cluster is idle. It adds up both the timeouts and the measured `durations`."""
 
     def __init__(self, fencer: Fencer, durations: Durations, now_s: int) -> None:
         self.fencer = fencer

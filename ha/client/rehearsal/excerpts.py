@@ -22,11 +22,11 @@ from ha.pe.simulate.edited_cib import EditedCib
 
 
 class ConcernsOthers(Exception):
-    """The excerpt is not enough for this case."""
+    """The failure affects other components, so it must be played on the whole CIB."""
 
 
 class Excerpts:
-    """`cluster` is the decision for the idle CIB `root`."""
+    """Cuts connected components out of the idle CIB `root`, for which `cluster` is the scheduler's result."""
 
     def __init__(self, root: Element, cluster: Cluster) -> None:
         self._root = root

@@ -23,7 +23,7 @@ from ha.stonith.model.configuration import parse_configuration
 from ha.stonith.msg import FenceAction
 
 ASSUMED_WATCHDOG_TIMEOUT_MS = 60_000
-"""Where apphbd.cf sets none. Most Linux watchdog drivers default to this or less."""
+"""The watchdog timeout that is assumed if apphbd.cf sets none. Most Linux drivers default to this or less."""
 
 
 class Fence(Struct, frozen=True):
@@ -34,7 +34,7 @@ class Fence(Struct, frozen=True):
 
 
 class _ArmedWatchdogs(Watchdogs):
-    """Every node fences itself within the same time."""
+    """A stand-in for the nodes' watchdog reports, in which every node fences itself within the same time."""
 
     def __init__(self, wait_ms: int) -> None:
         super().__init__(Outbox(), "")
@@ -45,7 +45,7 @@ class _ArmedWatchdogs(Watchdogs):
 
 
 class Fencer:
-    """Answers for the fence devices and levels of one configuration."""
+    """Predicts the result of fencing with the devices and levels of one configuration."""
 
     def __init__(self, element: Element, configuration: Configuration, watchdog_timeout_ms: int, now_s: int) -> None:
         self.watchdog_wait_ms = wait_of(
@@ -58,7 +58,7 @@ class Fencer:
         self._now_s = now_s
 
     def assumptions(self) -> Iterator[str]:
-        """Yield what only the devices themselves could confirm."""
+        """Yield the assumptions about fence devices that only a real test could confirm."""
         if self.watchdog_wait_ms:
             yield f"every node has a watchdog, and counts as reset {self.watchdog_wait_ms / 1000:g} s after its loss"
         devices = self._registry.configuration.devices.values()

@@ -32,7 +32,7 @@ class Loss(Struct):
     detection_ms: int
     has_quorum: bool = False
     wait_ms: int = 0
-    """For takeover-grace, or for the fencing that gives one of two nodes quorum."""
+    """The time spent waiting for takeover-grace, or for the fencing that gives one of two nodes quorum."""
     fences: dict[str, Fence | Reason] = {}
     obstacles: list[Reason] = []
     """Why resources are left on a lost node without fencing."""
@@ -86,7 +86,7 @@ class Membership:
             loss.notes.append(f"quorum is lost with {left}; no-quorum-policy is {configuration.no_quorum_policy}")
 
     def _fence_peer(self, cib: EditedCib, peer: str, survivors: Sequence[str], loss: Loss) -> bool:
-        """One of two nodes has quorum only after it has fenced the other."""
+        """Simulate the survivor of two nodes fencing its peer, which it must do to gain quorum."""
         fence = loss.fences[peer] = self._fencer.fence(peer, survivors, [peer], quorate=False)
         if isinstance(fence, Reason):
             return False

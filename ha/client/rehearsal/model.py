@@ -69,7 +69,7 @@ class Outcome(Struct, frozen=True, kw_only=True):
     promoted_before: tuple[str, ...] = ()
     promoted_after: tuple[str, ...] = ()
     is_problem: bool = False
-    """It does not serve any more, and is not just the lost node's own clone instance or fence device."""
+    """True if the resource is down, unless it is only the lost node's own clone instance or fence device."""
     reasons: tuple[Reason, ...] = ()
     recovery: Recovery | None = None
     """None if it does not come back, or needs no action."""
@@ -92,7 +92,7 @@ class Case(Struct, frozen=True, kw_only=True):
     outcomes: tuple[Outcome, ...] = ()
     """Only the resources that are affected."""
     recovery: Recovery | None = None
-    """Of the resource that takes longest."""
+    """The recovery time of the resource that takes longest."""
     is_problem: bool = False
     """One of the outcomes is a problem, or the cluster does not converge."""
 

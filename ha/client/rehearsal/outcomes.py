@@ -23,7 +23,7 @@ class Census(NamedTuple):
 
     placements: dict[str, Placement]
     held: set[str]
-    """Those with an instance that has failed or is on a lost node, and has not been stopped."""
+    """The primitives with an instance that has failed or is on a lost node, and has not been stopped."""
 
 
 def instances_by_id(cluster: Cluster) -> dict[str, list[Resource]]:
@@ -109,7 +109,7 @@ def _recovery(end: Elapsed, detection_ms: int) -> Recovery:
 
 
 def reasons_of(judged: Judgement, parts: Sequence[Resource], lost: Collection[str] = ()) -> tuple[Reason, ...]:
-    """Return why instances of one primitive do not run. That the nodes `lost` are down goes without saying."""
+    """Return why instances of one primitive do not run. The loss of the nodes in `lost` is not listed as a reason."""
     found: dict[Reason, None] = {}
     stopped = [part for part in parts if not part.active]
     for part in (*(part for part in parts if part.active), *stopped[:1]):

@@ -25,12 +25,12 @@ from ha.client.rehearsal.source import Source
 from ha.pe.io.collector import paused_collector
 
 MAX_WORKERS = 4
-"""By default. Each holds its own copies of the CIB."""
+"""The default limit on worker processes. Each holds its own copies of the CIB."""
 _LOWEST_PRIORITY = 19
 
 
 class Pool:
-    """Its methods raise CibError, and BrokenProcessPool if a worker dies."""
+    """Plays cases in worker processes. The methods raise CibError, and BrokenProcessPool if a worker dies."""
 
     def __init__(self, workers: int | None) -> None:
         count = workers or min(MAX_WORKERS, len(os.sched_getaffinity(0)))
@@ -56,7 +56,7 @@ class Pool:
 
 @contextlib.contextmanager
 def _interrupts_deferred() -> Iterator[None]:
-    """Workers that are spawned in this block inherit the mask, so Ctrl-C during their imports prints no traceback."""
+    """Block SIGINT for this context. Workers inherit the mask, so Ctrl-C during their imports prints no traceback."""
     before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
     try:
         yield

@@ -33,7 +33,7 @@ class Performed(NamedTuple):
 
     operation: str
     resource: str
-    """Without an instance's number. Empty for fencing."""
+    """The resource's id without an instance number. Empty for fencing."""
     node: str
     end: Elapsed
 
@@ -47,7 +47,7 @@ def latest(times: Iterable[Elapsed]) -> Elapsed:
 
 
 class TimedPlayer(ClusterPlayer):
-    """`fencing_ms` returns how long it takes to fence a node, or None if that is impossible."""
+    """Plays a transition and adds up its times. `fencing_ms` returns the time to fence a node, or None if it cannot."""
 
     def __init__(
         self, cib: EditedCib, graph: bytes, is_known: Callable[[str], bool], start: Elapsed, durations: Durations,

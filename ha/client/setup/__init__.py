@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha cluster`: from three machines to a cluster.
+"""The functions behind `ha cluster`, which turns machines into a cluster.
 
-plan         what the operator said of the nodes, and the ha.cf and first CIB that it amounts to    pure
-invitation   ha.cf and keys as one line of text, and its fingerprint                                  pure
-own          what a machine knows of itself: its addresses and their interfaces
-placing      files that are all written or none, and never over others
-commands     init, invite, join
+plan checks the given nodes, and renders ha.cf and the first CIB invitation encodes ha.cf and the keys as one line of
+text, with a fingerprint own finds this machine's interfaces, and adapts another node's ha.cf to them placing creates a
+set of files, all or none, without overwriting any keys generates keys virtualization detects virtual machines
 """

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""An invitation: what a machine must have to be a node, as one line of text. It holds the cluster's keys.
+"""An invitation: the files that a machine needs to become a node, as one line of text. It contains the cluster's keys.
 
     ha-cluster-1.BASE64URL        zlib of JSON: {"cluster", "ha_cf", "authkeys"}, then the first 8 bytes of its SHA-256
 
-The fingerprint is of the same text, so it is the same for each invitation until ha.cf or the keys change, and says
-nothing of them. Who compares it knows that nobody has changed the file on its way.
+The fingerprint is a hash of the same JSON. It changes only with ha.cf or the keys, and does not reveal them. Operators
+compare it to verify that the invitation was not altered in transit.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class Content(msgspec.Struct, frozen=True, kw_only=True):
 class Invitation(msgspec.Struct, frozen=True):
     content: Content
     fingerprint: str
-    """Six groups of four hexadecimal digits: 96 bits, to be read aloud."""
+    """96 bits as six groups of four hexadecimal digits, short enough to read aloud."""
 
     def to_text(self) -> str:
         data = msgspec.json.encode(self.content)
@@ -50,7 +50,7 @@ class Invitation(msgspec.Struct, frozen=True):
 
 
 def invite(cluster: str, ha_cf: str, authkeys: str) -> Invitation:
-    """Raises InvitationError for files that an invitation cannot hold."""
+    """Build the invitation for these files. Raises InvitationError if they are too long or not UTF-8."""
     content = Content(cluster=cluster, ha_cf=ha_cf, authkeys=authkeys)
     try:
         data = msgspec.json.encode(content)
@@ -63,7 +63,7 @@ def invite(cluster: str, ha_cf: str, authkeys: str) -> Invitation:
 
 
 def read_invitation(text: str) -> Invitation:
-    """Raises InvitationError for anything but an invitation that is whole and whose files can be used."""
+    """Decode an invitation. Raises InvitationError if it is incomplete or damaged, or its files are invalid."""
     text = "".join("".join(line.partition("#")[0].split()) for line in text.split("\n"))  # mail breaks lines
     if len(text) > MAX_TEXT_BYTES or not text.startswith(PREFIX):
         raise InvitationError(f"invalid invitation: expected one line from `ha cluster invite`, starting with {PREFIX}")
@@ -92,6 +92,6 @@ def _fingerprint(data: bytes) -> str:
 
 
 def same_fingerprint(given: str, known: str) -> bool:
-    """Whether the operator's copy is this one; case and separators do not matter."""
+    """Return True if the fingerprint that the operator typed equals `known`, ignoring case and separators."""
     plain = "".join(c for c in given.lower() if c.isalnum())
     return plain == known.replace("-", "")

@@ -12,7 +12,7 @@ HEADER = "# Keys of the cluster: the same on every node, readable by root alone.
 
 
 def new_keys(method: Method = GENERATED[0]) -> AuthKeys:
-    """What a new cluster begins with: one key."""
+    """Return the keys for a new cluster: one random key."""
     return AuthKeys(1, (new_key(1, method),))
 
 

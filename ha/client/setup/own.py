@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a machine knows of itself: its addresses, and on which interface each is."""
+"""Finds this machine's addresses and interfaces, and adapts another node's ha.cf to them."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from ha.heartbeat.io.udp import is_own_address
 from ha.heartbeat.model.ha_cf import HaCf
 from ha.heartbeat.model.medium import Medium
 
-ASK_TIMEOUT_S = 10
+IP_COMMAND_TIMEOUT_S = 10
 LOOPBACK = "lo"
 
 
 def interface_of(address: Address) -> str:
-    """The interface with this address of our own. Raises PlanError."""
+    """Return the name of the local interface that has this address. Raises PlanError if there is none."""
     if ipaddress.ip_address(address.host).is_loopback:
         return LOOPBACK
     try:
         done = subprocess.run(["ip", "-json", "address", "show", "to", address.host], capture_output=True, text=True,
-                              check=True, timeout=ASK_TIMEOUT_S)  # fmt: skip
+                              check=True, timeout=IP_COMMAND_TIMEOUT_S)  # fmt: skip
         found = [str(link["ifname"]) for link in json.loads(done.stdout or "[]") if link.get("ifname")]
     except (OSError, subprocess.SubprocessError, ValueError) as error:
         raise PlanError(f"`ip address` does not tell which interface has {address.host}: {error}") from error
@@ -34,7 +34,7 @@ def interface_of(address: Address) -> str:
 
 
 def own_line(ha_cf: HaCf) -> Medium | None:
-    """The first line of a ha.cf that names this machine by an address of its own."""
+    """Return the first ucast line of ha.cf whose address belongs to this machine, or None."""
     lines = (medium for medium in ha_cf.media if medium.kind in ("ucast", "ucast6"))
     return next((medium for medium in lines if is_own_address(medium.address) or _is_alias(medium)), None)
 
@@ -45,9 +45,9 @@ def _is_alias(medium: Medium) -> bool:
 
 
 def adapt(text: str, ha_cf: HaCf, bind: Address | None) -> str:
-    """Another node's ha.cf with what is this machine's own: interfaces, and bindaddr where it is `bind`.
+    """Return another node's ha.cf with this machine's interface names, or with `bind` as its bindaddr.
 
-    Raises PlanError when none of its lines names this machine.
+    Raises PlanError if the file has no address of this machine.
     """
     if bind is not None:
         if not any((medium.address, medium.port) == (bind.host, bind.port or medium.port) for medium in ha_cf.media):
@@ -66,9 +66,10 @@ def adapt(text: str, ha_cf: HaCf, bind: Address | None) -> str:
 
 
 def adapt_to_newcomer(text: str, ha_cf: HaCf, bind: Address | None) -> str:
-    """The same for a machine that the file does not name yet: it joins when the cluster has added it.
+    """Like `adapt`, but for a machine that ha.cf does not list yet. Raises PlanError.
 
-    The others learn its address from what it sends. Raises PlanError.
+    The result enables autojoin. The node joins once the cluster has added it, and its peers learn its address from its
+    packets.
     """
     if bind is not None:
         text = "".join(f"bindaddr {bind}\n" if line.split()[:1] == ["bindaddr"] else line
@@ -83,7 +84,7 @@ def adapt_to_newcomer(text: str, ha_cf: HaCf, bind: Address | None) -> str:
 
 
 def _interface_towards(address: str) -> str:
-    """The interface by which the kernel would send there."""
+    """Return the interface through which the kernel routes packets to this address."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     with socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as probe:
         try:
@@ -94,7 +95,7 @@ def _interface_towards(address: str) -> str:
 
 
 def _lines(text: str) -> list[str]:
-    """Unlike `str.splitlines`, this does not end a line at a form feed in a comment."""
+    """Split text at newlines only, keeping them. `str.splitlines` would also split at a form feed in a comment."""
     return re.findall(r".*\n|.+", text)
 
 

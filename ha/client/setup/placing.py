@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Files that are all written or none, and never over others."""
+"""Creates a set of files, either all or none, without overwriting existing ones."""
 
 from __future__ import annotations
 
@@ -13,27 +13,30 @@ from ha.whole_file import sync_folder
 
 
 class NewFile(Struct, frozen=True):
-    """`owner` is (uid, gid), None for whoever writes it. `is_secret`: never shown."""
+    """A file to be created."""
 
     path: Path
     data: bytes
     mode: int
     owner: tuple[int, int] | None = None
+    """(uid, gid), or None for the calling user."""
     is_secret: bool = False
+    """True if the content must never be displayed."""
 
 
 class PlacingError(OSError):
-    """Nothing was written; the text names the file and the reason."""
+    """A file could not be created, and none was left behind. The message names the file and the cause."""
 
 
 def in_the_way(files: Sequence[NewFile]) -> list[Path]:
+    """Return the paths of those files that exist already."""
     return [file.path for file in files if file.path.exists() or file.path.is_symlink()]
 
 
 def place(files: Sequence[NewFile]) -> None:
-    """Write them in order, each whole or not at all. What was written is taken back when a later one cannot be.
+    """Create the files in order, each atomically. Raises PlacingError if one exists or cannot be written.
 
-    Raises PlacingError, also when one of the names is taken.
+    On failure, the files created so far are removed.
     """
     written: list[Path] = []
     try:
@@ -61,6 +64,6 @@ def _write(file: NewFile) -> None:
                 os.fchown(descriptor, *file.owner)
             os.fchmod(descriptor, file.mode)
             os.fsync(descriptor)
-        os.link(new, file.path)  # unlike a rename, it refuses a name that is taken
+        os.link(new, file.path)  # unlike rename, link fails if the name exists
     finally:
         new.unlink()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the operator said of the nodes, and the ha.cf and first CIB that it amounts to."""
+"""Checks the nodes given to `ha cluster init`, and renders the new cluster's ha.cf and first CIB."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ NODE_NAME = re.compile(r"[a-z0-9][a-z0-9_.-]{0,99}")
 
 
 class PlanError(ValueError):
-    """What was said of the cluster cannot be; the text says what, and what to say instead."""
+    """The description of the new cluster is invalid. The message gives the cause and the remedy."""
 
 
 class Address(Struct, frozen=True):
-    """`port` 0: the cluster's."""
+    """An IP address with a UDP port. Port 0 means the cluster's default port."""
 
     host: str
     port: int = 0
@@ -44,14 +44,14 @@ class Address(Struct, frozen=True):
 
 
 class Node(Struct, frozen=True):
-    """One address on each of the cluster's networks, in the same order for all nodes."""
+    """A node with one address on each of the cluster's networks. All nodes list the networks in the same order."""
 
     name: str
     addresses: tuple[Address, ...]
 
 
 def read_address(text: str) -> Address:
-    """ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT. Raises PlanError."""
+    """Parse ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT. Raises PlanError."""
     bare, port = text, ""
     if text.startswith("["):
         bare, _, port = text[1:].partition("]:")
@@ -67,7 +67,7 @@ def read_address(text: str) -> Address:
 
 
 def read_node(text: str) -> Node:
-    """NAME=ADDRESS[,ADDRESS...]. Raises PlanError."""
+    """Parse NAME=ADDRESS[,ADDRESS...]. Raises PlanError."""
     name, equals, addresses = text.partition("=")
     if not equals or not addresses:
         raise PlanError(f"{text!r}: say NAME=ADDRESS, such as alpha=192.0.2.11")
@@ -77,7 +77,7 @@ def read_node(text: str) -> Node:
 
 
 def check_nodes(nodes: Sequence[Node]) -> None:
-    """Raises PlanError when they do not make a cluster."""
+    """Raise PlanError if the number of nodes is invalid, a name or address repeats, or the networks do not match."""
     if not 1 <= len(nodes) <= MAX_NODES:
         raise PlanError(f"{len(nodes)} nodes: a cluster has 1 to {MAX_NODES}; name each with --node NAME=ADDRESS")
     names = [node.name for node in nodes]
@@ -114,24 +114,24 @@ def render_ha_cf(
     return text
 
 
-SETTLED = (
+DEFAULT_STICKINESS = (
     '<rsc_defaults><meta_attributes id="rsc-options"><nvpair id="rsc-options-resource-stickiness" '
     'name="resource-stickiness" value="1"/></meta_attributes></rsc_defaults>'
 )
-"""A node that comes back takes no running service from another one."""
-OVERRIDDEN = (
+"""A default stickiness of 1, so that running resources do not fail back to a node that returns."""
+OVERRIDDEN_STICKINESS = (
     "/cib/*/rsc_defaults[meta_attributes[@id!='rsc-options'][not(rule)]/nvpair[@name='resource-stickiness']]"
     "/meta_attributes[@id='rsc-options'][count(*)=1][nvpair[@id='rsc-options-resource-stickiness'][@value='1']]"
 )
-"""Selects the set of SETTLED if the operator's own defaults have a stickiness."""
+"""An XPath that selects the set DEFAULT_STICKINESS if the operator's configuration has its own default."""
 
 
 def first_cib(name: str, configuration: str, schema: Schema, nodes: Sequence[Node] = ()) -> bytes:
-    """The CIB that the cluster begins with: its name, services that stay where they are when a node comes back, and, if
-    given, a <cib> or <configuration> of the operator's. Of a copy neither the status nor other nodes than `nodes` are
-    kept: those would have to be fenced before anything is started that they once ran.
+    """Return a new cluster's CIB: its name and a default stickiness, merged with the operator's `configuration`.
 
-    Raises PlanError with the reason, element and line for one that the cib would refuse.
+    `configuration` is a <cib>, a <configuration> or empty. Its status and any node that is not in `nodes` are dropped,
+    or else the cluster would have to fence those nodes before it could start resources. Raises PlanError, with the
+    element and line, if the result is invalid.
     """
     document = Document.empty()
     named = (
@@ -139,14 +139,14 @@ def first_cib(name: str, configuration: str, schema: Schema, nodes: Sequence[Nod
         f'name="cluster-name" value={quoteattr(name)}/></cluster_property_set></crm_config>'
     )
     try:
-        for xml in (f"<configuration>{named}{SETTLED}</configuration>", configuration):
+        for xml in (f"<configuration>{named}{DEFAULT_STICKINESS}</configuration>", configuration):
             if xml:
                 apply_write(document, Write(request_id="init", operation="modify", xml=xml, allow_create=True), schema)
         names = {node.name for node in nodes}
         listed = document.root.iterfind("configuration/nodes/node")
         spellings = [name for node in listed if node_key(name := node.get("uname", "")) in names]
         ours = " or ".join(f"@uname='{name}'" for name in spellings) or "false()"
-        for former in ("/cib/status/*", f"/cib/configuration/nodes/node[not({ours})]", OVERRIDDEN):
+        for former in ("/cib/status/*", f"/cib/configuration/nodes/node[not({ours})]", OVERRIDDEN_STICKINESS):
             if document.root.xpath(former):
                 apply_write(document, Write(request_id="init", operation="delete-all", xpath=former), schema)
     except Refusal as refusal:

@@ -14,7 +14,7 @@ PLATFORMS = {
     "openstack": "OpenStack", "vmware": "VMware", "virtualbox": "VirtualBox", "parallels": "Parallels",
     "virtual machine": "Hyper-V", "hvm domu": "Xen", "bhyve": "bhyve", "qemu": "QEMU/KVM", "kvm": "QEMU/KVM",
 }  # fmt: skip
-"""By a word in the DMI tables. Clouds come first, because their tables may name the hypervisor too."""
+"""Platform names by a word in the DMI tables. Clouds come first, because their tables may also name the hypervisor."""
 UNKNOWN = "a hypervisor"
 MAX_BYTES = 16_384
 """Enough for the first processor in /proc/cpuinfo."""

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the commands read: the CIB of the cluster or of a file, the cluster as it follows from it, lengths of time."""
+"""Reads the data that commands need: the CIB of the cluster or of a file, the local workers, and report archives."""

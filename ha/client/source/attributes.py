@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How a tool has attrd change a transient attribute, though attrd may die over it."""
+"""Sends a change of a transient node attribute to attrd, and handles a restart of attrd during the request."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from ha.machine import Message
 
 
 def change(attrd: Connection, request: UpdateAttribute, timeout_ms: int) -> Message:
-    """attrd's answer. Raises NotConnected.
+    """Send the update to attrd and return its answer. Raises NotConnected.
 
-    To set a value twice does no harm. To count twice does, and the successor cannot tell what was counted.
+    If attrd dies, a plain update is resent to its replacement. An increment is not, because it might be applied twice.
     """
-    if not _counts(request.value):
+    if not _is_increment(request.value):
         return attrd.ask_patiently(request, timeout_ms)
     try:
         return attrd.ask(request, timeout_ms)
@@ -24,6 +24,6 @@ def change(attrd: Connection, request: UpdateAttribute, timeout_ms: int) -> Mess
         ) from gone
 
 
-def _counts(value: str | None) -> bool:
-    """`value++`, `NAME+=3`; also what only looks like it."""
+def _is_increment(value: str | None) -> bool:
+    """Return True if the value is, or looks like, an increment such as `value++` or `NAME+=3`."""
     return value is not None and (value.endswith("++") or "+=" in value)

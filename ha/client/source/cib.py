@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Where a tool's CIB comes from: the running cluster, a file (CIB_file), or a shadow copy (CIB_shadow).
+"""Chooses and opens a tool's CIB: that of the running cluster, a file (CIB_file), or a shadow copy (CIB_shadow).
 
-Source: every tool of Pacemaker honours these variables, and `pcs -f FILE` is nothing but CIB_file.
+All of Pacemaker's tools honour these two variables, and `pcs -f FILE` works by setting CIB_file.
 """
 
 from __future__ import annotations
@@ -29,33 +29,35 @@ from ha.ipc.limits import CONNECT_TIMEOUT_MS
 from ha.root import Root
 
 DEFAULT_TIMEOUT_MS = 30_000
-PATIENCE_MS = 300
-"""After that a part is looked for in shared memory: the cib hangs, or has much to do."""
-MAX_SHOWN_BYTES = 1024 * 1024
-"""A larger CIB is asked for: to find a part of it in its text takes longer than to ask."""
+QUICK_QUERY_TIMEOUT_MS = 300
+"""How long a query waits for a hung or busy cib worker before it falls back to shared memory."""
+MAX_SHARED_BYTES = 1024 * 1024
+"""The largest CIB that is read from shared memory. A larger one is faster to request from the cib worker."""
 
 
 class CibSource(Protocol):
     def read(self) -> bytes:
-        """The whole CIB. Raises SourceError."""
+        """Return the whole CIB as XML. Raises SourceError."""
 
     def query(self, *, scope: str = "", xpath: str = "", no_children: bool = False) -> str:
-        """A part of it. Raises SourceError, with NO_SUCH_OBJECT when nothing matches."""
+        """Return a section of the CIB or the matches of an XPath. Raises SourceError (105 if nothing matches)."""
 
     def write(
         self, operation: Operation, *, scope: str = "", xpath: str = "", xml: str = "", allow_create: bool = False,
         force: bool = False, user: str = "",
     ) -> Written:  # fmt: skip
-        """Change it, as `ha.cib.msg.Write` says. A refusal is the answer's matter; raises SourceError when there was no
-        answer."""
+        """Change the CIB; the arguments are those of `ha.cib.msg.Write`.
+
+        A refusal is reported in the result. Raises SourceError if there was no answer.
+        """
 
 
 class LiveCib:
-    """The running cluster's: changed by this node's cib; read in shared memory, where this user may, or asked of it.
+    """The CIB of the running cluster. Writes and queries go to this node's cib worker.
 
-    Shared memory shows what the cib would answer: a change before it is acknowledged. For a part the cib is asked,
-    as lxml would take longer to import; one that hangs stops no reader. A large CIB is asked for, too: the cib may have
-    it as text already.
+    The whole CIB is read from shared memory if this user has access. A change is visible there before it is
+    acknowledged, so both ways give the same answer. Queries fall back to shared memory, so that a hung worker does not
+    block readers.
     """
 
     def __init__(self, root: Root, program: str, timeout_ms: int = DEFAULT_TIMEOUT_MS) -> None:
@@ -70,35 +72,37 @@ class LiveCib:
             self._link = None
 
     def read(self) -> bytes:
-        shown = self._shown()
-        return shown if shown is not None else self._asked("", "", False, self.timeout_ms).encode()
+        shared = self._read_shared_memory()
+        return shared if shared is not None else self._query_worker("", "", False, self.timeout_ms).encode()
 
     def query(self, *, scope: str = "", xpath: str = "", no_children: bool = False) -> str:
         if not scope and not xpath and not no_children:
             return self.read().decode()
         try:
-            return self._asked(scope, xpath, no_children, PATIENCE_MS)
+            return self._query_worker(scope, xpath, no_children, QUICK_QUERY_TIMEOUT_MS)
         except SourceError as error:
             if error.code not in (Exit.NOT_CONNECTED, Exit.TIMEOUT, Exit.USAGE):
                 raise
-            is_ours = error.code == Exit.USAGE  # the cib does not search by such an XPath
-        shown = self.read() if is_ours else self._shown()
-        if shown is None:
-            return self._asked(scope, xpath, no_children, self.timeout_ms)
-        return part_of(shown, scope, xpath, no_children)
+            is_unsupported = error.code == Exit.USAGE  # the cib worker evaluates only simple XPaths
+        shared = self.read() if is_unsupported else self._read_shared_memory()
+        if shared is None:
+            return self._query_worker(scope, xpath, no_children, self.timeout_ms)
+        return part_of(shared, scope, xpath, no_children)
 
-    def _shown(self) -> bytes | None:
-        """The whole CIB from shared memory; None when it has to be asked for: it is not there, this user may not read
-        it, or another user's view of it is wanted."""
+    def _read_shared_memory(self) -> bytes | None:
+        """Return the whole CIB from shared memory, or None if the cib worker must be asked.
+
+        That is the case if the segment is missing, unreadable or too large, or if CIB_user selects another user's view.
+        """
         if os.environ.get("CIB_user") or not listens(self._root.socket_address("cib")):
             return None
         try:
-            shown = newest_xml(self._root)
+            shared = newest_xml(self._root)
         except SharedMemoryError:
             return None
-        return shown if shown is not None and len(shown) <= MAX_SHOWN_BYTES else None
+        return shared if shared is not None and len(shared) <= MAX_SHARED_BYTES else None
 
-    def _asked(self, scope: str, xpath: str, no_children: bool, timeout_ms: int) -> str:
+    def _query_worker(self, scope: str, xpath: str, no_children: bool, timeout_ms: int) -> str:
         user = os.environ.get("CIB_user", "")
         answer = self._ask(
             lambda name: Query(request_id=name, scope=scope, xpath=xpath, no_children=no_children, user=user),
@@ -142,9 +146,11 @@ class LiveCib:
         return answer
 
     def _ask(self, request: Callable[[str], Query | Write], timeout_ms: int) -> object:
-        """`request` is made from its id: what a cib has done before it died, its successor does not do again. Raises
-        SourceError."""
-        link = self._linked(timeout_ms)
+        """Build a request with a new id, send it to the cib worker and return the answer. Raises SourceError.
+
+        If the worker restarts, the request is resent with the same id, so a write is not applied twice.
+        """
+        link = self._connection(timeout_ms)
         try:
             return link.ask_patiently(request(link.new_request_id()), timeout_ms)
         except TimedOut as error:
@@ -153,7 +159,7 @@ class LiveCib:
             self.close()
             raise SourceError(Exit.NOT_CONNECTED, str(error)) from error
 
-    def _linked(self, timeout_ms: int) -> Connection:
+    def _connection(self, timeout_ms: int) -> Connection:
         try:
             if self._link is None:
                 wait_ms = min(timeout_ms, CONNECT_TIMEOUT_MS)
@@ -164,7 +170,7 @@ class LiveCib:
 
 
 def part_of(cib: bytes, scope: str, xpath: str, no_children: bool) -> str:
-    """What the cib would answer from this text, which is its own. Raises SourceError."""
+    """Evaluate a query on the text of the cluster's CIB, as the cib worker would. Raises SourceError."""
     try:
         found = answer(parse(cib, is_own=True), scope, xpath, no_children)
     except Refusal as refusal:
@@ -173,7 +179,7 @@ def part_of(cib: bytes, scope: str, xpath: str, no_children: bool) -> str:
 
 
 def places(cib: bytes, xpath: str) -> list[str]:
-    """The way from the top to each match, by identifiers where elements have one. Raises SourceError."""
+    """Return a simple absolute XPath, by ids where possible, for each match of `xpath`. Raises SourceError."""
     try:
         found = select(Document.from_bytes(cib).root, xpath)
     except Refusal as refusal:
@@ -182,18 +188,20 @@ def places(cib: bytes, xpath: str) -> list[str]:
 
 
 def _step(element: Element) -> str:
-    """What is used in several places is defined in one of them, and has an id-ref in the others."""
+    """Return the XPath step that selects this element by its id, by its id-ref, or else by its tag alone."""
     name = next((name for name in ("id", "id-ref") if element.get(name) is not None), "")
     return f"/{element.tag}[@{name}='{element.get(name)}']" if name else f"/{element.tag}"
 
 
 PACEMAKER_CIB_FOLDER = "/var/lib/pacemaker/cib"
-"""Where crmsh looks for root's shadow copies."""
+"""The folder in which crmsh looks for root's shadow copies."""
 
 
 def shadow_file(name: str) -> Path:
-    """The file of shadow copy `name`: in CIB_shadow_dir; else in Pacemaker's folder (root, where it exists) or a
-    temporary one, as crmsh looks for it too. Raises SourceError for a name that is no file name."""
+    """Return the path of the shadow copy `name`. Raises SourceError if the name is not a valid file name.
+
+    The folder is the one that crmsh uses: CIB_shadow_dir, or Pacemaker's folder (for root, if it exists), or TMPDIR.
+    """
     if not name or "/" in name or "\0" in name:
         raise SourceError(Exit.USAGE, f"{name!r} cannot name a shadow copy: use letters and digits")
     if folder := os.environ.get("CIB_shadow_dir"):
@@ -204,8 +212,10 @@ def shadow_file(name: str) -> Path:
 
 
 def chosen_file(*, shadow: bool = True) -> Path | None:
-    """The file that CIB_shadow or CIB_file name (a shadow copy wins, unless told to be overlooked), None when the
-    running cluster is meant."""
+    """Return the file that CIB_shadow or else CIB_file names, or None for the running cluster.
+
+    With `shadow=False`, CIB_shadow is ignored.
+    """
     if shadow and (copy := os.environ.get("CIB_shadow")):
         return shadow_file(copy)
     if name := os.environ.get("CIB_file"):
@@ -214,7 +224,7 @@ def chosen_file(*, shadow: bool = True) -> Path | None:
 
 
 def open_cib(root: Root, program: str, timeout_ms: int = DEFAULT_TIMEOUT_MS, *, shadow: bool = True) -> CibSource:
-    """The CIB that the environment chooses, to read and to change. Raises SourceError."""
+    """Open the CIB that CIB_shadow or CIB_file selects, or else that of the running cluster. Raises SourceError."""
     path = chosen_file(shadow=shadow)
     if path is None:
         return connect(root, program, timeout_ms)
@@ -222,12 +232,12 @@ def open_cib(root: Root, program: str, timeout_ms: int = DEFAULT_TIMEOUT_MS, *, 
 
 
 def connect(root: Root, program: str, timeout_ms: int = DEFAULT_TIMEOUT_MS) -> LiveCib:
-    """The running cluster's CIB, whatever the environment says."""
+    """Return the running cluster's CIB, ignoring CIB_shadow and CIB_file."""
     return LiveCib(root, program, timeout_ms)
 
 
 def read_cib(root: Root, program: str) -> bytes:
-    """The CIB that the environment chooses, whole. Raises SourceError."""
+    """Return the XML of the CIB that CIB_shadow or CIB_file selects, or else of the cluster. Raises SourceError."""
     path = chosen_file()
     if path is not None:
         return open_cib(root, program).read()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Nodes whose disks cannot be written: the CIB itself does not tell, for it could not be written there."""
+"""Reports nodes that cannot write the CIB to disk. The cib worker is asked, since the CIB does not record this."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ ANSWER_TIMEOUT_MS = 2_000
 
 
 def disk_findings(root: Root) -> Iterator[tuple[str, str]]:
-    """What is wrong, and the remedy, per node. Nothing where no cib answers, or a file is looked at instead."""
+    """Yield (problem, remedy) for each node with a failing disk. Yield nothing without a running cib worker."""
     if chosen_file() is not None:
         return
     try:

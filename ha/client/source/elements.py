@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A small piece of XML as a flat list, for tools that want an attribute or two: lxml takes longer to import than they
-live."""
+"""Flattens a small piece of XML into a list, for tools that need only a few attributes."""
 
 from __future__ import annotations
 
@@ -8,7 +7,7 @@ from xml.parsers import expat
 
 
 def elements(xml: str) -> list[tuple[str, dict[str, str]]]:
-    """Tag and attributes of each element, in the order of the text. The text is the cib's own, hence well-formed."""
+    """Return (tag, attributes) of each element in document order. `xml` must be well-formed, like a query result."""
     found: list[tuple[str, dict[str, str]]] = []
     parser = expat.ParserCreate()
     parser.StartElementHandler = lambda tag, attributes: found.append((tag, attributes))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A CIB in a file (CIB_file, a shadow copy), changed by the same code as the cluster's own."""
+"""A CIB in a file (CIB_file or a shadow copy). Writes go through the same code as those to the cluster's CIB."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ class CibFile:
 
 
 def _acl_user(name: str = "") -> User:
-    """Return the user whose ACLs apply: `name`, else CIB_user. Without either, whoever can open the file may do all."""
+    """Return the user whose ACLs apply: `name`, or else CIB_user. If neither is set, access is unrestricted."""
     return named_user(name or os.environ.get("CIB_user", ""))
 
 
@@ -126,7 +126,7 @@ def _copy(path: Path, data: bytes) -> Path:
 
 
 def _fill(file: IO[bytes], data: bytes) -> None:
-    """Make `data` the file's content, on the disk."""
+    """Replace the file's content with `data` and sync it to disk."""
     file.write(data)
     file.truncate()
     file.flush()

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the other members have to show, asked over the cluster's own messages: no ssh, no keys, no waiting for the dead.
+"""Collects logs and diagnostic files from the other members through cluster messages, without ssh.
 
-This node's logd asks the one on each other node, which has `ha report` make an archive there, without secrets.
+This node's logd forwards the request to the logd of each member, which runs `ha report` to build an archive without
+secrets. Nodes that are down are not waited for.
 """
 
 from __future__ import annotations
@@ -20,20 +21,21 @@ from ha.logd.msg import EvidencePart, GetEvidence
 from ha.root import Root
 
 NODES_TIMEOUT_MS = 2_000
-REPEAT_S = 1.0
-"""A request that has no answer by then is repeated."""
-SILENCE_S = 5.0
-"""Who has said nothing for so long is given up; one that is still collecting says so."""
-LONGEST_S = 120.0
-"""On a machine that can hardly breathe; a report takes half a second of a processor."""
+RESEND_INTERVAL_S = 1.0
+"""An unanswered request is resent after this time."""
+ANSWER_TIMEOUT_S = 5.0
+"""A node that sends nothing for this long is skipped. A node that is still collecting sends empty answers."""
+TOTAL_TIMEOUT_S = 120.0
+"""The limit for the whole collection. It allows for overloaded nodes: a report needs half a second of CPU time."""
 
 
 def evidence_of_members(
     root: Root, seconds: int, *, logs_only: bool = False, only: frozenset[str] = frozenset()
 ) -> list[Evidence]:
-    """Of each other node, or of those in `only`: what it has to show of the last `seconds`, or a remark why nothing.
+    """Return the files for the last `seconds` from each other node, or from those in `only`.
 
-    Raises NotConnected when heartbeat or logd of this node are not there.
+    A node that delivers nothing gets an entry with the reason. Raises NotConnected if the local heartbeat or logd is
+    down.
     """
     with Connection.open(root, "heartbeat", program="ha") as heartbeat:
         answer = heartbeat.ask(GetNodes(), NODES_TIMEOUT_MS)
@@ -43,10 +45,12 @@ def evidence_of_members(
     others = [line for line in answer.nodes if line.kind == "normal" and line.node != own]
     others = [line for line in others if not only or find_node_name(line.node, only)]
     there = [line.node for line in others if line.state in ("up", "active")]
-    found = [_nothing(line.node, f"not asked: {_why_absent(line.state)}") for line in others if line.node not in there]
+    found = [
+        _empty_evidence(line.node, f"not asked: {_why_absent(line.state)}") for line in others if line.node not in there
+    ]
     if there:
         with Connection.open(root, "logd", program="ha") as logd:
-            found += _Inquiry(logd, there, seconds, logs_only).answers()
+            found += _Collector(logd, there, seconds, logs_only).answers()
     return sorted(found, key=lambda each: each.node)
 
 
@@ -54,52 +58,54 @@ def _why_absent(state: str) -> str:
     return {"left": "it has shut down", "init": "it has not been seen yet"}.get(state, f"it is {state}")
 
 
-def _nothing(node: str, why: str) -> Evidence:
+def _empty_evidence(node: str, why: str) -> Evidence:
     return Evidence(node, remarks=[why])
 
 
-class _Asked(msgspec.Struct):
-    """`heard_s` and `sent_s`: when (monotonic) the node last answered, and was last asked."""
+class _Download(msgspec.Struct):
+    """The state of the download from one node."""
 
     request: GetEvidence
-    heard_s: float
+    answered_s: float
+    """The monotonic time of the node's last answer."""
     sent_s: float
+    """The monotonic time of the last request to the node."""
     archive: bytearray = bytearray()
 
 
-class _Inquiry:
-    """All nodes are asked at once; of each one part is under way."""
+class _Collector:
+    """Downloads the archives of all nodes in parallel, with one part in flight per node."""
 
     def __init__(self, logd: Connection, nodes: list[str], seconds: int, logs_only: bool) -> None:
         self.logd = logd
         self.began_s = time.monotonic()
-        self.open: dict[str, _Asked] = {}
+        self.open: dict[str, _Download] = {}
         self.found: list[Evidence] = []
         for node in nodes:
             request = GetEvidence(request_id=logd.new_request_id(), node=node, seconds=seconds, logs_only=logs_only)
-            self.open[node] = _Asked(request, self.began_s, self.began_s)
+            self.open[node] = _Download(request, self.began_s, self.began_s)
             logd.send(request)
 
     def answers(self) -> list[Evidence]:
         while self.open:
             try:
-                message = self.logd.receive(int(REPEAT_S * 250))
+                message = self.logd.receive(int(RESEND_INTERVAL_S * 250))
             except TimedOut:
                 message = None
             now_s = time.monotonic()
             if isinstance(message, EvidencePart) and message.node in self.open:
-                self._heard(message, now_s)
-            self._repeat(now_s)
+                self._on_part(message, now_s)
+            self._resend_or_time_out(now_s)
         return self.found
 
-    def _heard(self, part: EvidencePart, now_s: float) -> None:
+    def _on_part(self, part: EvidencePart, now_s: float) -> None:
         asked = self.open[part.node]
-        asked.heard_s = now_s
+        asked.answered_s = now_s
         if part.trouble:
-            self._end(part.node, _nothing(part.node, part.trouble))
+            self._end(part.node, _empty_evidence(part.node, part.trouble))
             return
         if not part.data or part.offset != len(asked.archive):
-            return  # still being made, or the answer to a request that was repeated
+            return  # the archive is not ready, or this answers a resent request
         asked.archive += part.data
         if len(asked.archive) < part.total:
             asked.request = replace(asked.request, offset=len(asked.archive))
@@ -110,15 +116,17 @@ class _Inquiry:
             for evidence in read_archive(io.BytesIO(asked.archive)):
                 self._end(part.node, evidence)
         except ArchiveError as error:
-            self._end(part.node, _nothing(part.node, str(error)))
+            self._end(part.node, _empty_evidence(part.node, str(error)))
 
-    def _repeat(self, now_s: float) -> None:
+    def _resend_or_time_out(self, now_s: float) -> None:
         for node, asked in list(self.open.items()):
-            if now_s - self.began_s > LONGEST_S:
-                self._end(node, _nothing(node, f"it took longer than {LONGEST_S:g} s"))
-            elif now_s - asked.heard_s > SILENCE_S:
-                self._end(node, _nothing(node, f"no answer within {SILENCE_S:g} s; check that its logd runs"))
-            elif now_s - max(asked.heard_s, asked.sent_s) > REPEAT_S:
+            if now_s - self.began_s > TOTAL_TIMEOUT_S:
+                self._end(node, _empty_evidence(node, f"it took longer than {TOTAL_TIMEOUT_S:g} s"))
+            elif now_s - asked.answered_s > ANSWER_TIMEOUT_S:
+                self._end(
+                    node, _empty_evidence(node, f"no answer within {ANSWER_TIMEOUT_S:g} s; check that its logd runs")
+                )
+            elif now_s - max(asked.answered_s, asked.sent_s) > RESEND_INTERVAL_S:
                 asked.sent_s = now_s
                 self.logd.send(asked.request)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The nodes that a CIB knows, and the node that a tool means when none is named."""
+"""Looks up nodes in a CIB, and determines the node that a tool acts on by default."""
 
 from __future__ import annotations
 

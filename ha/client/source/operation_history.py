@@ -17,16 +17,16 @@ from ha.pe.model.resource import Resource
 
 
 class ResourceHistory(Struct):
-    """`operations` are those worth showing, in order of their calls. `resource` is None for one no longer known.
-
-    `last_failure` is in seconds since the epoch, 0 for none.
-    """
+    """The recorded operations and failures of one resource on one node."""
 
     id: str
     resource: Resource | None
+    """None if the resource is no longer configured."""
     operations: tuple[Element, ...]
+    """The operations that pass `worth_showing`, ordered by call id."""
     fail_count: int
     last_failure: int
+    """Unix time in seconds, or 0 if there is no failure."""
 
     @property
     def orphan(self) -> bool:
@@ -38,7 +38,7 @@ class ResourceHistory(Struct):
 
 
 def states_online(cluster: Cluster) -> Iterator[tuple[Node, Element]]:
-    """The states of the nodes that are online."""
+    """Yield each online node with its node_state element."""
     status = cluster.document.section("status")
     for state in children(status, "node_state") if status is not None else ():
         node = cluster.node_by_id(state.get("id"))
@@ -71,7 +71,7 @@ def _history(cluster: Cluster, node: Node, entry: Element) -> ResourceHistory:
 
 
 def worth_showing(operation: Element) -> bool:
-    """A notification is not, nor a probe that found nothing."""
+    """Return True unless the operation is a notification, or a probe that is pending or found the resource stopped."""
     return operation.get("operation") != "notify" and not (
         is_probe(operation) and operation.get("rc-code") in ("7", "193")
     )

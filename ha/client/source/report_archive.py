@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The tar file of a report: NAME/manifest.json and NAME/NODE/..., one folder for each node."""
+"""Writes and reads the archive of `ha report`: a tar file with NAME/manifest.json and a folder NAME/NODE per node."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ MAX_UNPACKED_BYTES = 1024 * 1024 * 1024
 
 
 class Evidence(Struct):
-    """Files by name, and the reasons for what is absent or cut."""
+    """The files collected from one node, by name, with remarks that explain missing or truncated files."""
 
     node: str
     files: dict[str, bytes] = {}
@@ -37,11 +37,11 @@ class Evidence(Struct):
 
 
 class ArchiveError(ValueError):
-    """The file is no report."""
+    """The file is not a valid report archive."""
 
 
 def write_archive(out: BinaryIO, name: str, evidence: Iterable[Evidence], now_s: int) -> None:
-    """A gzipped tar: the manifest first, with size and SHA-256 of each file and the reason for what is absent."""
+    """Write a gzipped tar file. It starts with a manifest that has each file's size and SHA-256, and the remarks."""
     with tarfile.open(fileobj=out, mode="w:gz", compresslevel=3) as tar:
         for file, data in _contents(evidence, now_s):
             _add(tar, f"{name}/{file}", data, now_s)
@@ -79,7 +79,7 @@ def _add(tar: tarfile.TarFile, name: str, data: bytes, now_s: int) -> None:
 
 
 def read_archive(source: BinaryIO) -> list[Evidence]:
-    """The nodes of a report. Raises ArchiveError for anything else, also for what its manifest does not vouch for."""
+    """Return the files of each node in a report. Raises ArchiveError if it is invalid or differs from its manifest."""
     try:
         with tarfile.open(fileobj=source, mode="r:gz") as tar:
             files = _members(tar)
@@ -101,7 +101,10 @@ def read_archive(source: BinaryIO) -> list[Evidence]:
 
 
 def _manifest(text: str) -> Any:
-    """Deep nesting would end the process: the scheduler raises the limit of recursion beyond the stack of `json`."""
+    """Parse the manifest's JSON. Raises ArchiveError if it is nested too deeply.
+
+    The scheduler raises Python's recursion limit, so deep nesting would overflow the C stack in `json`.
+    """
     marks = re.finditer(r'"(?>(?:[^"\\]|\\.)*)"?|([][{}])', text, re.DOTALL)
     if MAX_MANIFEST_DEPTH + 1 in accumulate(1 if mark[1] in "[{" else -1 for mark in marks if mark[1]):
         raise ArchiveError(f"the manifest is nested deeper than {MAX_MANIFEST_DEPTH}")

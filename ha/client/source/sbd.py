@@ -9,7 +9,7 @@ from ha.pe.model.cluster import Cluster
 
 
 def sbd_node_findings(cluster: Cluster) -> Iterator[tuple[str, str]]:
-    """Yield what is wrong, and the remedy, for each such node."""
+    """Yield (problem, remedy) for each online node that lacks the sbd daemon."""
     for node in cluster.nodes:
         if node.online and node.lacks_sbd:
             yield (

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Why this node rejects other nodes' packets, which its CIB cannot show."""
+"""Asks heartbeat whether this node was deleted or rejects its peers' packets. The CIB shows neither."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ ANSWER_TIMEOUT_MS = 2_000
 
 
 def stranger_findings(root: Root) -> Iterator[tuple[str, str]]:
-    """What is wrong, and the remedy. Nothing where no heartbeat answers, or a file is looked at instead."""
+    """Yield (problem, remedy) if this node was deleted from the cluster, or if its peers fail authentication."""
     if chosen_file() is not None:
         return
     try:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the DC is waiting for, which the CIB does not show."""
+"""Asks the DC what it is waiting for. The CIB does not show this."""
 
 from __future__ import annotations
 

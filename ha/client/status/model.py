@@ -38,7 +38,7 @@ class NodeStatus(Struct, frozen=True):
     name: str
     state: NodeState
     flags: tuple[str, ...] = ()
-    """What holds besides the state: standby, maintenance, shutdown, pending-recovery."""
+    """The conditions that apply in addition to the state: standby, maintenance, shutdown, pending-recovery."""
     lost: bool = False
     """The node is missing and was not shut down cleanly."""
     resources: tuple[str, ...] = ()
@@ -129,4 +129,4 @@ class Pulse(Struct, frozen=True):
 
     links: Links
     workers: object
-    """Only for comparison."""
+    """The state of the workers. It is only compared with an earlier sample."""

@@ -38,7 +38,7 @@ from ha.stonith.msg import FenceEvent
 
 ANSWER_TIMEOUT_MS = 2_000
 DC_TIMEOUT_MS = 500
-"""Shorter, because the DC may just have been lost."""
+"""How long to wait for the DC's answer. It is short, because the DC may just have failed."""
 PULSE_TIMEOUT_MS = 1_000
 DEFAULT_CLUSTER_NAME = "linux-ha"
 
@@ -106,7 +106,7 @@ def live_status(root: Root, cib: bytes) -> Status:
 
 
 def _pair_status(root: Root) -> Status:
-    """Raises NotConnected."""
+    """Return the status of a two-node cluster in haresources mode. Raises NotConnected."""
     with Connection.open(root, "haresources", program="ha") as worker:
         holding = worker.ask(GetHolding(), ANSWER_TIMEOUT_MS)
     assert isinstance(holding, Holding), holding

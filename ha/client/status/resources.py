@@ -79,7 +79,7 @@ def _is_running(instance: Resource) -> bool:
 
 
 def _is_unmanaged(resource: Resource) -> bool:
-    """The scheduler also leaves resources on an unreachable node alone, which is not the operator's setting."""
+    """Return True if the configuration makes the resource unmanaged, not merely the loss of its node."""
     return not resource.managed and not any(node.out_of_reach for node in resource.active)
 
 
@@ -114,7 +114,7 @@ def resource_problems(cluster: Cluster, statuses: Sequence[ResourceStatus]) -> I
 
 
 def _missing(statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
-    """Of a group only the first missing member is named: the others wait for it."""
+    """Yield problems for resources that should run and do not. In a group, only the first missing member is named."""
     named: set[str] = set()
     for status in statuses:
         if not status.is_missing or (status.parent or status.id) in named:
@@ -132,7 +132,7 @@ def _missing(statuses: Sequence[ResourceStatus]) -> Iterator[Problem]:
 
 
 def _failures(cluster: Cluster) -> Iterator[Problem]:
-    """The same failure on several nodes is one problem."""
+    """Yield a problem for each failed operation. The same failure on several nodes is reported once."""
     alike: dict[tuple[str, str, str], list[str]] = {}
     for failure in cluster.failed:
         resource = cluster.find(failure.resource_id)
@@ -168,7 +168,7 @@ def _instance_problems(instance: Resource, failing_nodes: Sequence[Node]) -> Ite
 
 
 def _unmanaged(resource: Resource) -> Problem:
-    """Name the place where the meta attribute is set: the resource, one of its parents, or the defaults."""
+    """Report unmanaged resources by where the meta attribute is set: on the resource, a parent or the defaults."""
     option = "maintenance" if resource.maintenance else "is-managed"
     pair = f"meta_attributes/nvpair[@name='{option}']"
     holder: Resource | None = resource
@@ -187,7 +187,7 @@ def _unmanaged(resource: Resource) -> Problem:
 
 
 def _not_promoted(clone: Resource) -> Iterator[Problem]:
-    """Such a database accepts no writes, although all its instances run."""
+    """Report promotable clones that run without a promoted instance. Such a database accepts no writes."""
     if not (isinstance(clone, Clone) and clone.promotable and clone.promoted_max) or target_role(clone) is not None:
         return
     running = [each for each in primitives([clone]) if each.active]
@@ -197,7 +197,7 @@ def _not_promoted(clone: Resource) -> Iterator[Problem]:
 
 
 def _manual_constraints(cluster: Cluster) -> Iterator[Problem]:
-    """A move or a ban holds until the operator clears it or its lifetime ends."""
+    """Report moves and bans, which stay in effect until the operator clears them or their lifetime ends."""
     for constraint in cluster.document.root.iterfind("configuration/constraints/rsc_location"):
         name, resource = str(constraint.get("id")), str(constraint.get("rsc"))
         if not name.startswith(("cli-prefer-", "cli-ban-")):

@@ -1,9 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The order of events of several nodes whose clocks differ: causes first, then time.
+"""Orders the events of several nodes whose clocks may differ.
 
-A process's lines are in order; an order comes before its result on another node, and the result before the word of it;
-a fencing before its confirmation; the proposal of a view before the view. Where that contradicts the clocks, the clocks
-are wrong, and by how much at least is told.
+Problem. Sorting by timestamp can put an effect before its cause.
+
+Rule. Known causes come first, and timestamps decide the rest. These orders are known:
+
+* The lines of one process are in order.
+* The DC requests a start, the node logs the result, and then the DC logs that it received it.
+* A fencing request precedes its confirmation.
+* A membership view is proposed before it is agreed.
+
+Where this contradicts the timestamps, the least clock skew that explains it is reported.
+
 Source: L. Lamport, Time, Clocks, and the Ordering of Events in a Distributed System (1978).
 """
 
@@ -20,12 +28,12 @@ from msgspec import Struct
 from ha.client.timeline.events import CAUSAL_RANK, Event
 
 SHOWN_SKEW_MS = 20
-"""Less may come from when a process wrote its line."""
+"""The least clock skew that is reported. A smaller difference may be a delay in logging."""
 
 CALM_MARGIN_MS = 2_000
-"""Clocks that are kept by NTP, and processes on a busy machine, differ by less."""
+"""The largest difference between timestamps that NTP and logging delays on a busy machine explain."""
 CLOCKS_APART_MS = 60_000
-"""Clocks that differ by more are not made sense of."""
+"""Events whose timestamps differ by more than this are never matched with each other."""
 
 
 class Skew(Struct, frozen=True):
@@ -37,7 +45,7 @@ class Skew(Struct, frozen=True):
 
 
 def in_order(events: list[Event]) -> tuple[list[Event], list[Skew]]:
-    """All events, each after its causes, and of those that could come next the earliest first."""
+    """Return the events sorted by cause and then by time, and the clock skews that this order reveals."""
     edges = sorted(set(_edges(events)))
     followers: dict[int, list[int]] = defaultdict(list)
     causes = [0] * len(events)
@@ -71,22 +79,22 @@ def in_order(events: list[Event]) -> tuple[list[Event], list[Skew]]:
 
 
 def _edges(events: list[Event]) -> Iterator[tuple[int, int]]:
-    """(cause, effect) as places in `events`."""
+    """Yield (cause, effect) pairs as indexes into `events`."""
     yield from _within_processes(events)
     yield from _views(events)
-    yield from _orders(events)
+    yield from _starts(events)
     yield from _fencings(events)
 
 
 def _views(events: list[Event]) -> Iterator[tuple[int, int]]:
-    """The proposal comes before the view wherever it is told."""
+    """Yield an edge from the proposal of a view to each report that the view was agreed."""
     agreed: dict[tuple[tuple[str, ...], frozenset[str]], list[int]] = defaultdict(list)
     proposed: dict[tuple[tuple[str, ...], frozenset[str]], list[int]] = defaultdict(list)
     for number, event in enumerate(events):
         if event.kind in ("proposed", "view-agreed"):
             (proposed if event.kind == "proposed" else agreed)[event.subject, event.side].append(number)
     for subject, effects in agreed.items():
-        # Two proposals of one number: an attempt was given up, and which of them was agreed to is not said.
+        # If a view number was proposed twice, the logs do not show which proposal was agreed.
         if len(proposed[subject]) == 1:
             yield from ((proposed[subject][0], effect) for effect in effects)
 
@@ -101,40 +109,43 @@ def _within_processes(events: list[Event]) -> Iterator[tuple[int, int]]:
         yield from pairwise(numbers)
 
 
-def _orders(events: list[Event]) -> Iterator[tuple[int, int]]:
-    """The DC's order, the result on its node, the DC's word of it."""
+def _starts(events: list[Event]) -> Iterator[tuple[int, int]]:
+    """Yield edges from the DC's start request to the node's result, and from that to the DC's acknowledgement."""
     ordered: dict[tuple[str, ...], list[int]] = defaultdict(list)
     results: dict[tuple[str, ...], list[int]] = defaultdict(list)
-    told: dict[tuple[tuple[str, ...], tuple[str, str, int]], list[int]] = defaultdict(list)
+    acknowledged: dict[tuple[tuple[str, ...], tuple[str, str, int]], list[int]] = defaultdict(list)
     for number, event in enumerate(events):
         if event.kind == "start-ordered":
             ordered[event.subject].append(number)
         elif event.kind == "started" and event.is_phase:
-            told[event.subject, event.process].append(number)
+            acknowledged[event.subject, event.process].append(number)
         elif event.kind == "started":
             results[event.subject].append(number)
-    for numbers in told.values():
+    for numbers in acknowledged.values():
         numbers.sort(key=lambda n: events[n].serial)
     for subject, orders in ordered.items():
-        at_hand = sorted(results[subject], key=lambda n: events[n].at_ms)
+        candidates = sorted(results[subject], key=lambda n: events[n].at_ms)
         taken: set[int] = set()
         for order in _by_serial(events, orders):
-            words = told[subject, events[order].process]
-            place = bisect_right(words, events[order].serial, key=lambda n: events[n].serial)
-            word = words[place] if place < len(words) else order
-            result = _result(events, order, word, at_hand, taken)
+            acks = acknowledged[subject, events[order].process]
+            place = bisect_right(acks, events[order].serial, key=lambda n: events[n].serial)
+            ack = acks[place] if place < len(acks) else order
+            result = _result(events, order, ack, candidates, taken)
             if result is not None:
                 taken.add(result)
                 yield order, result
-                if word != order:
-                    yield result, word
+                if ack != order:
+                    yield result, ack
 
 
-def _result(events: list[Event], order: int, word: int, results: list[int], taken: set[int]) -> int | None:
-    """The result between an order and the word of it: the only one there by the clocks, else the only one near."""
+def _result(events: list[Event], order: int, ack: int, results: list[int], taken: set[int]) -> int | None:
+    """Return the index of the result that belongs to a start request, or None if there is no unique candidate.
+
+    The search between the request and its acknowledgement first assumes synchronised clocks, then skewed ones.
+    """
     for margin_ms in (CALM_MARGIN_MS, CLOCKS_APART_MS):
         begin = bisect_left(results, events[order].at_ms - margin_ms, key=lambda n: events[n].at_ms)
-        end = bisect_right(results, events[word].at_ms + margin_ms, key=lambda n: events[n].at_ms)
+        end = bisect_right(results, events[ack].at_ms + margin_ms, key=lambda n: events[n].at_ms)
         near = [n for n in results[begin:end] if n not in taken]
         if near:
             return near[0] if len(near) == 1 else None
@@ -142,21 +153,21 @@ def _result(events: list[Event], order: int, word: int, results: list[int], take
 
 
 def _fencings(events: list[Event]) -> Iterator[tuple[int, int]]:
-    """The DC's order to fence comes before each word that it is done."""
+    """Yield an edge from the DC's fencing request to each report that the fencing succeeded."""
     orders: dict[tuple[str, ...], list[int]] = defaultdict(list)
-    words: dict[tuple[tuple[str, ...], tuple[str, str, int], bool], list[int]] = defaultdict(list)
+    acks: dict[tuple[tuple[str, ...], tuple[str, str, int], bool], list[int]] = defaultdict(list)
     for number, event in enumerate(events):
         if event.kind == "fencing" and event.is_phase:
             orders[event.subject].append(number)
         elif event.kind == "fenced":
-            words[event.subject, event.process, event.is_phase].append(number)
-    for (subject, _, _), numbers in words.items():
+            acks[event.subject, event.process, event.is_phase].append(number)
+    for (subject, _, _), numbers in acks.items():
         if len(orders[subject]) == len(numbers):
             yield from zip(_by_serial(events, orders[subject]), _by_serial(events, numbers), strict=True)
 
 
 def _by_serial(events: list[Event], numbers: list[int]) -> list[int]:
-    """In the order of time; of one process in that of its lines."""
+    """Sort event indexes by timestamp, and then by position in the log."""
     return sorted(numbers, key=lambda n: (events[n].at_ms, events[n].serial))
 
 

@@ -23,10 +23,10 @@ CAUSAL_RANK: dict[Kind, int] = {
     "decided": 7, "fencing": 8, "fenced": 9, "not-fenced": 9, "stopped": 10, "start-ordered": 11, "started": 12,
     "done": 13,
 }  # fmt: skip
-"""The order of events that neither a clock nor a cause tells apart."""
+"""The order of events that have the same timestamp and no known causal order."""
 
 MAX_DOUBT_MS = 600_000
-"""A loss may be logged so long after it was first seen; an earlier time is ignored."""
+"""The longest delay between noticing a loss and logging it. If an event claims more, the line's timestamp is used."""
 
 _Meaning: TypeAlias = tuple[Kind, tuple[str, ...]]
 
@@ -52,12 +52,12 @@ class Event(Struct, frozen=True):
 
     @property
     def is_phase(self) -> bool:
-        """A crmd has logged it as a phase of a recovery."""
+        """Return True if a crmd logged this event as a phase of a recovery."""
         return isinstance(self.logged, logged.RecoveryPhase)
 
     @property
     def side(self) -> frozenset[str]:
-        """Tells apart the reports that two sides of a partition give of a view with the same number."""
+        """Return the nodes that the event names, which distinguish two partitions' views with the same number."""
         match self.logged:
             case logged.ViewProposed() | logged.ViewAgreed() | logged.RecoveryView():
                 return frozenset(self.logged.members)
@@ -67,7 +67,7 @@ class Event(Struct, frozen=True):
 
     @property
     def is_retold(self) -> bool:
-        """It was seen earlier than it was logged, so `serial` does not order it."""
+        """Return True if the event was logged some time after it occurred, so that `serial` does not order it."""
         return self.kind == "loss-seen"
 
 
@@ -112,7 +112,10 @@ def _of_phase(event: logged.RecoveryPhase) -> _Meaning | None:
 
 
 def _of_worker(event: LogEvent, node: str, failed: dict[tuple[str, str], int]) -> _Meaning | None:
-    """The start of a worker matters only after its failure. `failed` has the pids of those not ready again."""
+    """Return the kind and subject of a worker event, or None if it is not part of an incident.
+
+    A worker's start counts only after its failure. `failed` tracks the pids of failed workers that are not ready again.
+    """
     match event:
         case logged.WorkerFailed(worker) if worker == MGMTD:  # not an incident of the cluster
             return None

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Incidents: the reports of one occurrence are one Entry, and entries that belong together are one Incident.
+"""Groups events into incidents. All reports of one occurrence form an Entry, and related entries form an Incident.
 
-An incident begins with trouble: a silent node, a failed resource or worker, or a fencing. A clean shutdown, a node
-that joins and a planned move are not incidents.
+An incident begins with a silent node, a failed resource or worker, or a fencing. A clean shutdown, a join and a planned
+move are not incidents.
 """
 
 from __future__ import annotations
@@ -18,17 +18,17 @@ from ha.client.timeline.log_lines import LogLine
 from ha.client.timeline.outcome import Outcome, Phases, lost_nodes, outcome_of, phases_of
 
 MAX_EVENTS = 50_000
-"""Of more events, the newest are read."""
+"""If the logs have more events than this, only the newest are used."""
 QUIET_MS = 10_000
-"""After so long without an event, an incident that is not being recovered is over."""
+"""An incident with no recovery in progress ends after this long without an event."""
 OPEN_MS = 600_000
-"""After so long without an event, an incident that is being recovered is over too: the logs lack its end."""
+"""An incident whose recovery never finishes in the logs ends after this long without an event."""
 
 _BEGINS_AGAIN: dict[Kind, tuple[Kind, ...]] = {"start-ordered": ("started",), "fencing": ("fenced", "not-fenced")}
-"""After a new request, a result is another occurrence than the one before."""
+"""For each kind of request, the kinds of results that count as new occurrences once the request is repeated."""
 _TROUBLE: tuple[Kind, ...] = ("worker", "silent", "loss-seen", "fencing", "fenced", "not-fenced", "failed")
 _ONE_WITNESS: tuple[Kind, ...] = ("decided", "done")
-"""Two DCs that log the same are in different partitions."""
+"""Kinds whose events are never merged: two DCs that log the same are in different partitions."""
 
 
 class Entry(Struct):
@@ -50,7 +50,7 @@ class Entry(Struct):
 
     @property
     def detail(self) -> str:
-        """The longest of the sentences. Of a start, the DC's, which names the node."""
+        """Return the longest log sentence of the entry. For a start, prefer the DC's, which names the node."""
         phases = [event for event in self.events if event.is_phase and event.kind == "started"]
         return max((event.detail for event in phases or self.events), key=len)
 
@@ -121,7 +121,7 @@ def _merge(events: list[Event]) -> list[Entry]:
     for event in events:
         key = (event.kind, event.subject, event.side)
         entry = latest.get(key)
-        if entry is not None and _is_of(event, entry):
+        if entry is not None and _belongs_to(event, entry):
             entry.events.append(event)
             continue
         for result in _BEGINS_AGAIN.get(event.kind, ()):
@@ -131,14 +131,14 @@ def _merge(events: list[Event]) -> list[Entry]:
     return entries
 
 
-def _is_of(event: Event, entry: Entry) -> bool:
-    """A process that logs the same event again reports another occurrence."""
+def _belongs_to(event: Event, entry: Entry) -> bool:
+    """Return True if the event is another report of the entry's occurrence. Each process reports an occurrence once."""
     if abs(event.at_ms - entry.at_ms) > CLOCKS_APART_MS or event.kind in _ONE_WITNESS:
         return False
     return all((known.process, type(known.logged)) != (event.process, type(event.logged)) for known in entry.events)
 
 
-class _Growing:
+class _OpenIncident:
     """An incident while entries are added to it."""
 
     def __init__(self, prelude: list[Entry]) -> None:
@@ -147,7 +147,7 @@ class _Growing:
         self._lost_by: dict[str, set[str]] = {}
         """For each crmd that has seen a loss or a failure, the nodes that it has lost."""
         self._recovering: set[str] = set()
-        """Those of them whose recovery is not done."""
+        """The nodes in `_lost_by` whose recovery has not finished."""
         self._stalled: set[str] = set()
         """DCs that became idle while resources did not run."""
 
@@ -165,6 +165,7 @@ class _Growing:
                 self._stalled = {event.node} if event.logged.not_running_count else set()
 
     def takes(self, entry: Entry) -> bool:
+        """Return True if the entry belongs to this incident and does not start a new one."""
         gap_ms = entry.at_ms - self._latest_ms
         if self._recovering:
             return gap_ms <= OPEN_MS
@@ -176,13 +177,13 @@ class _Growing:
 
 
 def _split(entries: list[Entry]) -> list[Incident]:
-    found: list[_Growing] = []
+    found: list[_OpenIncident] = []
     doubts: list[Entry] = []
     for entry in entries:
         if found and not doubts and found[-1].takes(entry):
             found[-1].add(entry)
         elif entry.is_trouble:
-            found.append(_Growing([each for each in doubts if entry.at_ms - each.at_ms <= CALM_MARGIN_MS]))
+            found.append(_OpenIncident([each for each in doubts if entry.at_ms - each.at_ms <= CALM_MARGIN_MS]))
             found[-1].add(entry)
             doubts = []
         else:

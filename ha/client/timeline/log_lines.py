@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Lines of ha-log, as text or JSON (`ha.logd.model` writes them), read from the ends of files with named limits."""
+"""Reads the end of ha-log, in the text or JSON format that `ha.logd.model` writes."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ from ha.logd.model import EVENT_SEPARATOR
 from ha.root import Root
 
 MAX_LOG_BYTES = 32 * 1024 * 1024
-"""Of a larger file only the last part is read."""
+"""At most this much is read, from the end of a log."""
 MAX_LINE_BYTES = 64 * 1024
-"""logd writes no longer line: it limits texts and events."""
+"""Longer lines are rejected. logd never writes one, because it limits texts and events."""
 
 _TEXT = re.compile(
     r"(?P<time>\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z) (?P<node>\S{1,100}) "
@@ -30,7 +30,7 @@ _FIELDS = msgspec.json.Decoder(dict[str, Any])
 
 
 class LogLine(msgspec.Struct, frozen=True):
-    """`at_ms` is Unix time by the clock of `node`. The text has no control characters."""
+    """One parsed log line. `at_ms` is Unix time by the clock of `node`. The text has no control characters."""
 
     at_ms: int
     node: str
@@ -39,7 +39,7 @@ class LogLine(msgspec.Struct, frozen=True):
     level: str
     text: str
     event: LogEvent | None = None
-    """None also for an event that this release does not know."""
+    """The line's structured event. None if it has none, or one that this release does not know."""
 
     @property
     def process(self) -> tuple[str, str, int]:
@@ -57,17 +57,14 @@ class _JsonLine(msgspec.Struct, frozen=True):
 
 
 class LogFile(msgspec.Struct):
-    """What was found in one file, or in what another node has sent of one.
-
-    `begins_ms` is the stamp of the first line that could be read, None without one.
-    """
+    """The lines parsed from one log file, which is local or was sent by another node."""
 
     name: str
     lines: list[LogLine]
     unreadable: int = 0
-    """Lines that are not in logd's format."""
+    """The number of lines that are not in logd's format."""
     is_cut: bool = False
-    """The file is larger than was read."""
+    """True if only the end of the file was read."""
 
     @property
     def begins_ms(self) -> int | None:
@@ -75,7 +72,7 @@ class LogFile(msgspec.Struct):
 
 
 def parse(raw: bytes) -> LogLine | None:
-    """One line without its end; None for what logd cannot have written."""
+    """Parse one line without its newline. Return None if it is not in logd's format."""
     if len(raw) > MAX_LINE_BYTES:
         return None
     try:
@@ -94,7 +91,7 @@ def parse(raw: bytes) -> LogLine | None:
 
 
 def _event(data: bytes) -> LogEvent | None:
-    """Return None for a damaged event, so that its line is still shown. Its strings are escaped like the text."""
+    """Decode an event and escape its strings. Return None for a damaged one, so that its line is still shown."""
     if not data:
         return None
     try:
@@ -111,7 +108,7 @@ def _printable_value(value: Any) -> Any:
 
 
 def _unix_ms(stamp: str) -> int:
-    """Raises ValueError for what is no time, or one without its zone."""
+    """Convert an ISO 8601 timestamp to Unix milliseconds. Raises ValueError if it is invalid or has no time zone."""
     moment = datetime.fromisoformat(stamp)
     if moment.tzinfo is None:
         raise ValueError(stamp)
@@ -134,9 +131,9 @@ def read_from(
 
 
 def lines_of(name: str, data: bytes, *, containing: Sequence[bytes] = (), is_cut: bool = False) -> LogFile:
-    """A log's text, or the end of it."""
+    """Parse the complete lines of a log's text. With `is_cut`, the text starts in the middle of the file."""
     raws = data.split(b"\n")
-    # The last one has no end yet: logd may still be writing it. The first of a part may be half a line.
+    # Skip the unterminated last line, which logd may still be writing, and a first line that may be partial.
     raws = raws[1 if is_cut else 0 : -1]
     found = LogFile(name, [], is_cut=is_cut)
     for raw in (each.removesuffix(b"\r") for each in raws):
@@ -151,9 +148,8 @@ def lines_of(name: str, data: bytes, *, containing: Sequence[bytes] = (), is_cut
 
 
 def own_logs(root: Root) -> Iterator[Path]:
-    """This node's log, where ha.cf and logd.cf put it; first the one that logrotate moved away last.
-
-    Raises ha.logd.model.ConfigError.
+    """Yield the paths of this node's logs: the last rotated one, then the current one. Raises
+    ha.logd.model.ConfigError.
     """
     logfile = read_settings(root).logfile
     if not logfile:

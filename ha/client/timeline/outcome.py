@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the events of one incident amount to: what was lost, how long each phase took, and whether it was recovered.
+"""Summarises one incident: which nodes were lost, how long each phase took, and whether the cluster recovered.
 
-In a network partition each side reports the other one as lost. The account follows the side that went on: the one
-with quorum, as far as the logs show it.
+In a network partition, each side reports the other as lost. The summary follows the side with quorum, as far as the
+logs show it.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ State: TypeAlias = Literal["recovered", "not-recovered", "unknown"]
 
 
 class Phases(Struct, frozen=True):
-    """`at_ms` is Unix time by the clock of `node`; a phase that did not occur is absent."""
+    """The time of each recovery phase that occurred, in Unix milliseconds by the clock of `node`."""
 
     node: str
     at_ms: dict[Kind, int]
@@ -34,7 +34,7 @@ class Outcome(Struct, frozen=True):
     state: State
     """`recovered` only if every affected resource runs and every failed worker is ready again."""
     after_ms: int | None = None
-    """From the first sight of the loss or failure to the end of the recovery, if the logs have both."""
+    """The time from detecting the loss or failure to the end of the recovery. None unless the logs have both."""
     not_running: tuple[str, ...] = ()
     """The first of the affected resources that do not run."""
     not_running_count: int = 0
@@ -117,14 +117,16 @@ def outcome_of(events: Sequence[Event]) -> Outcome:
 
 
 def _end(events: Sequence[Event], own: Sequence[Event]) -> Event:
-    """Return the last of the leading phases, or the end that another DC has logged after a partition has healed."""
+    """Return the last event of the recovery: from the leading crmd, or from another DC after a partition healed."""
     last = [event for event in events if event.is_phase][-1]
     is_taken_over = isinstance(last.logged, logged.RecoveryDone) and last.logged.quorate
     return last if is_taken_over and own[-1].kind != "done" else own[-1]
 
 
 def _not_started_again(events: Sequence[Event]) -> tuple[str, ...]:
-    """Return the resources that failed or were stopped, and did not start after that: all that 0.1.0 logged."""
+    """Return the resources that failed or were stopped and did not start again. For logs of 0.1.0, which do not list
+    them.
+    """
     down: set[str] = set()
     started: set[tuple[str, ...]] = set()
     for event in events:

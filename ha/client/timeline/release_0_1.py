@@ -72,13 +72,13 @@ _PHASE_FORMS: tuple[tuple[str, str, Callable[[int, _Match], LogEvent]], ...] = (
 )  # fmt: skip
 
 PHASE_MARK = b"timeline "
-"""Every line with a phase of a recovery contains it."""
+"""Every recovery phase line of release 0.1.0 contains this text."""
 
 
 def with_events(lines: Sequence[LogLine]) -> list[LogLine]:
-    """Return the lines, those of release 0.1.0 with their events.
+    """Return the lines, with events added to those that release 0.1.0 wrote.
 
-    A process that has logged any event is of a later release, and none of its sentences is read.
+    A process that logged any event belongs to a later release, so its sentences are not parsed.
     """
     later = {line.process for line in lines if line.event is not None}
     reader = _Reader()

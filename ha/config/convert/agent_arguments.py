@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the arguments of a resource.d script are called by the OCF agent of the same name.
+"""Maps the positional arguments of resource.d scripts to the parameters of the OCF agents of the same name.
 
 Source: the usage lines of the scripts in /etc/ha.d/resource.d of Debian's resource-agents, and the agents' meta-data.
 """
@@ -32,7 +32,7 @@ ADDRESS_AGENT = "IPaddr2"
 
 
 def ocf_parameters(resource: Resource) -> tuple[str, dict[str, str]] | None:
-    """(type of the OCF agent, its parameters); None when the script's arguments are not known, or not so many."""
+    """Return the OCF agent type and parameters for a haresources entry, or None if its arguments cannot be mapped."""
     if resource.script in ADDRESS_TYPES:
         return _address(resource)
     if resource.script == "IPv6addr":
@@ -46,7 +46,7 @@ def ocf_parameters(resource: Resource) -> tuple[str, dict[str, str]] | None:
 
 
 def _address6(resource: Resource) -> tuple[str, dict[str, str]] | None:
-    """ADDRESS[/PREFIX[/INTERFACE]]"""
+    """Map the argument ADDRESS[/PREFIX[/INTERFACE]] of IPv6addr to OCF parameters."""
     if len(resource.arguments) != 1:
         return None
     parts = resource.arguments[0].split("/")
@@ -58,7 +58,7 @@ def _address6(resource: Resource) -> tuple[str, dict[str, str]] | None:
 
 
 def _address(resource: Resource) -> tuple[str, dict[str, str]] | None:
-    """ADDRESS[/MASK[/INTERFACE[:LABEL]][/BROADCAST]], each told from the others by its shape."""
+    """Map the argument ADDRESS[/MASK[/INTERFACE[:LABEL]][/BROADCAST]] of IPaddr to the parameters of IPaddr2."""
     if len(resource.arguments) != 1:
         return None
     address, *rest = resource.arguments[0].split("/")
@@ -78,5 +78,5 @@ def _address(resource: Resource) -> tuple[str, dict[str, str]] | None:
 
 
 def _prefix(mask: str) -> str:
-    """24 for 24 and for 255.255.255.0. Raises ValueError."""
+    """Return the prefix length of a netmask: "24" for both 24 and 255.255.255.0. Raises ValueError."""
     return str(ipaddress.IPv4Network(f"0.0.0.0/{mask}").prefixlen)

@@ -24,7 +24,7 @@ _COUNTER = re.compile(r"[0-9]{1,9}")
 
 
 def new_cib() -> etree._Element:
-    """An empty, valid CIB of the present schema."""
+    """Return an empty, valid CIB of the current schema."""
     root = Document.empty().root
     configuration = root.find("configuration")
     assert configuration is not None
@@ -67,7 +67,7 @@ def _problem(filename: str, refusal: Refusal) -> str:
 
 
 def section(root: etree._Element, tag: str) -> etree._Element:
-    """A section of the configuration, made when it is not there."""
+    """Return a section of the configuration, and create it if it is missing."""
     configuration = root.find("configuration")
     assert configuration is not None
     found = configuration.find(tag)
@@ -107,7 +107,7 @@ def rename_attributes(element: etree._Element, names: Mapping[str, str]) -> None
 
 
 def take(element: etree._Element, name: str) -> str | None:
-    """The value of an attribute, which the element has no longer."""
+    """Remove an attribute from the element, and return its value or None."""
     value = element.get(name)
     if value is not None:
         del element.attrib[name]

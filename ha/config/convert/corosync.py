@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""corosync.conf => ha.cf: nodes and their weights, addresses, how soon a node counts as lost, quorum.
+"""Converts corosync.conf to ha.cf: nodes, votes, addresses, failure detection time and quorum.
 
-Corosync says a node is lost when its token did not come for `token` plus the coefficient for every node above two; that
-becomes deadtime. The CIB beside it is Pacemaker's and is converted on its own.
+corosync declares a node lost after `token`, plus `token_coefficient` for every node above two. That time becomes
+deadtime. Pacemaker's CIB is converted separately.
 """
 
 from __future__ import annotations
@@ -36,23 +36,24 @@ _LOG_FILE = ("to_logfile", "logfile")
 _NEEDED_BY_COROSYNC_ONLY = ("ip_version", "autogenerate", "link_mode", "rrp_mode", "clear_node_high_bit", "nodeid")
 _CONVERTED_SECTIONS = ("totem", "nodelist", "quorum", "logging")
 _OFF = ("off", "no", "0")
-_SAME_HERE = {
+_HARMLESS_SETTINGS = {
     "logging.debug": _OFF, "logging.blackbox": _OFF, "logging.syslog_priority": ("info",),
     "logging.logfile_priority": ("info",), "logger_subsys.subsys": (), "logger_subsys.debug": _OFF,
     "logger_subsys.tags": (), "totem.threads": _OFF, "totem.vsftype": ("none",), ".compatibility": (),
     "amf.mode": ("disabled",), "service.name": ("pacemaker",), "service.ver": (), "aisexec.user": ("root",),
     "aisexec.group": ("root",), "system.allow_knet_handle_fallback": (),
 }  # fmt: skip
-"""Settings as SECTION.KEY, with the values (empty: any) that ask for nothing else than what happens here anyway."""
+"""Settings, as SECTION.KEY, with the values that match our behaviour and need no remark. Empty means any value."""
 _WORD = re.compile(r"[^\s#]+")
 
 
 class Surroundings(Struct, frozen=True):
-    """What the file does not say. `interfaces`: of each ring, the network interface; `resolve`: the address of a host
-    name (None: unknown)."""
+    """The facts about the machine that corosync.conf does not contain."""
 
     interfaces: Mapping[int, str] = {}
+    """The network interface of each ring."""
     resolve: Callable[[str], str | None] = field(default=lambda _name: None)
+    """Returns the address of a host name, or None if it is unknown."""
 
 
 class _Node(Struct, frozen=True):
@@ -63,7 +64,7 @@ class _Node(Struct, frozen=True):
 
 
 def convert(corosync_conf: tuple[str, str], surroundings: Surroundings | None = None) -> Conversion:
-    """The file as (name, text). Raises ConversionError when it cannot be used."""
+    """Convert corosync.conf, given as (file name, text), to ha.cf. Raises ConversionError if it is invalid."""
     filename, text = corosync_conf
     converter = _Converter(parse(text, filename), filename, surroundings or Surroundings())
     made = converter.ha_cf()
@@ -80,8 +81,8 @@ def convert(corosync_conf: tuple[str, str], surroundings: Surroundings | None = 
 
 
 class _Converter:
-    def __init__(self, root: Section, filename: str, around: Surroundings) -> None:
-        self.root, self.filename, self.around = root, filename, around
+    def __init__(self, root: Section, filename: str, surroundings: Surroundings) -> None:
+        self.root, self.filename, self.surroundings = root, filename, surroundings
         self.remarks = Remarks()
         self.problems: list[str] = []
         self.totem = root.merged("totem")
@@ -118,7 +119,7 @@ class _Converter:
         self._quorum(nodes)
         lines += self._logging()
         self._security()
-        self._rest()
+        self._report_other_settings()
         return "\n".join(lines) + "\n"
 
     def _cluster(self) -> list[str]:
@@ -142,7 +143,7 @@ class _Converter:
         if len(sections) > MAX_NODES:
             self.problems.append(f"{self.where(sections[MAX_NODES].line)}: more than {MAX_NODES} nodes")
         for key in nodelist.settings:
-            self._lost(nodelist, key)
+            self._report_lost(nodelist, key)
         nodes: dict[str, _Node] = {}
         for node in map(self._node, sections[:MAX_NODES]):
             if node.name and node.name in nodes:
@@ -179,13 +180,13 @@ class _Converter:
             votes = "1"
         for key in section.settings:
             if key not in _NODE and not (key.startswith("ring") and key.endswith("_addr")):
-                self._lost(section, key)
+                self._report_lost(section, key)
         return _Node(node_key(name), int(votes), addresses, line)
 
     def _address(self, word: str, where: str) -> str | None:
         if _is_address(word):
             return word
-        found = self.around.resolve(word)
+        found = self.surroundings.resolve(word)
         if found is None:
             self.problems.append(f"{where}: cannot resolve {word}: write its IP address instead")
             return None
@@ -212,8 +213,8 @@ class _Converter:
                 if ring in node.addresses:
                     lines.append(self._ucast(ring, node.addresses[ring]))
         for section in interfaces.values():
-            self._interface_rest(section)
-        self._guessed(rings)
+            self._report_interface_settings(section)
+        self._report_guessed_interfaces(rings)
         return lines
 
     def _port(self, interface: Section) -> str:
@@ -241,25 +242,25 @@ class _Converter:
                 kind = "mcast6" if ":" in section.get("mcastaddr") else "mcast"
                 words = (kind, self._interface(ring), section.get("mcastaddr"), port, ttl, 0)
                 lines.append(self._directive(section.line_of("mcastaddr"), *words))
-            self._interface_rest(section)
+            self._report_interface_settings(section)
         if not interfaces:
             self.problems.append(f"{self.filename}: transport udp without an interface section")
-        self._guessed(sorted(interfaces))
+        self._report_guessed_interfaces(sorted(interfaces))
         return lines
 
     def _interface(self, ring: int) -> str:
-        return self.around.interfaces.get(ring, f"eth{ring}")
+        return self.surroundings.interfaces.get(ring, f"eth{ring}")
 
-    def _guessed(self, rings: list[int]) -> None:
+    def _report_guessed_interfaces(self, rings: list[int]) -> None:
         for ring in rings:
-            if ring not in self.around.interfaces:
+            if ring not in self.surroundings.interfaces:
                 self.remarks.changed(self.filename, f"assuming that ring {ring} is on {self._interface(ring)}",
                                      f"if it is not, use --interface {ring}=NAME")  # fmt: skip
 
-    def _interface_rest(self, section: Section) -> None:
+    def _report_interface_settings(self, section: Section) -> None:
         for key in section.settings:
             if key not in _MEDIA:
-                self._lost(section, key)
+                self._report_lost(section, key)
         for inner in section.sections:
             self.remarks.changed(self.where(inner.line), f"interface.{inner.name}: the nodelist's addresses are used")
 
@@ -289,7 +290,7 @@ class _Converter:
     def _quorum(self, nodes: list[_Node]) -> None:
         quorum = self.root.merged("quorum")
         if quorum.get("provider") not in ("", "corosync_votequorum"):
-            self._lost(quorum, "provider")
+            self._report_lost(quorum, "provider")
         votes = sum(node.votes for node in nodes)
         if quorum.get("expected_votes", str(votes)) != str(votes):
             self.remarks.changed(self.where(quorum.line_of("expected_votes")),
@@ -302,12 +303,12 @@ class _Converter:
                 "needs both nodes",
             )
         if quorum.get("wait_for_all") == "1" and not two:
-            self._lost(quorum, "wait_for_all")
+            self._report_lost(quorum, "wait_for_all")
         if quorum.get("wait_for_all") == "0" and two:
-            self._lost(quorum, "wait_for_all")
+            self._report_lost(quorum, "wait_for_all")
         for key, setting in quorum.settings.items():
             if key not in _QUORUM and setting.value not in ("0", "no"):
-                self._lost(quorum, key)
+                self._report_lost(quorum, key)
         for section in quorum.sections:
             self.remarks.lost(self.where(section.line), f"quorum.{section.name}: quorum devices are not supported",
                               "use `tie_breaker` in ha.cf, node weights, or an odd number of nodes")  # fmt: skip
@@ -322,7 +323,7 @@ class _Converter:
                     "see `ha log`",
                 )
             elif key not in _LOGGING:
-                self._lost(logging, key, "see `ha log` for the log's location and level")
+                self._report_lost(logging, key, "see `ha log` for the log's location and level")
         for section in logging.sections:
             if not all(_changes_nothing(section, key) for key in section.settings):
                 self.remarks.lost(self.where(section.line), f"logging.{section.name}")
@@ -336,12 +337,12 @@ class _Converter:
         self.remarks.changed(self.where(self.totem.line), "corosync's key is not used",
                              "create a key with `ha keys generate` and copy it to every node")  # fmt: skip
 
-    def _rest(self) -> None:
+    def _report_other_settings(self) -> None:
         for key in self.totem.settings:
             if key in _NEEDED_BY_COROSYNC_ONLY:
                 self.remarks.changed(self.where(self.totem.line_of(key)), f"totem.{key} is not needed")
             elif key not in (*_NAMED, *_SECURITY):
-                self._lost(self.totem, key)
+                self._report_lost(self.totem, key)
         for section in self.totem.sections:
             if section.name != "interface":
                 self.remarks.lost(self.where(section.line), f"totem.{section.name}")
@@ -356,7 +357,7 @@ class _Converter:
             else:
                 self.remarks.lost(self.where(section.line), f"section {section.name}")
 
-    def _lost(self, section: Section, key: str, advice: str = "") -> None:
+    def _report_lost(self, section: Section, key: str, advice: str = "") -> None:
         if _changes_nothing(section, key):
             return
         what = f"{section.name}.{key}: {section.get(key)}"
@@ -364,8 +365,8 @@ class _Converter:
 
 
 def _changes_nothing(section: Section, key: str) -> bool:
-    """Return True if the cluster behaves here without the setting as it did with it."""
-    values = _SAME_HERE.get(f"{section.name}.{key}")
+    """Return True if dropping this setting does not change the cluster's behaviour."""
+    values = _HARMLESS_SETTINGS.get(f"{section.name}.{key}")
     return values is not None and (not values or section.get(key).lower() in values)
 
 

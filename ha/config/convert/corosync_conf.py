@@ -26,7 +26,7 @@ class Setting(Struct, frozen=True):
 
 
 class Section(Struct):
-    """`settings` by key, the last of a name wins as in corosync; `sections` in the file's order."""
+    """One section of corosync.conf. As in corosync, the last setting of a key wins. Subsections keep their order."""
 
     name: str
     line: int
@@ -43,7 +43,7 @@ class Section(Struct):
         return (section for section in self.sections if section.name == name)
 
     def merged(self, name: str) -> Section:
-        """All sections of that name as one: a file may open a section twice."""
+        """Return all subsections of this name merged into one, since a file may open a section twice."""
         merged = Section(name, next((section.line for section in self.all(name)), self.line))
         for section in self.all(name):
             merged.settings |= section.settings
@@ -52,7 +52,7 @@ class Section(Struct):
 
 
 def parse(text: str, filename: str) -> Section:
-    """The whole file as a section without a name. Raises ConversionError with every mistake."""
+    """Parse the file into a root section without a name. Raises ConversionError, which lists every mistake."""
     if len(text) > MAX_COROSYNC_CONF_BYTES:
         raise ConversionError((f"{filename}: longer than {MAX_COROSYNC_CONF_BYTES} bytes",))
     problems: list[str] = []
@@ -74,7 +74,7 @@ def _read(line: str, number: int, open_sections: list[Section]) -> None:
         return
     if len(line) > MAX_LINE_LENGTH:
         raise ValueError(f"the line is longer than {MAX_LINE_LENGTH} characters")
-    if not line.startswith("cluster_name"):  # the one value in which corosync has a use for " #"
+    if not line.startswith("cluster_name"):  # the only value that may contain " #"
         line = _TRAILING_COMMENT.sub("", line).rstrip()
     if line == "}":
         if len(open_sections) == 1:

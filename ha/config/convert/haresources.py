@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""haresources and ha.cf of a cluster without a CRM => a CIB, and an ha.cf that starts the CRM.
+"""Converts the haresources and ha.cf of a cluster without a CRM to a CIB and an ha.cf that enables the CRM.
 
-What auto_failback said becomes resource-stickiness; fence devices of ha.cf become primitives of class stonith; times
-that ha.cf leaves open get what they meant to Heartbeat 3.0.6, which is longer than here. Monitors are new.
+auto_failback becomes resource-stickiness, and the fence devices of ha.cf become stonith primitives. Timings that ha.cf
+does not set get Heartbeat 3.0.6's defaults, which are longer than ours. Monitor operations are added.
 """
 
 from __future__ import annotations
@@ -33,18 +33,19 @@ _NOT_IN_AN_ID = re.compile(r"[^A-Za-z0-9_.-]+")
 
 
 class Surroundings(Struct, frozen=True):
-    """What the conversion cannot know from the files. `scripts`: names in resource.d; `stonith_parameters`: of a
-    Linux-HA stonith plug-in, the names of its parameters in order (None: not known)."""
+    """The facts about the machine that the two files do not contain, and whether to add monitors."""
 
     scripts: frozenset[str] = frozenset()
+    """The names of the scripts in resource.d."""
     stonith_parameters: Callable[[str], tuple[str, ...] | None] = field(default=lambda _plugin: None)
+    """Returns the parameter names of a Linux-HA stonith plug-in in order, or None if they are unknown."""
     monitors: bool = True
 
 
 def convert(
     haresources: tuple[str, str], ha_cf: tuple[str, str], surroundings: Surroundings | None = None
 ) -> Conversion:
-    """Each file as (name, text). Raises ConversionError when one of them cannot be used."""
+    """Convert haresources and ha.cf, each given as (file name, text). Raises ConversionError if one is invalid."""
     around = surroundings or Surroundings()
     remarks = Remarks()
     old = rewrite(ha_cf[1], ha_cf[0], remarks)
@@ -55,7 +56,7 @@ def convert(
     _check_characters(parsed, old, haresources[0])
     if not parsed.groups:
         remarks.changed(haresources[0], "the file lists no resources, so the result has none")
-    _notice_orders(haresources, remarks)
+    _report_comment_directives(haresources, remarks)
     _check_nodes(parsed, old, haresources[0], remarks)
     builder = _Builder(new_cib(), haresources[0], around, remarks)
     builder.options(old)
@@ -80,8 +81,8 @@ def _check_characters(parsed: Haresources, old: HaCfRewrite, filename: str) -> N
         raise ConversionError(problems)
 
 
-def _notice_orders(haresources: tuple[str, str], remarks: Remarks) -> None:
-    """haresources2cib of old took orders from comments."""
+def _report_comment_directives(haresources: tuple[str, str], remarks: Remarks) -> None:
+    """Report as lost the directives that the old haresources2cib read from comments."""
     for number, line in enumerate(haresources[1].split("\n"), start=1):
         if _OLD_CONVERTER_ORDERS.search(line):
             advice = "add the constraint or clone to the result"
@@ -129,7 +130,7 @@ class _Builder:
             )  # fmt: skip
 
     def group(self, group: Group) -> None:
-        """A line: one primitive, or a group of them, and where it is at home."""
+        """Add one haresources line as a primitive or a group, with a location constraint for its preferred node."""
         resources = section(self.root, "resources")
         made = [self.primitive(resource, f"{self.filename}:{group.line}") for resource in group.resources]
         primitives = [primitive for primitive in made if primitive is not None]
@@ -144,10 +145,10 @@ class _Builder:
         resources.append(element)
         self.location(element.get("id", ""), group.node)
         if len(primitives) < len(group.resources):
-            self._hold_back(element, group)
+            self._disable_incomplete_group(element, group)
 
-    def _hold_back(self, element: etree._Element, group: Group) -> None:
-        """Half a group may do harm: a file system without its lock or its disk."""
+    def _disable_incomplete_group(self, element: etree._Element, group: Group) -> None:
+        """Set a partly converted group to Stopped: it could, for example, mount a file system without its lock."""
         identity = element.get("id", "")
         add_layers(element, "meta_attributes", self.ids, stronger=[Layer({"target-role": "Stopped"})])
         self.remarks.changed(
@@ -206,7 +207,7 @@ class _Builder:
                 self.remarks.lost(where, f"fence device {device.plugin}: its {expected}",
                                   "configure a fence agent: crm_resource --list-agents stonith")  # fmt: skip
                 continue
-            last = len(names) - 1  # which takes all that is left, such as a list of hosts
+            last = len(names) - 1  # the last parameter takes all remaining values, such as a list of hosts
             values = (*device.values[:last], " ".join(device.values[last:]))
             parameters: Mapping[str, str] = dict(zip(names, values, strict=True))
             self._stonith(device.plugin, parameters, device.host)
@@ -222,7 +223,7 @@ class _Builder:
 
 
 def _name_of(resource: Resource, parameters: Mapping[str, str]) -> str:
-    """IPaddr_192_0_2_1 of an address; else the script's name."""
+    """Return the id for a resource: the script's name, followed by the address if it has one (IPaddr_192_0_2_1)."""
     name = f"{resource.script}_{parameters['ip'].replace('.', '_')}" if "ip" in parameters else resource.script
     name = _NOT_IN_AN_ID.sub("_", name)
     return name if name[0].isalpha() or name[0] == "_" else f"rsc_{name}"

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The ha.cf of a cluster without a CRM, rewritten line by line for one with a CRM.
+"""Rewrites the ha.cf of a cluster without a CRM, line by line, for a cluster with a CRM.
 
-What moves into the CIB is taken out and handed back; a line that ours would not act on stays and is remarked.
+Settings that move into the CIB are commented out and returned. A directive that has no effect here stays, with a
+remark.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from ha.heartbeat.model.directives import DIRECTIVES
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
 from ha.heartbeat.model.ha_cf_parser import parse
 
-OLD_KEEPALIVE_MS, OLD_DEADTIME_MS = 1_000, 30_000  # what 3.0.6 takes when ha.cf does not say
+OLD_KEEPALIVE_MS, OLD_DEADTIME_MS = 1_000, 30_000  # the defaults of Heartbeat 3.0.6
 _CRM = ("crm", "pacemaker")
 _TO_CIB = ("auto_failback", "nice_failback", "stonith", "stonith_host")
 _WITHOUT_NEED = {
@@ -29,11 +30,11 @@ _WITHOUT_NEED = {
     "record_pengine_inputs": "the scheduler's inputs are always saved",
     "enable_config_writes": "the configuration is always written",
 }
-"""What is not acted on because it is always so, or has no counterpart that anybody could miss."""
+"""Directives that have no effect and are not needed, each with the reason."""
 
 
 class StonithDevice(Struct, frozen=True):
-    """From a line stonith_host FROM PLUGIN PARAMETERS; `host` may be "*"."""
+    """A fence device from a line `stonith_host HOST PLUGIN PARAMETERS`. `host` may be "*"."""
 
     host: str
     plugin: str
@@ -42,7 +43,7 @@ class StonithDevice(Struct, frozen=True):
 
 
 class HaCfRewrite(Struct, frozen=True):
-    """`stickiness` is what auto_failback said, as resource-stickiness."""
+    """The new text of ha.cf, and the settings that the CIB needs from it. `stickiness` replaces auto_failback."""
 
     filename: str
     text: str
@@ -54,14 +55,14 @@ class HaCfRewrite(Struct, frozen=True):
 
 
 def rewrite(text: str, filename: str, remarks: Remarks) -> HaCfRewrite:
-    """Raises ConversionError with every line that cannot be read."""
+    """Rewrite ha.cf for a cluster with a CRM. Raises ConversionError, which lists every invalid line."""
     try:
         ha_cf = parse(text, filename)
     except HaCfError as error:
-        patient = _with_old_times(text, filename)
-        if patient is None:
+        with_old_times = _with_old_times(text, filename)
+        if with_old_times is None:
             raise ConversionError(error.problems) from error
-        ha_cf = patient
+        ha_cf = with_old_times
     devices: list[StonithDevice] = []
     lines: list[str] = []
     for number, line in enumerate(text.rstrip("\n").split("\n"), start=1):
@@ -75,7 +76,7 @@ def rewrite(text: str, filename: str, remarks: Remarks) -> HaCfRewrite:
 
 
 def _with_old_times(text: str, filename: str) -> HaCf | None:
-    """A file whose times do not fit our defaults, but do fit those of 3.0.6."""
+    """Parse ha.cf with Heartbeat 3.0.6's default timings instead of ours. Return None if it is still invalid."""
     try:
         return parse(text + "\n" + "\n".join(_old_times(text)) + "\n", filename)
     except HaCfError:
@@ -83,7 +84,7 @@ def _with_old_times(text: str, filename: str) -> HaCf | None:
 
 
 def _old_times(text: str) -> list[str]:
-    """Lines for what the file leaves open."""
+    """Return lines that set 3.0.6's default keepalive and deadtime, where the file does not set them."""
     given = {words[0] for line in text.split("\n") if len(words := line.split("#", 1)[0].split()) > 1}
     defaults = {"keepalive": OLD_KEEPALIVE_MS, "deadtime": OLD_DEADTIME_MS}
     return [] if "profile" in given else [f"{name} {ms}ms" for name, ms in defaults.items() if name not in given]
@@ -116,7 +117,7 @@ def _line(line: str, words: list[str], where: str, number: int, devices: list[St
 
 
 def _times(text: str, ha_cf: HaCf, filename: str, remarks: Remarks) -> list[str]:
-    """What the file leaves open to 3.0.6's defaults, said aloud: ours are shorter."""
+    """Return lines that keep 3.0.6's default timings, which are longer than ours, and add a remark about them."""
     if "profile" in ha_cf.parameters:
         return []
     added = _old_times(text)
@@ -125,14 +126,14 @@ def _times(text: str, ha_cf: HaCf, filename: str, remarks: Remarks) -> list[str]
         initdead_ms = deadtime_ms if deadtime_ms > 10_000 else 12_000 if deadtime_ms < 6_000 else 2 * deadtime_ms
         added.append(f"initdead {initdead_ms}ms")
     if added:
-        told = "; ".join(added)
-        remarks.changed(filename, f"added the default timings of Heartbeat 3.0.6: {told}",
+        listed = "; ".join(added)
+        remarks.changed(filename, f"added the default timings of Heartbeat 3.0.6: {listed}",
                         "remove them to use the new defaults, which detect a lost node within a second")  # fmt: skip
     return added
 
 
 def _stickiness(ha_cf: HaCf, filename: str, remarks: Remarks) -> str:
-    """auto_failback off: what runs stays. on and legacy: it goes home."""
+    """Return the resource-stickiness that matches auto_failback: INFINITY for off, 0 for on and legacy."""
     if ha_cf.auto_failback == "legacy":
         remarks.changed(filename, "auto_failback legacy (the default) is converted like `on`: resources fail back")
     return "INFINITY" if ha_cf.auto_failback == "off" else "0"

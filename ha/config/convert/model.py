@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a conversion hands back. Nothing is dropped silently: whatever is not as it was has a remark."""
+"""The result of a conversion. Nothing is dropped silently: every difference from the input gets a remark."""
 
 from __future__ import annotations
 
@@ -12,8 +12,7 @@ from msgspec import Struct
 from ha.cib.language.parse import line_of
 
 Weight: TypeAlias = Literal["lost", "changed"]
-"""lost: it is not in the result, and what it did will not be done. changed: it is there in another form, or the result
-relies on something that should be looked at."""
+""""lost": the result lacks the setting and its effect. "changed": it has another form, or should be reviewed."""
 
 
 class Remark(Struct, frozen=True):
@@ -57,7 +56,7 @@ def _name(element: etree._Element) -> str:
 
 
 class Conversion(Struct, frozen=True):
-    """`files` are texts by the names that they have below the configuration directory (cib.xml, ha.cf)."""
+    """The converted files, as text by file name (cib.xml, ha.cf), and the remarks about them."""
 
     files: dict[str, str]
     remarks: tuple[Remark, ...] = ()

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What agents have noted about nodes (transient attributes) => commands that note it again.
+"""Converts the transient node attributes that agents have set to a script that sets them again.
 
-Cluster managers forget it when they stop, and most agents note it in their recurring monitors alone. So a cluster that
-takes over what runs would at first know no promotion scores, and demote what is promoted.
+A cluster manager loses these attributes when it stops, and most agents set them only in recurring monitors. A cluster
+that takes over running resources would therefore start without promotion scores, and demote the promoted instances.
 """
 
 from __future__ import annotations
@@ -23,16 +23,16 @@ HEAD = "# Transient node attributes. Run this once, as root, before the cluster 
 
 
 def convert(cib: tuple[str, bytes]) -> Conversion:
-    """A queried CIB as (name, bytes), with its status. Raises ConversionError."""
+    """Return the script for a CIB with its status, given as (file name, bytes). Raises ConversionError."""
     lines = [
         shlex.join(["attrd_updater", "--node", node, "--name", name, f"--update={value}"]) + "\n"
-        for node, name, value in _noted(read(cib))
+        for node, name, value in _agent_attributes(read(cib))
     ]
     return Conversion({SCRIPT: HEAD + "".join(lines)})
 
 
-def _noted(root: etree._Element) -> Iterator[tuple[str, str, str]]:
-    """(node, name, value)"""
+def _agent_attributes(root: etree._Element) -> Iterator[tuple[str, str, str]]:
+    """Yield (node, name, value) for each transient attribute that an agent has set."""
     for state in root.iterfind("status/node_state"):
         for pair in state.iterfind("transient_attributes/instance_attributes//nvpair"):
             node, name = state.get("uname"), pair.get("name")
@@ -41,8 +41,8 @@ def _noted(root: etree._Element) -> Iterator[tuple[str, str, str]]:
 
 
 def remark_on(root: etree._Element, remarks: Remarks) -> None:
-    """For whoever leaves the status behind."""
-    names = sorted({name for _, name, _ in _noted(root)})
+    """Add a remark that lists the transient attributes which are lost when the status section is dropped."""
+    names = sorted({name for _, name, _ in _agent_attributes(root)})
     if names:
         remarks.changed(root.findall("status")[0], f"transient node attributes are not copied: {', '.join(names)}",
                         "if resources keep running during the move, save the attributes with `ha config convert "

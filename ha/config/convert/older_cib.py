@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A CIB of an older schema (pacemaker-0.6, 1.x, 2.x, 3.x) => the present words, checked by our own grammar.
+"""Converts a CIB of an older schema (pacemaker-0.6, 1.x, 2.x, 3.x) to the current one, and validates the result.
 
-The grammar takes what 1.0 to 4.0 say; what is rewritten is what nobody acts on any more under its old name. The status
-is left behind: the cluster finds out by itself what runs where.
+Our schema accepts the syntax of 1.0 to 4.0, so only settings that no longer work under their old names are rewritten.
+The status section is dropped, because the cluster probes for running resources.
+
 Source: the documentation of Pacemaker 1.0 to 3.0 on deprecated options.
 """
 
@@ -32,7 +33,7 @@ TO_DEFAULTS = {
     "default-resource-failure-stickiness": ("rsc_defaults", "resource-failure-stickiness"),
     "is-managed-default": ("rsc_defaults", "is-managed"),
 }
-MEANT_NOTHING = {
+OBSOLETE_OPTIONS = {
     "cluster-infrastructure": "the cluster sets it automatically",
     "dc-version": "the cluster sets it automatically",
     "expected-quorum-votes": "the nodes of ha.cf are counted",
@@ -41,7 +42,7 @@ MEANT_NOTHING = {
     "ignore-dtd": "the schema is always checked",
 }
 _SPELLINGS = with_underscores((
-    *OPTIONS, *(option.older_name for option in OPTIONS.values() if option.older_name), *TO_DEFAULTS, *MEANT_NOTHING,
+    *OPTIONS, *(option.older_name for option in OPTIONS.values() if option.older_name), *TO_DEFAULTS, *OBSOLETE_OPTIONS,
     "cluster-recheck-interval", "dc-deadtime", "election-timeout", "remove-after-stop", "shutdown-escalation",
 )) | dict.fromkeys(with_underscores(["transition-idle-timeout"]), "cluster-delay")  # fmt: skip
 """Today's name for each spelling of a cluster option. Other properties belong to agents, and keep their names."""
@@ -55,7 +56,7 @@ _GONE_CLASSES = {"upstart": "a systemd unit", "nagios": "an OCF agent that check
 
 
 def convert(cib: tuple[str, bytes]) -> Conversion:
-    """The CIB as (name, bytes). Raises ConversionError when it cannot be used, or the result would not be valid."""
+    """Convert a CIB, given as (file name, bytes). Raises ConversionError if it or the result is invalid."""
     root = read(cib)
     remarks = Remarks(cib[0])
     _drop_status(root, remarks)
@@ -92,7 +93,9 @@ def _drop_status(root: etree._Element, remarks: Remarks) -> None:
 
 
 def _is_of_pacemaker_1(root: etree._Element) -> bool:
-    """Go by the feature set if there is one, because Pacemaker 2 also runs with a schema of Pacemaker 1."""
+    """Return True if Pacemaker 1 wrote this CIB. The feature set decides, since Pacemaker 2 also accepts the old
+    schemas.
+    """
     feature_set = root.get("crm_feature_set")
     if feature_set:
         return compare_versions(feature_set, _FEATURE_SET_OF_2_0) < 0
@@ -177,8 +180,8 @@ class _Modernizer:
             self.remarks.lost(
                 pair, f"{value}: notifications have been replaced by alerts", "configure an alert instead"
             )
-        elif name in MEANT_NOTHING:
-            self.remarks.changed(pair, f"removed: {MEANT_NOTHING[name]}")
+        elif name in OBSOLETE_OPTIONS:
+            self.remarks.changed(pair, f"removed: {OBSOLETE_OPTIONS[name]}")
         else:
             if name == "stonith-action" and value == "poweroff":
                 self.remarks.changed(pair, "poweroff is renamed to off")

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Our CIB => one that Pacemaker 2.1 (schema pacemaker-3.9) accepts: what is ours alone is taken out and told.
+"""Converts our CIB to one that Pacemaker 2.1 (schema pacemaker-3.9) accepts. Extensions are removed, with a remark.
 
-Pacemaker on corosync makes its <node> entries itself, with numbers for ids; those of ours that say nothing but a name
-are left out.
+Pacemaker on corosync creates its own <node> entries with numeric ids, so entries that have only a name are dropped.
 """
 
 from __future__ import annotations
@@ -35,16 +34,16 @@ OUR_OPTIONS = {
     "fencing-drill-interval": "",
     "fencing-disarmed-until": "Pacemaker cannot suspend fencing: finish the maintenance before you move",
 }
-"""With what to know of Pacemaker without them; "" for what nobody misses at once."""
+"""Our extension options, each with advice for running Pacemaker without it. "" marks one whose loss is harmless."""
 SELF_FENCING = "stonith-watchdog-timeout"
 WRITTEN_BY_THE_DC = ("cluster-infrastructure", "dc-version", "have-watchdog")
-"""Pacemaker's schema refuses what we say there, and its DC writes them anew."""
+"""Options that are removed: Pacemaker's schema rejects our values, and its DC sets them itself."""
 ADDRESS_PARAMETERS = ("ip", "nic", "cidr_netmask")
 OUR_AGENTS = {"WebPage": "an agent of your own, or ocf:heartbeat:nginx or apache", "fence_playground": ""}
 
 
 def convert(cib: tuple[str, bytes], nodeids: Mapping[str, str] | None = None) -> Conversion:
-    """The CIB as (name, bytes), and ids of nodes by name as corosync.conf has them. Raises ConversionError."""
+    """Convert a CIB, given as (file name, bytes). `nodeids` maps node names to corosync ids. Raises ConversionError."""
     root = read(cib)
     check_valid(root, cib[0])
     remarks = Remarks(cib[0])
@@ -101,7 +100,7 @@ def _resource(primitive: etree._Element, remarks: Remarks) -> None:
 
 
 def _address(primitive: etree._Element, remarks: Remarks) -> None:
-    """Ours and IPaddr2 of resource-agents do the same for the same parameters."""
+    """Replace our agent Address by IPaddr2, which has the same basic parameters, and report any others as lost."""
     for pair in primitive.iterfind("instance_attributes/nvpair"):
         if pair.get("name") not in ADDRESS_PARAMETERS:
             remarks.lost(primitive, f"parameter {pair.get('name')} of Address: IPaddr2 has no such parameter")

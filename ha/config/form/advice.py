@@ -16,7 +16,7 @@ from ha.config.form.mistakes import Mistake
 from ha.config.form.resources import name_op, op_draft
 
 DEFAULT_MONITOR_INTERVAL = "60s"
-"""For agents that advise none, such as fence agents."""
+"""The monitor interval for agents whose metadata advises none, such as fence agents."""
 _PROMOTED = ("Promoted", "Master")
 
 

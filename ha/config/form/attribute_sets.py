@@ -90,7 +90,7 @@ class _SecretSource(Field):
         draft.secret = Secret("", "", file, env, draft.place)  # merging knows the resource
 
     def export(self, element: Element, usage: Usage, data: Data) -> None:
-        """The CIB does not record where a secret came from."""
+        """Export nothing, because the CIB does not record where a secret came from."""
 
     def describe(self, tag: str, definitions: JsonSchema) -> JsonSchema:
         return dict.fromkeys(self.keys, TEXT)

@@ -26,7 +26,7 @@ _KEYS = {
     "'with-rsc-role'": "'with-role'", "<resource_set>": "'sets'", "<resource_ref>": "'resources'",
     "<obj_ref>": "'resources'", "the attribute ": "the key ",
 }  # fmt: skip
-"""The words of the file for those in a message about XML."""
+"""The YAML keys that replace XML terms in a message from the schema check."""
 
 
 def check(root: Element, old_root: Element, origins: Mapping[Element, Draft], source: str) -> Iterator[Mistake]:
@@ -87,7 +87,7 @@ def _dangling(root: Element, element: Element, wanted: str, origins: Mapping[Ele
 
 
 def _breach(root: Element, origins: Mapping[Element, Draft], source: str) -> Iterator[Mistake]:
-    """Yield the first breach of the grammar. Values have been checked one by one, so the lenient grammar does."""
+    """Yield the first schema violation. The lenient schema is enough, because values were checked one by one."""
     if load_lenient().check(Document(root)) is None:
         return
     numbered = copy.deepcopy(root)

@@ -121,7 +121,7 @@ class _Exact(Field):
 
 
 def _names_an_action(resource_set: Element) -> bool:
-    """The scheduler names the pseudo action of a set with require-all=false after the set."""
+    """Return True for a set whose id matters: with require-all=false, the scheduler names a pseudo action after it."""
     return resource_set.get("require-all") is not None
 
 

@@ -26,7 +26,7 @@ Data = dict[str, Any]
 JsonSchema = dict[str, Any]
 
 TEXT: JsonSchema = {"type": ["string", "number", "boolean"]}
-"""An editor takes 24 for a number; to the form, it is text."""
+"""The JSON Schema of a text value. It allows numbers too, because an editor parses an unquoted 24 as one."""
 POINTERS = ("resource_ref", "obj_ref", "role", "role_ref")
 """Elements whose `id` names another element."""
 
@@ -336,7 +336,7 @@ class _ImpliedAttribute(Attribute):
         self.keys = ("id",) if name == "id" else ()
 
     def export(self, element: Element, usage: Usage, data: Data) -> None:
-        """The caller uses the attribute as the key."""
+        """Export nothing, because the caller uses the attribute as the mapping's key."""
 
     def describe(self, tag: str, definitions: JsonSchema) -> JsonSchema:
         return dict.fromkeys(self.keys, TEXT)

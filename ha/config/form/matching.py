@@ -80,7 +80,7 @@ def _match_group(drafts: list[Draft], olds: list[Element]) -> Iterable[tuple[Dra
 
 
 def meaning(tag: str, name: str, value: str | None) -> str | None:
-    """Return one spelling for those values of an attribute that an export does not tell apart."""
+    """Return a canonical spelling of an attribute value, so that values which export alike compare equal."""
     if tag == "op" and name == "interval" and is_zero(value):
         return "0s"
     return None if name == "boolean-op" and value == "and" else value

@@ -12,7 +12,7 @@ from ha.escaping import printable
 from ha.saved_text import ConfigError
 
 MAX_MISTAKES = 20
-"""Reading stops after this many."""
+"""Reading a file stops after this many mistakes."""
 _SHOWN_CHARACTERS = 80
 
 

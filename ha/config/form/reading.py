@@ -23,11 +23,11 @@ from ha.config.form.mistakes import FormError, Mistake, Place, quoted
 from ha.saved_text import ConfigError, decoded
 
 MAX_FORM_BYTES = 4 * 1024 * 1024
-"""An export of 1,000 resources has about 0.3 MB."""
+"""The size limit of a YAML file. An export of 1,000 resources has about 0.3 MB."""
 MAX_FORM_NESTING = 150
-"""A nested rule takes two levels, so this is enough for the deepest CIB."""
+"""The nesting limit of a YAML file. A nested rule takes two levels, so it is enough for the deepest CIB."""
 MAX_ALIASED_VALUES = 200_000
-"""Values that all aliases together may repeat."""
+"""The most values that all YAML aliases of a file may expand to."""
 MAX_ALIASED_CHARACTERS = 4 * MAX_FORM_BYTES
 
 _TOO_DEEP = f"nested deeper than {MAX_FORM_NESTING} levels"
@@ -51,7 +51,8 @@ class Form(Struct, frozen=True):
     source: str
     sections: dict[str, Node]
     is_remote: bool = False
-    """It came over HTTP: masks stand for stored secrets, and it may not name this machine's files or variables."""
+    """True if the form came over HTTP. Masks then stand for stored secrets, and local files and variables are refused.
+    """
 
 
 def read_form(data: bytes, source: str) -> Form:

@@ -215,10 +215,10 @@ class _Content(Field):
     tags = ("primitive", "group")
 
     def read(self, entries: Mapping[str, Item], draft: Draft) -> None:
-        """See `_read_clone`."""
+        """Do nothing, because `_read_clone` reads the cloned resource."""
 
     def export(self, element: Element, usage: Usage, data: Data) -> None:
-        """See `_export_clone`."""
+        """Do nothing, because `_export_clone` exports the cloned resource."""
 
     def describe(self, tag: str, definitions: JsonSchema) -> JsonSchema:
         return {}

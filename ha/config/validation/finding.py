@@ -36,5 +36,5 @@ class Finding(Struct, frozen=True):
 
     @property
     def identity(self) -> tuple[str, ...]:
-        """What is equal for the same mistake in two versions of a configuration."""
+        """Return a key that is equal for the same mistake in two versions of a configuration."""
         return self.kind, self.element, self.key, self.value

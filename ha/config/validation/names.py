@@ -17,12 +17,12 @@ from ha.stonith.model.device import Device
 
 RESOURCE_ATTRIBUTES = ("rsc", "with-rsc", "first", "then")
 MAX_SUGGESTIONS = 50
-"""Each suggestion compares a name with all resources or nodes, which is slow for thousands of mistakes."""
+"""The most findings that get a suggestion. Each one compares a name with all resources or nodes, which is slow."""
 
 
 class Reference(NamedTuple):
     place: str
-    """The holder as a message names it."""
+    """The referring element, as a message names it."""
     holder: Element
     key: str
     name: str
@@ -98,7 +98,7 @@ def _node_references(tree: Tree) -> Iterator[Reference]:
 
 
 def _fence_targets(tree: Tree) -> Iterator[Reference]:
-    """An unknown target is only a warning, because a node's fence device is best configured before the node joins."""
+    """Yield warnings about unknown nodes in fencing settings. They are not errors: a device may precede its node."""
     for device in tree.primitives:
         for pair in tree.inherited_pairs(device, "instance_attributes"):
             if pair.name in ("pcmk_host_list", "pcmk_host_map") and pair.value != "lrm://":

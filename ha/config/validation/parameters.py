@@ -15,14 +15,14 @@ from ha.config.validation.tree import REMOTE, Pair, Tree, label
 from ha.stonith.model.device import FENCE_LEGACY, FENCE_WATCHDOG, NOT_OPTIONS, PORT
 
 EVERY_AGENT = frozenset({"trace_ra", "trace_file", "trace_dir", "OCF_CHECK_LEVEL"})
-"""Read by the shell library of the OCF agents, whose metadata does not list them."""
+"""Parameters that every OCF agent accepts through the shell library, although its metadata does not list them."""
 EVERY_FENCE_DEVICE = frozenset({
     *(parameter.name for parameter in DEVICE), *FENCE_DEVICE, *(f"pcmk_{action}_action" for action in FENCE_ACTIONS),
     *NOT_OPTIONS, "nodename", "priority",
 })  # fmt: skip
 SET_BY_STONITHD = frozenset({"action", "nodename", *PORT})
 BUILT_IN = (REMOTE, Agent("stonith", "", FENCE_WATCHDOG))
-"""The cluster does their work itself, so they need not be installed."""
+"""Agents that the cluster implements itself, so they need not be installed."""
 PARAMETERS = "instance_attributes"
 _MEMBERS = ("primitive", "group")
 
