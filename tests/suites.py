@@ -10,6 +10,8 @@ LONG_SEARCHES = (
     "conformance/test_ratchet.py",
     "conformance/test_reasons.py",
     "conformance/test_yaml_round_trip.py",
+    "property/test_pe_long_chains.py",
+    "sim/test_cluster.py::test_a_crash_between_any_two_effects_of_a_failover",
     "sim/test_planted.py",
     "sim/test_rings.py",
     "sim/test_swarm.py::test_seeds_that_found_bugs",
