@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The exit codes of all commands, with descriptions. They are Pacemaker's, because pcs, crmsh and agents rely on them."""
+"""The exit codes of all commands. They are those of Pacemaker, because pcs, crmsh and agents rely on them."""
 
 from __future__ import annotations
 

@@ -4,16 +4,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, TypeVar
+from typing import TypeVar
 
 from ha.client.errors import ClientError
 from ha.client.exit_codes import Exit
 from ha.client.source.cib import chosen_file
 from ha.ipc.client import Connection, NotConnected, TimedOut
-
-if TYPE_CHECKING:
-    from ha.machine import Message
-    from ha.root import Root
+from ha.machine import Message
+from ha.root import Root
 
 ASK_TIMEOUT_MS = 10_000
 

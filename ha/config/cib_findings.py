@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
 
 from lxml import etree
 
@@ -16,12 +15,9 @@ from ha.cib.schema import load as load_schema
 from ha.config.cluster_findings import fences, unknown_options, value_errors
 from ha.pe.core.engine import schedule
 from ha.pe.core.reading import read
+from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError
 from ha.pe.simulate.summary import TransitionSummary
-
-if TYPE_CHECKING:
-    from ha.cib.model.document import Document
-    from ha.pe.model.cluster import Cluster
 
 
 class Findings:

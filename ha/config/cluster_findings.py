@@ -4,18 +4,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from ha.cib.language.invalid_values import invalid_values
 from ha.cib.language.values import milliseconds
 from ha.config.cluster_options import KNOWN_NAMES
 from ha.config.spelling import nearest, with_suggestion
 from ha.lrm.model.limits import LIMITS, LimitError, read_limits
+from ha.pe.model.cluster import Cluster
+from ha.pe.model.resource import Resource
 from ha.pe.model.roles import Role, parse_role
-
-if TYPE_CHECKING:
-    from ha.pe.model.cluster import Cluster
-    from ha.pe.model.resource import Resource
 
 TYPO_SIMILARITY = 0.85
 """How similar an unknown option's name must be to a known one to count as a typo."""

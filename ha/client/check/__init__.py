@@ -10,7 +10,6 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from ha.client.check import cib, last_result, node_files, timing
 from ha.client.check.finding import Finding
@@ -23,13 +22,11 @@ from ha.client.tie_breaker_check import tie_breaker_errors
 from ha.config.watchdog_findings import watchdog_concerns
 from ha.heartbeat.io.config import load
 from ha.heartbeat.model.ha_cf import HaCf, HaCfError
+from ha.pe.model.cluster import Cluster
 from ha.pe.model.document import CibError
 from ha.pe.view import view_of
 from ha.rmd.io.mode import haresources_mode
 from ha.root import Root, RootError
-
-if TYPE_CHECKING:
-    from ha.pe.model.cluster import Cluster
 
 __all__ = ["Finding", "current_findings", "examine"]
 

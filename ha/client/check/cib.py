@@ -8,7 +8,6 @@ error. An unknown parameter, meta attribute or node is a warning.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from ha.cib.language.values import milliseconds
 from ha.client.check.finding import Finding
@@ -19,11 +18,9 @@ from ha.config.cib_traps import traps
 from ha.config.cluster_findings import fences, fences_by_watchdog, unknown_options, value_errors
 from ha.config.fence_traps import fence_traps
 from ha.pe.core.status.failcounts import base_name
+from ha.pe.model.cluster import Cluster
 from ha.pe.view import primitives
 from ha.root import Root
-
-if TYPE_CHECKING:
-    from ha.pe.model.cluster import Cluster
 
 PREVENT_A_START = ("agent", "missing-parameter")
 NOT_IN_VALUE_ERRORS = ("multiple-active", "requires")

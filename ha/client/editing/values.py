@@ -4,14 +4,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from ha.cib.language.element import Element, children
 from ha.cib.language.xml_text import quoteattr
 from ha.client.editing.editor import Editor
-
-if TYPE_CHECKING:
-    from ha.pe.model.resource import Resource
+from ha.pe.model.resource import Resource
 
 PARAMETERS, META, UTILIZATION = "instance_attributes", "meta_attributes", "utilization"
 

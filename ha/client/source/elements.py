@@ -3,13 +3,10 @@
 
 from __future__ import annotations
 
-from xml.parsers import expat
+from ha.cib.language.parse import parse_own
+from ha.cib.model.document import attributes_of
 
 
 def elements(xml: str) -> list[tuple[str, dict[str, str]]]:
     """Return (tag, attributes) of each element in document order. `xml` must be well-formed, like a query result."""
-    found: list[tuple[str, dict[str, str]]] = []
-    parser = expat.ParserCreate()
-    parser.StartElementHandler = lambda tag, attributes: found.append((tag, attributes))
-    parser.Parse(xml, True)
-    return found
+    return [(str(each.tag), attributes_of(each)) for each in parse_own(xml).iter("*")]

@@ -6,6 +6,8 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
+from msgspec import Struct
+
 from ha.cib.language.node_names import find_node_name
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
@@ -13,13 +15,14 @@ from ha.client.source.cib import CibSource
 from ha.client.source.elements import elements
 
 
-class KnownNode:
-    """`kind` is cluster, ping, remote or guest. `name` is spelled as in the CIB."""
+class KnownNode(Struct, frozen=True):
+    """A node that the CIB mentions."""
 
-    def __init__(self, kind: str, name: str, node_id: str) -> None:
-        self.kind = kind
-        self.name = name
-        self.id = node_id
+    kind: str
+    """cluster, ping, remote or guest."""
+    name: str
+    """The name as the CIB spells it."""
+    id: str
 
 
 def query_elements(

@@ -5,6 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from msgspec import Struct
+
 from ha.cib.language.ids import derive_id
 from ha.cib.language.xml_text import quoteattr
 from ha.cib.msg import Operation
@@ -18,14 +20,13 @@ SECTIONS = (*NODE_SECTIONS, "crm_config", "rsc_defaults", "op_defaults", "ticket
 _SET_TAGS = ("cluster_property_set", "meta_attributes", "instance_attributes", "utilization")
 
 
-class Pair:
+class Pair(Struct, frozen=True):
     """An nvpair, with the id of the set that holds it."""
 
-    def __init__(self, set_id: str, pair_id: str, name: str, value: str) -> None:
-        self.set_id = set_id
-        self.id = pair_id
-        self.name = name
-        self.value = value
+    set_id: str
+    id: str
+    name: str
+    value: str
 
 
 class Pairs:

@@ -98,7 +98,7 @@ def _node_references(tree: Tree) -> Iterator[Reference]:
 
 
 def _fence_targets(tree: Tree) -> Iterator[Reference]:
-    """Yield warnings about unknown nodes in fencing settings. They are not errors: a device may precede its node."""
+    """Yield the nodes that fence devices name. An unknown one is only a warning: a device may precede its node."""
     for device in tree.primitives:
         for pair in tree.inherited_pairs(device, "instance_attributes"):
             if pair.name in ("pcmk_host_list", "pcmk_host_map") and pair.value != "lrm://":
