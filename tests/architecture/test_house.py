@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Rules of the house that no linter knows, held over every source file."""
+"""Checks every source file for the rules that no linter enforces: size, licence line, no stubs, no sleeps in tests."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import pytest
 HOUSE = Path(__file__).resolve().parents[2]
 MAX_FILE_LINES = 700
 MAX_FUNCTION_LINES = 70
-FORBIDDEN_ROOMS = {"util", "utils", "helper", "helpers", "common", "misc"}
+GENERIC_NAMES = {"util", "utils", "helper", "helpers", "common", "misc"}
 UNFINISHED = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b|raise NotImplementedError")
 
 
@@ -35,9 +35,9 @@ def test_a_source_file_keeps_the_rules(path: Path) -> None:
     if not lines or lines[0] != "# SPDX-License-Identifier: GPL-2.0-or-later":
         complaints.append("the first line is not the licence's SPDX line")
     if len(lines) > MAX_FILE_LINES:
-        complaints.append(f"{len(lines)} lines: which nouns is it made of?")
-    if FORBIDDEN_ROOMS & {path.stem, *(part for part in path.parts)}:
-        complaints.append("a room called by no noun of the field")
+        complaints.append(f"{len(lines)} lines: split the file by responsibility")
+    if GENERIC_NAMES & {path.stem, *(part for part in path.parts)}:
+        complaints.append("the file or its folder has a generic name such as util: name it after its subject")
     tree = ast.parse(text)
     for function in functions(tree):
         length = (function.end_lineno or function.lineno) - function.lineno + 1
@@ -67,7 +67,7 @@ def sleeps_or_mocks(line: str) -> bool:
     return bool(re.search(r"\btime\.sleep\(|mock\.patch|MagicMock", line))
 
 
-def test_every_module_has_the_words_of_the_house() -> None:
+def test_every_worker_declares_its_messages_in_msg_py() -> None:
     for module in ("heartbeat", "ccm", "cib", "attrd", "lrm", "stonith", "crm", "pe", "te", "logd", "apphbd", "rmd"):
         assert (HOUSE / "ha" / module / "msg.py").is_file(), module
 

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`python -m tests.bench._decisions FILE [KIND ...]`: what a process sees of its own decisions, as JSON in CPU seconds.
+"""`python -m tests.bench._decisions FILE [KIND ...]`: print the CPU seconds of each scheduler phase as JSON.
 
-Reading, deciding, writing the graph; then the decision after a diff of each KIND, from the diff as it is published to
-the graph, as the pengine does it: what it foresees in quiet hours is done before, and timed apart. Each kind's last
-graph is compared with that from the text.
+The phases are reading, scheduling and writing the graph. Then a diff of each KIND is scheduled incrementally, as the
+pengine does it, with precomputation timed separately. The last graph of each kind is compared with a full run.
 """
 
 from __future__ import annotations

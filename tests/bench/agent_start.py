@@ -5,7 +5,7 @@
     runner   order written, fork server asked, runner forked, agent started
     both     until the agent's first line says what time it is; and until its end is known
 
-Aim: under 10 ms between direct and runner. The agent is /bin/date, so that its own start weighs little.
+Goal: the runner adds under 10 ms. The agent is /bin/date, whose own start-up time is negligible.
 """
 
 from __future__ import annotations

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Memory, processor time and packets of a node at rest, beside Pacemaker with Corosync in one run (root, the lab).
+"""Memory, CPU time and packets of an idle node, compared with Pacemaker and Corosync. Needs root for the lab.
 
     python -m tests.bench.at_rest [--hosts 3] [--seconds 60]
 
-Both clusters stand side by side with one service each, and are watched in the same seconds. Means of the hosts; memory
-is the number of distinct pages of the cluster manager's processes, processor time that of the whole host, agents
-included. `tests.bench.footprint` tells ours process by process, without a lab.
+Both clusters run one service and are measured at the same time. Figures are means over the hosts. Memory is the
+distinct pages of the cluster manager's processes; CPU time is that of the whole host, including agents.
+`tests.bench.footprint` reports ours per process, without a lab.
 """
 
 from __future__ import annotations

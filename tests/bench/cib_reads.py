@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Reading the CIB in a process, with nothing else around: python -m tests.bench.cib_reads.
+"""The cost of reading the CIB from shared memory: python -m tests.bench.cib_reads.
 
-Budgets (design section 11): unchanged 1 us; a new version of 20 KB 0.3 ms. Peer: a query by Pacemaker's library took
-0.13 to 0.25 ms on this machine, changed or not (it needs a running cluster, so it is not measured here).
+Goals: 1 us if it is unchanged, and 0.3 ms for a new version of 20 KB. A query through Pacemaker's library took 0.13 to
+0.25 ms in both cases; that needs a running cluster, so it is not measured here.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Replicated, fsync'd writes of a 5 KB CIB on three nodes of this machine.
+"""The rate of replicated, fsync'd writes to a 5 KB CIB on three local nodes.
 
-Budgets (design section 11): configuration 400/s one caller, 1,500/s with 16; status 1,000/s. Peer: pacemaker's library
-134/s (configuration), 291/s (status). Beside each figure stands what the write cost all workers of the three nodes in
-CPU time: on a machine with other work to do, that is what tells.
+Goals: 400 configuration writes per second with one caller and 1,500 with 16, and 1,000 status writes. Pacemaker's
+library reached 134 (configuration) and 291 (status). The CPU time per write, summed over all workers, is printed too,
+because it does not depend on the machine's load.
 """
 
 from __future__ import annotations

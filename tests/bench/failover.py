@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A node fails until its resource starts elsewhere, on lab hosts, beside the peers in one run (root, the lab).
+"""Failover time on lab hosts, compared with other cluster stacks in the same run. Needs root.
 
     python -m tests.bench.failover [--reps 20] [--stack NAME ...] [--fault NAME ...] [--samples FILE]
 
-Faults: `power`, the plug is pulled; `process`, every process of the cluster manager is killed and the kernel lives;
-`link`, the cable is out; `freeze`, the whole host stands still. The clock runs from just before the fault to the line
-that the agent's start writes on another host. Without fencing, and with takeover-grace 0, the stacks start a second
-copy after all but the first. Prints milliseconds: min / median / p99 (from 100 on) / max.
+The faults are `power` (power off), `process` (all processes of the cluster manager are killed), `link` (the network
+link goes down) and `freeze` (the whole host is paused). Time runs from the fault to the agent's start on another host.
+There is no fencing and takeover-grace is 0, so every fault except `power` causes split brain. Prints milliseconds: min
+/ median / p99 (with 100 samples or more) / max.
 
-Most of a repetition is waiting, so most stacks have several clusters, which go in waves: all are mended together, and
-when all rest they are struck one shortly after the other. No host boots while a clock runs.
+Most of a repetition is waiting, so most stacks run several clusters. All are repaired together, and then fail in quick
+succession once they are idle. No host boots during a measurement.
 """
 
 from __future__ import annotations

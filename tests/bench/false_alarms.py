@@ -1,18 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Hosts that live and are removed all the same, on lab hosts in trouble, beside corosync (root, the lab).
+"""How often healthy hosts are declared dead under stress, compared with corosync. Needs root for the lab.
 
     python -m tests.bench.false_alarms [--minutes 2] [--stack NAME ...] [--trouble NAME ...]
 
-hogs      40 busy processes for each core
-memory    somebody takes nearly all memory of the machine, again and again
-loss-N    N % of all packets are lost
-pauses    now and then one host stands still for 0.1 to 2 s
+hogs 40 busy processes for each core memory a process repeatedly allocates nearly all memory of the machine loss-N N %
+of all packets are lost pauses now and then one host is paused for 0.1 to 2 s
 
-Five hosts for each stack, all stacks at the same time, with membership at work and nothing to run. Counted are hosts
-that a view with quorum left out; apart from them those that stood still for 0.8 s or more, and so, with the keepalive
-before, may have been silent for 1 s. Then, still in trouble, two hosts lose their power: until most have a view
-without them. Corosync's token is one with which that takes as long as ours. "Deadtime alone" is the classic detector:
-with a warntime as long as deadtime nobody is asked before it is given up.
+Each stack runs five hosts without resources, all at the same time. A false alarm is a host that a view with quorum
+excludes. Hosts that were paused for 0.8 s or more are counted separately, since they may have been silent for 1 s. Then
+two hosts are powered off, still under stress, to measure the detection time. Corosync's token is chosen to give the
+same detection time as ours. "Deadtime alone" is the classic detector, which does not ask other nodes first.
 """
 
 from __future__ import annotations

@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Memory, processor and wake-ups of a node at rest: python -m tests.bench.footprint [--seconds 30] [--nodes 3]
+"""Memory, CPU time and wake-ups of an idle node: python -m tests.bench.footprint [--seconds 30] [--nodes 3]
 
-Starts a playground with one resource, lets it come to rest and prints a line per process of its DC, and the sums.
-PSS shares each page among those who map it; "anonymous" is the part that no file stands behind, "private" what this
-process alone has. Wake-ups are voluntary context switches. "+1" and "+2" are a fork server and its spare
-runner. Budgets: design section 11.
+Starts a playground with one resource, waits until it is idle, and prints a line for each process of the DC. PSS divides
+each page among the processes that map it. "anonymous" is memory without a file, and "private" is memory that only this
+process maps. Wake-ups are voluntary context switches. "+1" and "+2" are a fork server and its spare runner.
 """
 
 from __future__ import annotations

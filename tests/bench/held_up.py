@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A service dies while another one takes long to start: how long until it runs again, beside Pacemaker in one run.
+"""Recovery time of a failed service while another one is slow to start, compared with Pacemaker. Needs root.
 
     python -m tests.bench.held_up [--reps 5] [--start 20]
 
-Three lab hosts each (root, the lab). The service is monitored every second; the other one is Debian's agent Delay,
-whose start takes `--start` seconds. Prints seconds from the death to the start again: min / median / max.
+Each stack has three lab hosts. The service is monitored every second. The other resource is Debian's agent Delay, whose
+start takes `--start` seconds. Prints the seconds from the failure to the restart: min / median / max.
 """
 
 from __future__ import annotations

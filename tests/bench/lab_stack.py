@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Our cluster as a stack of the lab (hosts in network namespaces), so that it is measured exactly as its peers are.
+"""Adds our cluster to the stacks of the lab (tests/lab), so that it is measured in the same way as the others.
 
-The lab (tests/lab) needs root. Our tools take the options of
-Pacemaker's and print what they print, so most of the lab's Pacemaker stack serves as it is.
+Our tools have the same options and output as Pacemaker's, so most of the lab's Pacemaker stack is reused.
 """
 
 from __future__ import annotations
@@ -72,8 +71,9 @@ cat /proc/sys/kernel/random/uuid > /run/boot_id && mount --bind /run/boot_id /pr
 
 
 def prepare() -> bool:
-    """For a program that makes labs: whether it can here; says so if not. A SIGTERM then ends it in good order, so that
-    its labs are removed."""
+    """Return True if this process can create labs, or else print why not. SIGTERM then exits cleanly, removing the
+    labs.
+    """
     if os.geteuid() != 0:
         print("skipped: the lab needs root")
         return False

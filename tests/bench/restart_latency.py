@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """How soon a dead or frozen process is back and ready, measured from the outside: python -m tests.bench.restart_latency
 
-Starts one node with test workers in a temporary root and prints medians. Budgets: design section 11.
+Starts one node with test workers in a temporary root and prints medians.
     killed   kill -9 of a worker         -> first beat of its replacement
     frozen   SIGSTOP of a worker         -> first beat of its replacement (its deadline included, and shown apart)
     rmd      kill -9 / SIGSTOP of rmd    -> first beat of a worker under the new rmd

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Deciding, side by side with Pacemaker's crm_simulate: large clusters, growth, memory, and Pacemaker's own cases.
+"""The scheduler's speed and memory, compared with Pacemaker's crm_simulate on large clusters and recorded cases.
 
-Budgets (design section 11): 32x1000 in 1.5 s (all running), 1.5 s (one node lost) and 2 s (all stopped) from a file,
+Goals: 32x1000 in 1.5 s (all running), 1.5 s (one node lost) and 2 s (all stopped) from a file,
 50 ms after a diff; 64x5000 in 30 s and 3 GB; the cases in one process 8 ms median, 150 ms p99; a process for each
 90 ms median. Peer: crm_simulate 2.1.5 2.7 / 3.0 / 35.8 s, 57 / 55 / over 120 s with 3.9 GB, 0.7 and 26 ms, 23 ms.
 
@@ -43,7 +43,7 @@ DIFFS = (
 )  # fmt: skip
 """The last three concern every resource: a thousand probes are due on a node that has booted, and are answered."""
 YARDSTICK = ("32x1000", "running", 2.7)
-"""What the peer takes, in CPU seconds, on the machine that the goals are meant for (design section 11)."""
+"""What the peer takes, in CPU seconds, on the machine that the goals are meant for."""
 LIMIT_S = 75
 """Of wall time for one run; the peer needs 57 s for 64x5000 all running, and more than 120 s all stopped."""
 _DURATION = re.compile(r'duration="([\d.]+)"')

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How long a service is away when an operator restarts, moves or cleans it up, beside Pacemaker (root, the lab).
+"""A service's downtime during a restart, a move or a cleanup, compared with Pacemaker. Needs root for the lab.
 
     python -m tests.bench.service_gaps [--reps 10] [--profile default] [--no-pacemaker]
 
-Both clusters live through the whole run, three lab hosts each, and take turns order by order, so that a busy moment of
-the machine meets both. The gap is the time from the agent's stop to its next start, 0 when nothing was stopped; beside
-it how long the command took. Prints min / median / max in milliseconds, and the ratio of the median gaps.
+Both clusters have three lab hosts and alternate command by command, so that load on the machine affects both. The gap
+is the time from the agent's stop to its next start, or 0 if nothing stopped. Prints min / median / max in milliseconds
+for the gap and for the command, and the ratio of the median gaps.
 """
 
 from __future__ import annotations

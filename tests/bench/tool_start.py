@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How long the tools take as whole processes: live on a playground, and beside Pacemaker's on the same CIB in a file.
+"""The run time of the tools as whole processes: on a playground, and compared with Pacemaker's on a CIB file.
 
-Calls alternate, so that both have the same machine; medians in ms, of wall time and of processor time, which says more
-where other jobs run. Pacemaker's tools cannot ask our cluster: where a
-call needs one, theirs is how long they take to find out that there is none.
+Calls alternate, so that both see the same load. Prints medians of wall time and CPU time in ms. Pacemaker's tools
+cannot connect to our cluster, so for a call that needs a cluster their figure is the time to fail.
 """
 
 from __future__ import annotations

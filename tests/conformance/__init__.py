@@ -1,17 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The policy engine and crm_simulate against Pacemaker's cases, which lie outside this repository.
+"""Compares our scheduler and crm_simulate with Pacemaker's. Its regression cases are not in this repository.
 
-cases          finds the cases and runs our crm_simulate on them in this process
-checker/       compares the output of a crm_simulate with the recorded output
-generator/     random CIBs, and large regular CIBs for benchmarks
-run            prints how many cases reach each level; rewrites the ratchet
-altered        the cases with one to three things changed (alterations), decided by a given crm_simulate and by ours
-reference      another crm_simulate beside ours, on one CIB
-oracle         random clusters, decided by an old crm_simulate and by ours; what is due to its age
-play           random clusters, every transition played to its end; the kinds of what never rests (restless)
-diffs          deciding after diffs beside deciding from scratch
-determinism    equal inputs give equal bytes, on every case
-fuzz           crm_simulate and crm_verify on spoiled input (mutations)
-newer.json     digests of those of our answers that the newest release gave as well, and an old one did not
-ratchet.json   per level, the cases that pass; `test_ratchet` fails when one of them no longer does
+cases finds the cases and runs our crm_simulate on them in this process checker/ compares the output of a crm_simulate
+with the recorded output generator/ random CIBs, and large regular CIBs for benchmarks run prints how many cases reach
+each level, and updates ratchet.json altered compares ours with a given crm_simulate on cases with random changes
+(alterations) reference compares ours with another crm_simulate on one CIB oracle compares ours with an old crm_simulate
+on random clusters play plays random clusters until they are idle; restless classifies those that never are diffs
+compares incremental scheduling with full runs determinism checks that equal inputs give equal bytes fuzz runs
+crm_simulate and crm_verify on malformed input (mutations) newer.json digests of our results that differ from an old
+release and match the newest one ratchet.json the cases that pass at each level; `test_ratchet` fails if one no longer
+does
 """

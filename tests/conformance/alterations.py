@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Changes of a cluster as operators make them and faults bring them about: one attribute, one option, one failure.
+"""Small random changes of a CIB, as operators and faults cause them: one attribute, one option or one failure.
 
-Each takes the root of a CIB and a source of chance, changes the tree, and says what it did; '' if there was nothing it
-could be done to.
+Each function takes the root of a CIB and a random generator, and changes the tree. It returns a description of the
+change, or '' if the change does not apply.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`python -m tests.conformance.diffs --sequences N`: deciding after diffs is deciding from scratch.
+"""`python -m tests.conformance.diffs --sequences N`: incremental scheduling must give the same result as a full run.
 
-Each sequence begins with a cluster (one of Pacemaker's cases, a generated one, or a calm one of our own) and goes
-through random changes; after each the kept model's graph must be that of the text, byte for byte. Printed is also how
-many decisions looked at some families of resources only. A sequence follows from its number.
+Each sequence starts from a recorded case, a generated cluster or a stable one, and applies random changes. After each
+change, both graphs must be equal byte for byte. The number of runs that scheduled only some components is printed. A
+sequence is determined by its number.
 """
 
 from __future__ import annotations

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`python -m tests.conformance.fuzz --count N --first F --seed S`: crm_simulate and crm_verify on spoiled input.
+"""`python -m tests.conformance.fuzz --count N --first F --seed S`: run crm_simulate and crm_verify on malformed input.
 
-Whatever they are given, they end with an exit code of their table, and with a sentence where it is not 0: on standard
-error, or in the document when they are to answer in XML. An exception that comes out is a failure, and so is what does
-not come to an end; the input is kept. Each input follows from the seed and its number, so a run can be done in pieces.
+They must exit with a documented code, and with a message unless it is 0. An exception or a hang is a failure, and its
+input is saved. Each input is determined by the seed and its number, so a run can be split.
 """
 
 from __future__ import annotations

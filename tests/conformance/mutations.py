@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Spoils a CIB: bytes that are lost, doubled or changed, and trees that are well-formed and wrong."""
+"""Corrupts a CIB: drops, repeats or changes bytes, or builds trees that are well-formed but invalid."""
 
 from __future__ import annotations
 

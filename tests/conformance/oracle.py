@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`python -m tests.conformance.oracle --seeds A..B`: random clusters, decided by an installed crm_simulate and by ours.
+"""`python -m tests.conformance.oracle --seeds A..B`: compare an installed crm_simulate with ours on random clusters.
 
-The clusters come from the generator; the same seeds give the same clusters. Debian's
-crm_simulate (2.1.5) is years older than the cases. Where we decide otherwise than it does, the newest release is asked
-(`--newer PROGRAM`): if it decides as we do, at every level, the difference is due to the other one's age. A digest of
-that answer is kept in newer.json, so that a rerun needs no newest release, and a later change of ours is noticed.
-Where there is no crm_simulate, it says so and does nothing.
+Debian's crm_simulate (2.1.5) is years older than the recorded cases. If its result differs from ours, the newest
+release is run too (`--newer PROGRAM`). If that agrees with ours at every level, the difference is put down to age. A
+digest of the result goes into newer.json, so that a rerun does not need the newest release and still notices a change
+in ours.
 """
 
 from __future__ import annotations

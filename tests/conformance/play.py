@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`python -m tests.conformance.play --seeds A..B`: random clusters, every transition played to its end.
+"""`python -m tests.conformance.play --seeds A..B`: play every transition of random clusters until they are idle.
 
-A transition must complete, and what the policy engine decides afterwards must come to rest: the second run finds
-nothing left to do. The clusters come from the generator, and have failures in their status.
-Where it is not here, it says so and does nothing. Of what never comes to rest it tells the kind (`restless`). With
-`--simulate PROGRAM` another crm_simulate decides in every state as well, and must agree at every level.
+Each transition must complete, and the scheduler must then converge. The clusters come from the generator and have
+failures in their status. `restless` classifies those that do not converge. With `--simulate PROGRAM`, another
+crm_simulate also schedules every state and must agree at every level.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Another crm_simulate beside ours, on one CIB: what each decides, and whether it is the same at every level.
+"""Compares the result of another crm_simulate with ours for one CIB, at every level.
 
-Each is run once: the scores are told apart from the rest of what is printed. What the other one cannot finish, as its
-transition waits for what never comes, is compared before ours is made completable; completed, ours must do all that the
-other one does before it stands still.
+Each program runs once, and its scores are separated from the rest of its output. If the other program's transition
+stalls on an ordering cycle, it is compared with our graph before cycles are opened. Our final graph must then include
+all actions that the other one completed.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What is decided again and again without an end, by kind."""
+"""Classifies the actions that the scheduler repeats in every transition of a cluster that does not converge."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What changes cases and compares two programs does its work, with our own program in the other one's place."""
+"""Tests the alterations and the comparison of two programs, with our crm_simulate in place of the other one."""
 
 from __future__ import annotations
 

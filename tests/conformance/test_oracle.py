@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Why our answer differs from an old release's: a kept word of the newest release counts for one answer only."""
+"""A stored digest from the newest release explains a difference from an old release only for that exact result."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The long run: see the package's text."""
+"""The long fuzzing run of `make fuzz`. The package's docstring has the options."""
 
 from __future__ import annotations
 

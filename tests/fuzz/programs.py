@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Programs say what makes no sense to the workers of a simulated cluster: none of them may end (P7).
+"""Sends semantically invalid requests to the workers of a simulated cluster. No worker may crash (safe input).
 
     python -m tests.fuzz.programs [--seeds 1..100] [--messages 500]
 
-What such a program orders may well stop services, or start them twice: root may. So no other promise is watched.
+Such requests may stop services or start them twice, as root is allowed to. So no other guarantee is checked.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Messages that are well formed and make no sense. Spoilt bytes end at the codec; these come as far as a worker's core.
+"""Generates messages that are well-formed but semantically invalid, so they pass the codec and reach a worker's core.
 
-They are made from the messages' own types, so a new message or field is tried without anybody thinking of it.
+They are derived from the message types, so new messages and fields are covered automatically.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Edits that spoil a piece of a corpus. They are data, so that hypothesis can make and shrink them too."""
+"""Edits that corrupt a corpus sample. They are data, so that hypothesis can generate and shrink them."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The parsers, by the name of their folder in the corpus: what each takes, and the errors by which it may refuse."""
+"""The parsers to fuzz, by their folder in the corpus, each with the exceptions that it may raise."""
 
 from __future__ import annotations
 

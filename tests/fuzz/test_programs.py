@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""No request of a program ends a worker's core, however senseless it is (P7)."""
+"""No request from a client, however invalid, crashes a worker's core (safe input)."""
 
 from __future__ import annotations
 

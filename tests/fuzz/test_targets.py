@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Nothing that comes from outside ends a parser otherwise than by its own refusal (P7)."""
+"""A parser either accepts malformed input or raises its own documented error (safe input)."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""P2 under faults: one content per view id, instances that only grow, no two quorate sets, and rest after healing.
+"""Membership under random faults: a view id has one content, view numbers only grow, and no two partitions have quorum.
 
-The world's checks run at every view told and after every moment; what is tested here is that no seed breaks them, and
-that the cluster comes together when the faults end.
+The simulation checks these invariants after every step. The tests also check that the cluster converges when the faults
+end.
 """
 
 from __future__ import annotations

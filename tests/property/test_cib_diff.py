@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A diff applied to what it was made from gives what it was made for, byte for byte; undoing leaves no trace."""
+"""Applying the diff of two CIBs to the first gives the second, byte for byte. A rollback leaves no trace."""
 
 from __future__ import annotations
 

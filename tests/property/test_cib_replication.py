@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""P3 under any order of messages, disk writes that work or not, worker kills, power cuts, splits and merges.
+"""The configuration is durable under any message order, disk failures, worker crashes, power loss and partitions.
 
-What was acknowledged survives; equal versions are equal bytes (World.saw checks every version that is ever shown);
-and once the cluster is whole again, every node comes to the same CIB.
+Acknowledged writes survive, equal versions have equal bytes, and all nodes converge to one CIB once the faults end.
 """
 
 from __future__ import annotations

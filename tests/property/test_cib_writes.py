@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Any write put together from the CIB's own words, or from garbage, is done validly or refused without a trace.
-
-And whatever was done, its diff brings a replica to the same bytes.
-"""
+"""A random write either gives a valid CIB or is refused without effect. Its diff brings a replica to the same bytes."""
 
 from __future__ import annotations
 

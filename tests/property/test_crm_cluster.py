@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Three crmds under any sequence of troubles: one copy of each resource, one DC per view; then all heal and agree.
+"""Three crmds under random faults keep a single instance of each resource and a single DC per view, then converge.
 
-The world is the scenarios' (tests/scenarios/crm): real crmd and tengine cores, scripted neighbours, virtual time.
+The tests use the world of tests/scenarios/crm: real crmd and tengine cores, scripted other workers, and virtual time.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ class Troubled:
             self.check()
 
     def check(self) -> None:
-        """P1 by what the agents do, P2 by who calls itself DC."""
+        """Check for a single instance by the agents' actions, and for a single DC by the crmds' states."""
         world = self.world
         for resource in ("A", "B"):
             holders = {
@@ -131,7 +131,7 @@ def test_any_trouble_leaves_one_copy_and_one_dc(story: list[tuple[str, str, int]
 @settings(max_examples=60, deadline=None)
 @given(data=st.data())
 def test_the_same_story_gives_the_same_trace(data: Any) -> None:
-    """P6: nothing but the inputs decides."""
+    """Determinism: the trace depends only on the inputs."""
     story = data.draw(st.lists(troubles, max_size=4))
     traces = []
     for _ in range(2):

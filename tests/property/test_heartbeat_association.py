@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Two ends of an association over a wire that does anything, and ends that break off whenever they like.
+"""Two ends of an association over an unreliable link, with random restarts of either end.
 
-Whatever happens: what is handed over was sent in the sender's present session, in order, each message once. And when
-the wire heals, both ends agree on a session and everything sent in it arrives.
+Messages are delivered once, in order, and only from the sender's current session. When the link heals, both ends agree
+on a session, and all messages sent in it arrive.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Whole cores under virtual time, joined by a wire with weather: ordered, exactly once, and 5 MB pass."""
+"""Heartbeat cores on a lossy simulated network deliver messages once and in order, including ones of 5 MB."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Packets: a round trip for whatever can be said, and nothing but WireError for whatever arrives."""
+"""Every packet survives encoding and decoding, and decoding arbitrary bytes raises nothing but WireError."""
 
 from __future__ import annotations
 

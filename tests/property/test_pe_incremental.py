@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Deciding on a kept model that follows diffs is deciding from scratch: the same graph, scores and table of scores.
+"""Incremental scheduling gives the same graph and scores as a full run.
 
-HA_DIFF_SEQUENCES says how many random sequences are tried (see also tests/unit/pe/test_incremental.py).
+HA_DIFF_SEQUENCES sets the number of random sequences. See also tests/unit/pe/test_incremental.py.
 """
 
 from __future__ import annotations

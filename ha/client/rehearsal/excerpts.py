@@ -31,12 +31,12 @@ class Excerpts:
     def __init__(self, root: Element, cluster: Cluster) -> None:
         self._root = root
         self._places = places_in(root)
-        self._families = families = find_components(cluster)
+        self._families = components = find_components(cluster)
         self._standby = _set_aside(cluster)
         self._histories: dict[Element, NodeHistory] = {}
-        if families is not None:
-            families.record_decision(cluster, set(families.by_number))
-            self._histories = {state: NodeHistory(state, families) for state in root.iterfind("status/node_state")}
+        if components is not None:
+            components.record_decision(cluster, set(components.by_number))
+            self._histories = {state: NodeHistory(state, components) for state in root.iterfind("status/node_state")}
 
     def cut(self, resource: str) -> EditedCib | None:
         """Return a CIB with the resource's component and the fence devices, or None if there are no components."""
@@ -53,12 +53,12 @@ class Excerpts:
 
     def decide(self, resource: str, cluster: Cluster) -> bytes:
         """Return the graph for a cluster that was read from `cut(resource)`. Raises ConcernsOthers."""
-        families, wanted = self._families, self._wanted(resource)
-        assert families is not None
-        cluster.turns.follow(families.turns_of_others(wanted), families.ranks)
+        components, wanted = self._families, self._wanted(resource)
+        assert components is not None
+        cluster.turns.follow(components.turns_of_others(wanted), components.ranks)
         graph = decide_on(cluster).graph_xml
-        has_moved = any(given != families.given.get(id) for id, given in cluster.turns.given.items())
-        if _set_aside(cluster) != self._standby or (has_moved and not families.always_scheduled <= wanted):
+        has_moved = any(given != components.given.get(id) for id, given in cluster.turns.given.items())
+        if _set_aside(cluster) != self._standby or (has_moved and not components.always_scheduled <= wanted):
             raise ConcernsOthers(resource)
         return graph
 

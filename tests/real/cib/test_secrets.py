@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A canary: a password is planted in a fence device and a resource, both are used and fail, and it is looked for."""
+"""A password in a fence device and a resource does not leak when both are used and fail."""
 
 from __future__ import annotations
 

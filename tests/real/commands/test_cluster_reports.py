@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha timeline` and `ha report` on one node tell of all, through the cluster itself, and keep its secrets."""
+"""`ha timeline` and `ha report` collect from all nodes through the cluster's messages, and leak no secrets."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Every command as a process: it explains itself, and ends quietly when nobody reads on."""
+"""Every command prints its help, and exits quietly when its output pipe is closed."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A node's files as people save them, and the checks' agreement with the workers, through the commands."""
+"""Commands accept a node's files as editors save them, and the checks agree with the workers."""
 
 import shutil
 import subprocess

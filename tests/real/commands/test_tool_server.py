@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Tools that a node's toolsd runs: to the caller they are as if it had run them, and without toolsd it does."""
+"""A tool that toolsd runs behaves as if the caller had run it. Without toolsd, the tool runs directly."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A cluster's whole life in the hands of crmsh as Debian ships it, unmodified: `crm` finds our tools by PATH.
+"""Debian's unmodified crmsh configures and operates a cluster. `crm` finds our tools by PATH.
 
 Sub-commands that cannot work, and why, are in docs/reference/clients.md.
 """

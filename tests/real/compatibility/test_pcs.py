@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A cluster's whole life in the hands of pcs as Debian ships it, unmodified: our tools lie where it looks for them.
+"""Debian's unmodified pcs configures and operates a cluster. Our tools are mounted at the paths that it calls.
 
 Sub-commands that cannot work, and why, are in docs/reference/clients.md.
 """

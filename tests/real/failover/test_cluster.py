@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Three whole nodes as real processes: what an operator does to them, and what befalls them.
+"""Three whole nodes as real processes: operator commands, failures and failover.
 
 The tests of this file share one cluster and leave it as they found it: three nodes up, the service running once.
 """

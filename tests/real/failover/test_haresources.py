@@ -57,7 +57,7 @@ class Pair:
         for path in self.place.iterdir():
             node, dash, resource = path.name.partition("-")
             if dash:
-                assert resource not in found, f"P1: {resource} is active on {node} and {found[resource]}"
+                assert resource not in found, f"split brain: {resource} is active on {node} and {found[resource]}"
                 found[resource] = node
         return found
 

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Without fencing, a node is cut off: whatever it is doing or told, its service is stopped before another node starts
-it. Judged by the agents' own log."""
+"""No split brain without fencing: a partitioned node stops its service before another node starts it.
+
+The agents' own log is the evidence.
+"""
 
 from __future__ import annotations
 

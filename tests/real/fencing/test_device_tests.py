@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Fencing drills with a real stonithd and real agents: what is wrong is flagged before the device is needed."""
+"""Fence device tests with a real stonithd and real agents report a broken device before it is needed."""
 
 from __future__ import annotations
 

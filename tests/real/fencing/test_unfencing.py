@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Unfencing in a whole cluster: a node lets itself in at the device before a resource that needs it starts there."""
+"""In a whole cluster, each node unfences itself before a resource that requires unfencing starts there."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The databases of docs/howto/databases.md: what a client was acknowledged outlives the server's
-death and its host's loss of power, and the host comes back as a replica."""
+"""The databases of docs/howto/databases.md keep acknowledged writes after a crash or power loss, and rejoin as
+replicas.
+"""
 
 from __future__ import annotations
 

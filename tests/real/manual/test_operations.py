@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What docs/operations.md tells an operator works as it stands there, and a service that need not stop runs on."""
+"""The procedures of docs/operations.md work as written, and do not interrupt a service unnecessarily."""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The virtual machines of docs/howto/virtual-machines.md: whatever of the cluster dies while one
-migrates, it lives on, and when its host loses its power it is started elsewhere, once."""
+"""Tests the virtual machines of docs/howto/virtual-machines.md.
+
+A guest survives the crash of any worker during its migration. If its host loses power, it starts on one other host.
+"""
 
 from __future__ import annotations
 

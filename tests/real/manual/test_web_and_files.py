@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The web and file server of docs/howto/web-and-files.md: what an operator is told when a service
-cannot start leads him out, a cut network costs one node, and one that never comes back is not waited for for ever."""
+"""The servers of docs/howto/web-and-files.md recover from a failed start, a partition and the loss of a node."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Two real nodes and a tie-breaker: one dies, the other goes on by its word; without it, not."""
+"""When one of two real nodes fails, the other has quorum only if the tie-breaker grants it."""
 
 from __future__ import annotations
 

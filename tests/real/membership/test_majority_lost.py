@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Two of three nodes are lost for good: the third goes on by an operator's word, and a lost one comes back as a new."""
+"""An operator forces quorum after two of three nodes are lost, and a lost node later joins as a new one."""
 
 from __future__ import annotations
 

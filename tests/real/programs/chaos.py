@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Random kills, freezes, power cuts and network cuts on a playground cluster: never two copies, always back.
+"""Injects random kills, freezes, power cuts and partitions into a playground, and checks for split brain and recovery.
 
     python -m tests.real.programs.chaos [--minutes 5] [--seed 1] [--nodes 3] [--profile default]
 
-After each trouble everything is mended, and the cluster has to settle with the service running once. Two copies are
-looked for by their processes, all the time. Prints each trouble; a failure prints the seed.
+After each fault is repaired, the cluster must converge with one instance of the service. The service's processes are
+counted all the time. Each fault is printed, and a failure prints the seed.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Programs say what makes no sense to real workers: none of them, and none of their adapters, may crash (P7).
+"""Sends semantically invalid requests to real workers. No worker or I/O adapter may crash (safe input).
 
     python -m tests.real.programs.invalid_requests [--count 10000] [--seed 1] [--worker W] ...
 
-What is ordered may well stop services or have a node fenced. So each worker gets a cluster of its own, and only traces
-in the workers' captured output count. `tests.fuzz.programs` does the same to the simulated cores, and can repeat it.
+Such requests may stop services or fence a node. So each worker gets its own cluster, and only tracebacks in the
+workers' output count. `tests.fuzz.programs` does the same, reproducibly, to the simulated cores.
 """
 
 from __future__ import annotations

@@ -1,17 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Every worker is killed, frozen and crashed in turn, on every node: no service may notice, every worker must be back.
+"""Kills, freezes and crashes every worker on every node in turn. Each must recover, and no service may be affected.
 
     python -m tests.real.programs.kill_matrix [--mode idle] [--rounds 3] [--nodes 3] [--profile default]
                                               [--worker W] [--seed 1] [--clusters 1]
 
-idle        nothing else happens
-load        every processor is kept busy
-transition  a slow service is moved by an operator's order, and the blow falls while its stop or start is running
-dc-change   the DC's crmd is killed at the same time
+idle nothing else happens load every processor is kept busy transition the fault is injected during the stop or start of
+a slow service that an operator moves dc-change the DC's crmd is killed at the same time
 
-Judged by the agents' own append-only log, not by our status: nothing is started twice, stopped or moved without an
-order, and what was ordered is done once. Prints a table of how long each worker was away. Most of a blow is
-waiting: several clusters side by side share the rounds, at the price of some of each other's noise in the times.
+The agents' own log is the evidence: nothing may start twice, or stop or move unless requested. Prints each worker's
+recovery time. Several clusters can share the rounds, which is faster but makes the times noisier.
 """
 
 from __future__ import annotations
@@ -55,7 +52,7 @@ MAX_DELAY_S = 0.4
 """Between what else is going on and the blow."""
 
 BUDGET_MS = 20
-"""From a worker's death until the next one is ready, by the median (design section 11)."""
+"""From a worker's death until the next one is ready, by the median."""
 
 CRMD_REST_S = 4.5
 """Between two deaths of the DC's crmd by this mode, which may be followed by its own turn: more than 30 in 60 s are too

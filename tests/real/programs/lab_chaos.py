@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Random kills, freezes, cuts, losses, power cuts and disk faults on lab hosts with fencing (root, the lab).
+"""Injects random kills, freezes, partitions, packet loss, power cuts and disk faults into lab hosts with fencing.
 
     python -m tests.real.programs.lab_chaos [--minutes 30] [--seed 1] [--hosts 5] [--resources 20] [--profile default]
 
-One to three troubles at a time. Then everything is mended, hosts that fencing switched off are switched on, and the
-cluster has to converge: every host a member, every resource running once. All the time the resources' processes are
-looked at, and after each round the agents' own log: no start before the stop, or the death of the host, that ended
-the copy before it. Between the troubles options are written on some host: those that were acknowledged have to be on
-every host afterwards. Prints each round; a failure prints the seed.
+Needs root. Each round injects one to three faults, repairs them and powers fenced hosts on. Then every host must be a
+member and every resource must run once. The resources' processes and the agents' log are checked for overlapping
+instances. Options that were written and acknowledged during the faults must be on every host afterwards. Each round is
+printed, and a failure prints the seed.
 """
 
 from __future__ import annotations

@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What docs/operations.md tells an operator, done on three lab hosts with HAProxy behind an address.
+"""Runs the procedures of docs/operations.md on three lab hosts with HAProxy behind a service address.
 
     python -m tests.real.programs.operations [WORK ...]
 
-Does one work after the other (all, unless some are named), and prints for how long no page was had. Root, Debian's
-packages haproxy and crmsh, and the lab are needed.
+Runs the named procedures, or all, and prints the web page's downtime. Needs root and Debian's haproxy and crmsh.
 """
 
 from __future__ import annotations

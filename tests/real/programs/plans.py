@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Random changes, planned and then applied on a running cluster: done is what was planned, and nothing else.
+"""Plans and applies random changes on a running cluster, which must perform exactly the planned actions.
 
     python -m tests.real.programs.plans [--count 500] [--seed 1]
 
-Before some of the applications the CIB is changed by somebody else: each of those must be refused, and nothing done.
-What was done is read from the agents' own append-only log, not from our status.
+Some plans are outdated by another change of the CIB, and must be refused. The agents' own log is the evidence.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The replicated databases of docs/howto/databases.md on three lab hosts, and a client that keeps writing.
+"""Injects faults into the replicated databases of docs/howto/databases.md on three lab hosts, while a client writes.
 
     python -m tests.real.programs.replicated_databases pgsql|paf|mariadb|galera|redis [FAULT ...]
 
-Strikes the database with one fault after the other (all, unless some are named), has what was struck return, and prints
-how long nothing was acknowledged. Root, Debian's packages of the server and the lab are needed.
+Injects and repairs the named faults, or all, and prints for how long no write was acknowledged. Needs root and Debian's
+packages of the server.
 """
 
 from __future__ import annotations

@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Virtual machines that migrate live between three lab hosts, as docs/howto/virtual-machines.md sets them up.
+"""Injects faults while virtual machines migrate between three lab hosts, set up as in docs/howto/virtual-machines.md.
 
     python -m tests.real.programs.virtual_machines [FAULT ...]
 
-Strikes them with one fault after the other (all, unless some are named), has what was struck return, and prints for how
-long a machine stood still, and which were started anew. Root, Debian's packages of libvirt and QEMU and the lab are
-needed; KVM is not.
+Injects and repairs the named faults, or all, and prints each guest's pause and whether it was restarted. Needs root and
+Debian's libvirt and QEMU, but not KVM.
 """
 
 from __future__ import annotations

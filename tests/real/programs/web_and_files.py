@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A web and a file server on two lab hosts, as docs/howto/web-and-files.md sets them up with crmsh.
+"""Injects faults into a web and a file server on two lab hosts, set up with crmsh as in docs/howto/web-and-files.md.
 
     python -m tests.real.programs.web_and_files [FAULT ...]
 
-Strikes them with one fault after the other (all, unless some are named), has what was struck return, and prints for how
-long no page and no file was had. Root, Debian's packages apache2, vsftpd and crmsh, and the lab are needed.
+Injects and repairs the named faults, or all, and prints the downtime. Needs root and Debian's apache2, vsftpd and
+crmsh.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""lrmd, its fork server and its runners are killed while agents run (P4): by the agents' own log nothing runs twice."""
+"""No operation runs twice when lrmd, its fork server or its runners are killed while agents run (worker recovery)."""
 
 from __future__ import annotations
 

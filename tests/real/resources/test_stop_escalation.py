@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A stop that fails, with real processes: what is kept, who is killed and who is not."""
+"""Stop escalation with real processes: which processes are killed after a failed stop, and which are spared."""
 
 from __future__ import annotations
 

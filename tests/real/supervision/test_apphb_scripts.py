@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Shell scripts that have themselves watched, by `ha apphb beat` and `run`; and `ha apphb watch`, which tells of it."""
+"""Shell scripts that are supervised through `ha apphb beat` and `run`, and the events that `ha apphb watch` prints."""
 
 from __future__ import annotations
 

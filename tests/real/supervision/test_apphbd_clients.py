@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Heartbeat's own client of apphbd, unchanged, against ours; and applications that speak to the door."""
+"""Our apphbd with Heartbeat's unmodified client, and with applications that use its socket directly."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Senseless requests crash no worker that the simulator lacks, or whose adapters it replaces (P7)."""
+"""Invalid requests crash none of the workers and I/O adapters that the simulator does not run (safe input)."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What an operator stops while resources run: a vital worker comes back, and a node in maintenance leaves them be."""
+"""Manual stops under running resources: a vital worker is restarted, and a node in maintenance leaves them running."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What real processes were given, the simulator's cores are given again: they want the same, effect for effect."""
+"""Replaying the recorded inputs of real workers through their cores gives the same effects."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The command rmd, stock supervisorctl, and what a mistake is answered with."""
+"""The `rmd` command, the stock supervisorctl, and their error messages."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""rmd and its workers as real processes: the dead, the frozen, the crashing, the unloadable."""
+"""rmd with real workers that exit, freeze, crash or cannot be loaded."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The shell as real processes: links, durable state, timers, programs, strangers, hang-ups."""
+"""The worker shell in real processes: links, durable state, timers, clients, unknown peers and disconnects."""
 
 from __future__ import annotations
 

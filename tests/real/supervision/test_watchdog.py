@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The kernel's watchdog resets a machine whose root pair stops working, and no other (promise P5).
+"""The kernel's watchdog resets a machine if, and only if, its rmd and apphbd stop working.
 
 The guest is an appliance as well: rmd and apphbd alone, no ha.cf, a read-only root, and a program of its own.
 """

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the tests of replicated databases on lab hosts share: a client that writes all the time, and knows what it was
-promised, and how a server dies."""
+"""A database client that writes continuously and records the acknowledged writes, and a way to kill a server."""
 
 from __future__ import annotations
 

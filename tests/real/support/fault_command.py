@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The command line of the modules here that strike what runs on lab hosts with one fault after the other."""
+"""The shared command line of the programs that inject a series of named faults into lab hosts."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A service that knows nothing of this project: it speaks the notify protocol as systemd's services do.
 
-notifying.py [--user UID] WORD...   each word is one act, in order; the last one goes on until a signal ends it
+notifying_service.py [--user UID] WORD...   each word is one step; the last one continues until a signal arrives
 
 ready    say READY=1 with a status                       beat     say WATCHDOG=1 twice within WATCHDOG_USEC, for ever
 child    a child says READY=1, and lives on              deaf     say nothing any more

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Tiny workers for tests of the root pair: they beat, and misbehave when told to."""
+"""Tiny workers for tests of rmd and apphbd. They send heartbeats, or misbehave in a chosen way."""
 
 from __future__ import annotations
 

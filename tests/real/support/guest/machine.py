@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Runs the guest and notes when it said what."""
+"""Runs the QEMU guest and records its output with timestamps."""
 
 from __future__ import annotations
 
