@@ -27,12 +27,12 @@ from ha.rmd.io import handover, image, pidfile
 from ha.rmd.io.announcement import announce
 from ha.rmd.io.configuration import read_settings
 from ha.rmd.io.directories import KEPT_STANZAS, DirectoryError, keep_stanzas, prepare, stanzas
-from ha.rmd.io.loop import STOP_ASKED, RootSupervisor
+from ha.rmd.io.loop import RootSupervisor
 from ha.rmd.io.mode import haresources_mode
 from ha.rmd.io.options import CLIENT_CONFIGURATION, CONFIGURATION, RootOptions, write_configuration
 from ha.rmd.io.pacemaker import running_pacemaker
 from ha.rmd.io.pidfile import AlreadyRunning, PidFile
-from ha.rmd.io.stopping import TAKEOVER_WAIT_MS, running_rmd, stop_and_wait
+from ha.rmd.io.stopping import STOP_ASKED, TAKEOVER_WAIT_MS, running_rmd, stop_and_wait
 from ha.rmd.io.systemd import Systemd
 from ha.rmd.io.trial import refused, verify
 from ha.rmd.model import Settings
@@ -269,17 +269,13 @@ def _serve(
     options.realize(["-c", str(configuration)], doc="rmd", progname="rmd")
     options.make_logger()
     options.set_rlimits_or_exit()
-    supervisor = RootSupervisor(options, root=root, node=node, settings=settings, systemd=systemd)
+    supervisor = RootSupervisor(options, node=node, settings=settings, systemd=systemd, rmd_main=main_cli)
     if takeover is not None:
-        supervisor.critical(f"a new rmd (pid {os.getpid()}) was started by apphbd; the previous one: {takeover}")
-        supervisor.give_head_start()
-        supervisor.resumes_stop = (root.run_dir / STOP_ASKED).exists()
+        supervisor.continue_after_takeover(takeover)
     if former is not None:
-        supervisor.succeed_to(former)
-    if ready_pipe is not None:
-        supervisor.on_ready = lambda: _say_ready(ready_pipe)
+        supervisor.continue_after_reload(former)
     image.preload()
-    ended = supervisor.run()
+    ended = supervisor.run() if ready_pipe is None else supervisor.run(lambda: _say(ready_pipe, "ready"))
     if ended == "stopped":
         for name in (STOP_ASKED, NAME_IN_USE):
             (root.run_dir / name).unlink(missing_ok=True)
@@ -292,10 +288,6 @@ def _serve(
     if ended == "reload":
         handover.execute_anew(root, supervisor.hand_over(lock.fileno()))
     return EXIT_GAVE_UP if supervisor.failure else 0
-
-
-def _say_ready(pipe: int) -> None:
-    _say(pipe, "ready")
 
 
 def _say(pipe: int, text: str) -> None:

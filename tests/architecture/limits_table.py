@@ -47,7 +47,7 @@ LIMITS: dict[str, tuple[tuple[str, str, str, str], ...]] = {
         ("toolsd.desk.MAX_CALLS", "commands", "toolsd at once", "runs without toolsd"),
         ("toolsd.desk.MAX_SILENT", "connections", "idle connections to toolsd", "the oldest is closed"),
         ("toolsd.request.MAX_REQUEST_BYTES", "bytes", "a command's arguments and environment", "toolsd refuses it"),
-        ("rmd.io.loop.MAX_REQUEST_BYTES", "bytes", "a request of supervisorctl", CLOSED),
+        ("rmd.io.poller.MAX_REQUEST_BYTES", "bytes", "a request of supervisorctl", CLOSED),
         ("lrm.io.systemd.bus.MAX_BUFFERED_BYTES", "bytes", "a message of the system bus", "the operation fails"),
     ),
     "Applications that are watched": (

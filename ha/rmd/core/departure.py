@@ -1,157 +1,200 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How the node leaves the cluster: who is asked to stop its resources, and when the workers may end (P1).
+"""How a node leaves the cluster: which worker stops its resources, and when the workers may exit.
 
-    HERE ──begin, given up──► LEAVING ──the crmd has left──────────────────────────────► GONE: the workers end
-      │                          │ no crmd any more, too late, asked to stop again         ▲
-      └──────────────────────────┴────► STOPPING ──the lrmd has stopped them───────────────┘
-                                            └──it cannot──► reset of the node
+Problem. Once rmd has ended the workers, the other nodes recover this node's resources. A resource that is still active
+here would then run twice (split brain).
 
-Rules of this file
+Rule. The workers exit only after crmd or lrmd has confirmed that no resource is active. Otherwise the node is reset.
 
-* The crmd's way is the better one: resources move off first, and heartbeat says goodbye. It needs other workers: when
-  one of those was given up, or the crmd itself, the lrmd stops what is active, and the node leaves without a goodbye.
-* The node stays a member of the cluster, and its peers start nothing of what it has, until its resources are stopped.
-* Resources that may be active and cannot be stopped are answered by a reset.
+    MEMBER ──stop request, escalation──► LEAVING ──crmd has left the cluster──────────► GONE: the workers exit
+      │                                    │ no crmd, timeout, second stop request        ▲
+      └────────────────────────────────────┴────► STOPPING ──lrmd has stopped them────────┘
+                                                     └──failure, timeout──► reset of the node
+
+* crmd is asked first, because it moves the resources to other nodes and lets heartbeat send a leave message. If crmd or
+  a worker that it needs is no longer restarted, lrmd stops the resources, and the node leaves without that message.
+* The node remains a cluster member until its resources are stopped.
 * A node without an lrmd has no resources.
 """
 
 from __future__ import annotations
 
 from enum import Enum
-from typing import TypeAlias
 
 from msgspec import Struct
 
-from ha.machine import Instant, Level
+from ha.log_events import WorkerFailed
+from ha.machine import Execute, Instant, Local, Outbox
+from ha.rmd.core.actions import EndWorkers, RecordStopRequest, ReleaseWatchdogLease, ResetMachine
+from ha.rmd.model import CRMD, HARESOURCES, LRMD, Escalation
+from ha.rmd.msg import LeaveCluster, StopResources
 
 NEEDED_TO_LEAVE = frozenset({"heartbeat", "ccm", "cib", "lrmd", "attrd", "crmd"})
-"""Without one of these the crmd cannot have its resources moved off and say goodbye."""
+"""The workers that crmd needs to move the resources away and leave the cluster cleanly."""
 
 
 class Phase(Enum):
-    HERE = "here"
+    """How far the node has got in leaving the cluster."""
+
+    MEMBER = "member"
     LEAVING = "leaving"
+    """crmd has been asked to leave the cluster."""
     STOPPING = "stopping"
+    """lrmd has been asked to stop all resources."""
     GONE = "gone"
 
 
-class Alive(Struct, frozen=True):
-    """Which of the two that can be asked has a process, or will have one soon. `lrmd` None: the node has no lrmd."""
+TRANSITIONS = {
+    Phase.MEMBER: {Phase.LEAVING, Phase.STOPPING, Phase.GONE},
+    Phase.LEAVING: {Phase.STOPPING, Phase.GONE},
+    Phase.STOPPING: {Phase.GONE},
+    Phase.GONE: set[Phase](),
+}
+"""The phases that may follow each phase. A departure is never cancelled."""
+
+
+class Managers(Struct, frozen=True):
+    """Which of the workers that can stop resources are available: running, or about to be restarted."""
 
     crmd: bool
     lrmd: bool | None
+    """None if the node has no lrmd at all."""
+    haresources: bool = False
+    """The node has no CRM, and its haresources worker takes both roles."""
 
-
-class AskCrmd(Struct, frozen=True):
-    """LeaveCluster, now or when its link stands; then say `left`."""
-
-
-class AskLrmd(Struct, frozen=True):
-    """StopResources, now or when its link stands; then say `stopped`."""
-
-
-class EndWorkers(Struct, frozen=True):
-    """In the reverse of their start order; then rmd ends."""
-
-
-class ResetNode(Struct, frozen=True):
-    reason: str
-
-
-class Tell(Struct, frozen=True):
-    level: Level
-    text: str
-
-
-Order: TypeAlias = AskCrmd | AskLrmd | EndWorkers | ResetNode | Tell
+    def address(self, role: str) -> Local:
+        """Return the address of the worker that acts as `role`, which is CRMD or LRMD."""
+        return Local(HARESOURCES if self.haresources else role)
 
 
 class Departure:
-    """`timeout_ms` bounds the crmd's way, and then the lrmd's."""
+    """The state machine of a node's departure. `timeout_ms` applies to crmd's attempt, and again to lrmd's."""
 
-    def __init__(self, timeout_ms: int) -> None:
+    def __init__(self, outbox: Outbox, timeout_ms: int) -> None:
+        self._outbox = outbox
         self._timeout_ms = timeout_ms
-        self.phase = Phase.HERE
+        self.phase = Phase.MEMBER
         self.due: Instant | None = None
-        """When `fired` is to be called."""
+        """When the current phase times out."""
+        self.failure = ""
+        """The failure that makes the node leave; empty if it leaves on request."""
 
-    def asked(self, alive: Alive, now: Instant) -> list[Order]:
-        """An operator, or init, has the node stop; said again, it is in a hurry. No hurry ends the workers while
-        resources are active: the peers would start a second copy."""
+    def on_stop_request(self, managers: Managers) -> None:
+        """Begin to stop the node. A second request skips crmd, but none skips the stopping of the resources."""
+        if self.phase is Phase.GONE:
+            return
+        self._outbox.emit(Execute("record-stop", RecordStopRequest()))
         match self.phase:
-            case Phase.HERE if alive.crmd:
-                return self._become_leaving(now)
-            case Phase.HERE if not alive.lrmd:
-                return [
-                    Tell("info", "crmd is not running; skipping the cluster shutdown sequence"),
-                    *self._become_gone(),
-                ]
-            case Phase.HERE:
-                return self._become_stopping("crmd is not running", alive, now)
+            case Phase.MEMBER if managers.crmd:
+                self._ask_crmd(managers)
+            case Phase.MEMBER if not managers.lrmd:
+                self._outbox.log("info", "crmd is not running; skipping the cluster shutdown sequence")
+                self._end_workers()
+            case Phase.MEMBER:
+                self._ask_lrmd("crmd is not running", managers)
             case Phase.LEAVING:
-                return self._become_stopping("received a second stop request", alive, now)
+                self._ask_lrmd("received a second stop request", managers)
             case Phase.STOPPING:
-                return [Tell("notice", "received another stop request; lrmd is still stopping the resources")]
-            case Phase.GONE:
-                return []
+                self._outbox.log("notice", "received another stop request; lrmd is still stopping the resources")
 
-    def given_up(self, worker: str, alive: Alive, now: Instant, *, at_once: bool) -> list[Order]:
-        """A worker died too often. `at_once`: its stanza wants the resources stopped without the crmd."""
+    def on_worker_given_up(self, worker: str, escalation: Escalation, reason: str, managers: Managers) -> None:
+        """Apply the HA_ESCALATION of a worker that is no longer restarted."""
+        self.failure = reason
+        match escalation:
+            case Escalation.LEAVE | Escalation.STOP:
+                text = f"{reason}; this node is leaving the cluster (HA_ESCALATION {escalation.value})"
+                self._outbox.log("critical", text, WorkerFailed(worker, 0))
+                crmd_can_leave = escalation is Escalation.LEAVE and managers.crmd and worker not in NEEDED_TO_LEAVE
+                self._leave_without(worker, managers, crmd_can_leave=crmd_can_leave)
+            case Escalation.RESET:
+                self.reset_node(reason)
+            case Escalation.KEEP:
+                self.failure = ""
+                text = f"{reason}; the node continues without it (HA_ESCALATION keep)"
+                self._outbox.log("error", text, WorkerFailed(worker, 0))
+
+    def _leave_without(self, worker: str, managers: Managers, *, crmd_can_leave: bool) -> None:
         match self.phase:
-            case Phase.HERE if alive.crmd and worker not in NEEDED_TO_LEAVE and not at_once:
-                return self._become_leaving(now)
-            case Phase.HERE:
-                return self._become_stopping(f"{worker} is no longer restarted", alive, now)
-            case Phase.LEAVING if at_once or not alive.crmd or worker in NEEDED_TO_LEAVE:
-                return self._become_stopping(f"{worker} is no longer restarted", alive, now)
-            case Phase.STOPPING if alive.lrmd is False:
-                return [
-                    ResetNode("lrmd is no longer restarted, so the resources cannot be stopped"),
-                    *self._become_gone(),
-                ]
-        return []
+            case Phase.MEMBER if crmd_can_leave:
+                self._ask_crmd(managers)
+            case Phase.MEMBER | Phase.LEAVING if not crmd_can_leave:
+                self._ask_lrmd(f"{worker} is no longer restarted", managers)
+            case Phase.STOPPING if managers.lrmd is False:
+                self._fail("lrmd is no longer restarted, so the resources cannot be stopped")
 
-    def left(self, alive: Alive, now: Instant, *, nothing_runs: bool) -> list[Order]:
+    def on_crmd_left(self, managers: Managers, *, nothing_runs: bool) -> None:
         """Handle crmd's report that it has left the cluster. With `nothing_runs`, no resource is active here.
 
         crmd leaves without being asked by rmd if the others consider this node fenced, or if `ha cluster stop --all`
         has set the node's attribute `shutdown`.
         """
-        if self.phase not in (Phase.HERE, Phase.LEAVING):
-            return []
-        if not nothing_runs:
-            return self._become_stopping("crmd has left the cluster, but resources may be active", alive, now)
-        return [Tell("info", "crmd has left the cluster"), *self._become_gone()]
+        if self.phase not in (Phase.MEMBER, Phase.LEAVING):
+            return
+        if nothing_runs:
+            self._outbox.log("info", "crmd has left the cluster")
+            self._end_workers()
+        else:
+            self._ask_lrmd("crmd has left the cluster, but resources may be active", managers)
 
-    def stopped(self, failed: tuple[str, ...]) -> list[Order]:
-        """The lrmd: all are stopped but these."""
+    def on_resources_stopped(self, failed: list[str]) -> None:
+        """Handle lrmd's report that it has stopped all resources except those in `failed`."""
+        if not failed:
+            self._outbox.emit(Execute("release-lease", ReleaseWatchdogLease()))
         if self.phase is not Phase.STOPPING:
-            return []
+            return
         if failed:
-            return [ResetNode(f"{', '.join(failed)} could not be stopped"), *self._become_gone()]
-        return [Tell("notice", "all resources are stopped; this node is leaving the cluster"), *self._become_gone()]
+            self._fail(f"{', '.join(failed)} could not be stopped")
+        else:
+            self._outbox.log("notice", "all resources are stopped; this node is leaving the cluster")
+            self._end_workers()
 
-    def fired(self, alive: Alive, now: Instant) -> list[Order]:
-        """Time has passed."""
-        if self.due is None or now < self.due:
-            return []
+    def on_connected(self, worker: Local, managers: Managers) -> None:
+        """Repeat the unanswered request to a worker that has restarted or connects for the first time."""
+        if self.phase is Phase.LEAVING and worker == managers.address(CRMD):
+            self._outbox.send(worker, LeaveCluster())
+        elif self.phase is Phase.STOPPING and worker == managers.address(LRMD):
+            self._outbox.send(worker, StopResources())
+
+    def on_time(self, managers: Managers) -> None:
+        """Escalate if the current phase has timed out: from crmd to lrmd, and from lrmd to a reset."""
+        if self.due is None or self._outbox.now < self.due:
+            return
         within = f"within {self._timeout_ms} ms"
         if self.phase is Phase.LEAVING:
-            return self._become_stopping(f"crmd did not leave the cluster {within}", alive, now)
-        return [ResetNode(f"the resources were not stopped {within}"), *self._become_gone()]
+            self._ask_lrmd(f"crmd did not leave the cluster {within}", managers)
+        else:
+            self._fail(f"the resources were not stopped {within}")
 
-    def _become_leaving(self, now: Instant) -> list[Order]:
-        self.phase, self.due = Phase.LEAVING, now + self._timeout_ms
-        return [Tell("info", "asked crmd to leave the cluster"), AskCrmd()]
+    def reset_node(self, reason: str) -> None:
+        """Request a reset of the machine. An earlier failure remains the one that rmd reports at its exit."""
+        self.failure = self.failure or reason
+        self._outbox.emit(Execute("reset", ResetMachine(reason)))
 
-    def _become_stopping(self, why: str, alive: Alive, now: Instant) -> list[Order]:
-        if alive.lrmd is None:
-            return [Tell("info", f"{why}; this node has no lrmd, and so no resources"), *self._become_gone()]
-        if not alive.lrmd:
-            return [ResetNode(f"{why}, and lrmd is not running to stop the resources"), *self._become_gone()]
-        self.phase, self.due = Phase.STOPPING, now + self._timeout_ms
-        return [Tell("warning", f"{why}; asking lrmd to stop all resources on this node"), AskLrmd()]
+    def _ask_crmd(self, managers: Managers) -> None:
+        self._enter(Phase.LEAVING)
+        self._outbox.log("info", "asked crmd to leave the cluster")
+        self._outbox.send(managers.address(CRMD), LeaveCluster())
 
-    def _become_gone(self) -> list[Order]:
-        self.phase, self.due = Phase.GONE, None
-        return [EndWorkers()]
+    def _ask_lrmd(self, why: str, managers: Managers) -> None:
+        if managers.lrmd is None:
+            self._outbox.log("info", f"{why}; this node has no lrmd, and so no resources")
+            self._end_workers()
+        elif not managers.lrmd:
+            self._fail(f"{why}, and lrmd is not running to stop the resources")
+        else:
+            self._enter(Phase.STOPPING)
+            self._outbox.log("warning", f"{why}; asking lrmd to stop all resources on this node")
+            self._outbox.send(managers.address(LRMD), StopResources())
+
+    def _fail(self, reason: str) -> None:
+        self.reset_node(reason)
+        self._enter(Phase.GONE)
+
+    def _end_workers(self) -> None:
+        self._enter(Phase.GONE)
+        self._outbox.emit(Execute("end-workers", EndWorkers()))
+
+    def _enter(self, phase: Phase) -> None:
+        assert phase in TRANSITIONS[self.phase], f"{self.phase} => {phase}"
+        self.phase = phase
+        self.due = None if phase is Phase.GONE else self._outbox.now + self._timeout_ms

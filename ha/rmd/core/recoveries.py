@@ -20,7 +20,8 @@ from typing import Literal, TypeAlias
 from msgspec import Struct, field
 
 from ha.apphbd.msg import ClientEvent
-from ha.machine import Instant, Level
+from ha.machine import Effect, Execute, Instant, Outbox
+from ha.rmd.core.lifecycle import TimePassed
 from ha.rmd.model.recoverymgrd import RecoveryAction
 
 MAX_TRACKED = 256
@@ -63,12 +64,17 @@ class EndScript(Struct, frozen=True):
     key: Key
 
 
-class Tell(Struct, frozen=True):
-    level: Level
-    text: str
+class ProcessEnded(Struct, frozen=True):
+    """The failed process has exited, or its pid now belongs to another user."""
+
+    key: Key
 
 
-Order: TypeAlias = KillProcess | RunScript | EndScript | Tell
+class ScriptEnded(Struct, frozen=True):
+    """A script has exited or could not be started. `failure` is empty if it succeeded."""
+
+    key: Key
+    failure: str
 
 
 class _Instance(Struct):
@@ -101,6 +107,7 @@ class _Instance(Struct):
 
 class Recoveries:
     def __init__(self, actions: Sequence[RecoveryAction]) -> None:
+        self._outbox = Outbox()
         self._actions = tuple(actions)
         self._instances: dict[Key, _Instance] = {}
 
@@ -109,35 +116,45 @@ class Recoveries:
         """When `fired` is to be called."""
         return min((one.due for one in self._instances.values() if one.due is not None), default=None)
 
-    def heard(self, event: ClientEvent, now: Instant) -> list[Order]:
-        """Something befell an application."""
+    def step(self, event: ClientEvent | ProcessEnded | ScriptEnded | TimePassed, now: Instant) -> list[Effect]:
+        """Handle one event and return its effects: notes, and `Execute` with KillProcess, RunScript or EndScript."""
+        self._outbox.begin(now)
+        match event:
+            case ClientEvent():
+                self._on_client_event(event)
+            case ProcessEnded(key):
+                instance = self._instances.get(key)  # it may have been forgotten if the process exited late
+                if instance is not None and instance.state == "killing":
+                    self._run_or_wait(instance)
+            case ScriptEnded(key, failure):
+                self._on_script_ended(self._instances[key], failure)
+            case TimePassed():
+                for instance in list(self._instances.values()):
+                    if instance.due is not None and now >= instance.due:
+                        self._on_due(instance)
+        return self._outbox.take()
+
+    def _on_client_event(self, event: ClientEvent) -> None:
         for index, action in enumerate(self._actions):
             if action.concerns(event.name, event.instance, event.uid, event.gid):
-                return self._befell((index, event.instance), action, event, now)
-        return []
+                if event.event in action.stanza.arguments:
+                    self._recover((index, event.instance), action, event)
+                return
 
-    def _befell(self, key: Key, action: RecoveryAction, event: ClientEvent, now: Instant) -> list[Order]:
-        if event.event not in action.stanza.arguments:
-            return []
+    def _recover(self, key: Key, action: RecoveryAction, event: ClientEvent) -> None:
         instance = self._instances.get(key)
         if instance is None:
             if not self._make_room():
-                return [
-                    Tell(
-                        "error",
-                        f"cannot recover {event.module} (pid {event.pid}): the limit of {MAX_TRACKED} recoveries is "
-                        "reached",
-                    )
-                ]
+                limit = f"the limit of {MAX_TRACKED} recoveries is reached"
+                self._outbox.log("error", f"cannot recover {event.module} (pid {event.pid}): {limit}")
+                return
             instance = self._instances[key] = _Instance(key, action, event)
         if event.event == "HUP" and event.pid == instance.killed_pid:
             instance.killed_pid = 0
-            return []
-        if instance.state != "idle":
-            if not (instance.event.pid == event.pid and {instance.event.event, event.event} <= FAILURES):
-                instance.next_event = event
-            return []
-        return self._begin(instance, event, now)
+        elif instance.state == "idle":
+            self._begin(instance, event)
+        elif not (instance.event.pid == event.pid and {instance.event.event, event.event} <= FAILURES):
+            instance.next_event = event
 
     def _make_room(self) -> bool:
         if len(self._instances) < MAX_TRACKED:
@@ -147,70 +164,56 @@ class Recoveries:
             del self._instances[min(idle, key=lambda one: one.runs[-1] if one.runs else 0).key]
         return bool(idle)
 
-    def _begin(self, instance: _Instance, event: ClientEvent, now: Instant) -> list[Order]:
+    def _begin(self, instance: _Instance, event: ClientEvent) -> None:
         instance.event = event
         if instance.action.stanza.kill and event.event in FAILURES:
             instance.state = "killing"
             instance.killed_pid = event.pid if event.event == "NOHB" else 0
-            instance.due = now + KILL_TIMEOUT_MS
-            return [KillProcess(instance.key, event.pid, event.uid)]
-        return self._run_or_wait(instance, now)
+            instance.due = self._outbox.now + KILL_TIMEOUT_MS
+            self._outbox.emit(Execute("kill", KillProcess(instance.key, event.pid, event.uid)))
+        else:
+            self._run_or_wait(instance)
 
-    def ended(self, key: Key, now: Instant) -> list[Order]:
-        """The process is gone, or is another user's by now."""
-        instance = self._instances.get(key)  # one that ends late may be forgotten by then
-        return [] if instance is None or instance.state != "killing" else self._run_or_wait(instance, now)
-
-    def _run_or_wait(self, instance: _Instance, now: Instant) -> list[Order]:
+    def _run_or_wait(self, instance: _Instance) -> None:
+        now = self._outbox.now
         at = instance.allowed_at(now)
         if at > now:
-            orders: list[Order] = []
             if instance.state != "waiting":
-                orders.append(Tell("warning", f"{instance.label}: delaying its recovery by {at - now} ms (rate limit)"))
+                self._outbox.log("warning", f"{instance.label}: delaying its recovery by {at - now} ms (rate limit)")
             instance.state, instance.due = "waiting", at
-            return orders
-        if sum(one.state in {"running", "ending"} for one in self._instances.values()) >= MAX_RUNNING:
+        elif sum(one.state in {"running", "ending"} for one in self._instances.values()) >= MAX_RUNNING:
             instance.state, instance.due = "waiting", now + BUSY_RETRY_MS
-            return []
-        instance.runs.append(now)
-        instance.state, instance.due = "running", now + instance.action.stanza.timeout_ms
-        text = f"{instance.label}: {instance.event.event}: running {instance.action.stanza.script}"
-        return [Tell("notice", text), RunScript(instance.key, instance.action, instance.event)]
+        else:
+            stanza = instance.action.stanza
+            instance.runs.append(now)
+            instance.state, instance.due = "running", now + stanza.timeout_ms
+            self._outbox.log("notice", f"{instance.label}: {instance.event.event}: running {stanza.script}")
+            self._outbox.emit(Execute("run", RunScript(instance.key, instance.action, instance.event)))
 
-    def finished(self, key: Key, failure: str, now: Instant) -> list[Order]:
-        """The script has ended; `failure` is "" or says how."""
-        instance = self._instances[key]
+    def _on_script_ended(self, instance: _Instance, failure: str) -> None:
         assert instance.state in {"running", "ending"}, instance.state
-        orders: list[Order] = []
         if failure:
-            orders.append(Tell("error", f"{instance.label}: {instance.action.stanza.script} failed: {failure}"))
-        return orders + self._rest(instance, now)
+            self._outbox.log("error", f"{instance.label}: {instance.action.stanza.script} failed: {failure}")
+        self._become_idle(instance)
 
-    def _rest(self, instance: _Instance, now: Instant) -> list[Order]:
+    def _become_idle(self, instance: _Instance) -> None:
         instance.state, instance.due = "idle", None
         event, instance.next_event = instance.next_event, None
-        return [] if event is None else self._begin(instance, event, now)
+        if event is not None:
+            self._begin(instance, event)
 
-    def fired(self, now: Instant) -> list[Order]:
-        """Time has passed."""
-        orders: list[Order] = []
-        for instance in list(self._instances.values()):
-            if instance.due is None or now < instance.due:
-                continue
-            match instance.state:
-                case "waiting":
-                    orders += self._run_or_wait(instance, now)
-                case "killing":
-                    text = f"{instance.label} was killed but has not exited; not starting a replacement"
-                    orders += [Tell("error", text), *self._rest(instance, now)]
-                case "running":
-                    script = instance.action.stanza.script
-                    limit = f"{instance.action.stanza.timeout_ms} ms"
-                    orders += [
-                        Tell("error", f"{instance.label}: killing {script}, which has run for more than {limit}")
-                    ]
-                    orders += [EndScript(instance.key)]
-                    instance.state, instance.due = "ending", None
-                case state:
-                    raise AssertionError(f"{instance.label}: nothing is due while {state}")
-        return orders
+    def _on_due(self, instance: _Instance) -> None:
+        match instance.state:
+            case "waiting":
+                self._run_or_wait(instance)
+            case "killing":
+                self._outbox.log("error", f"{instance.label} was killed but has not exited; not starting a replacement")
+                self._become_idle(instance)
+            case "running":
+                stanza = instance.action.stanza
+                text = f"{instance.label}: killing {stanza.script}, which has run for more than {stanza.timeout_ms} ms"
+                self._outbox.log("error", text)
+                self._outbox.emit(Execute("end", EndScript(instance.key)))
+                instance.state, instance.due = "ending", None
+            case state:
+                raise AssertionError(f"{instance.label}: nothing is due while {state}")

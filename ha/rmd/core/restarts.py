@@ -8,11 +8,12 @@ to a second. Restart intensity (so many in such a period) as in Erlang's supervi
 from __future__ import annotations
 
 from collections import deque
+from enum import Enum
 
 from msgspec import Struct
 
 from ha.machine import Instant
-from ha.rmd.model import Recovery
+from ha.rmd.model import MGMTD, Escalation, Recovery
 
 FIRST_DELAY_MS = 50
 MAX_DELAY_MS = 1_000
@@ -26,6 +27,38 @@ MIN_START_DEADLINE_MS = 300
 
 START_MARGIN = 3
 """A start may take so many times as long as the slowest one before it was called hung."""
+
+FATAL_EXIT_CODES = frozenset({71, 78})
+"""EX_OSERR and EX_CONFIG of sysexits.h. A worker that exits so before it was ever ready would fail again."""
+
+MGMTD_RETRY_MS = 5_000
+"""The pause after a failed start of mgmtd. Each try costs a second of CPU time, which the workers may need."""
+
+
+class Exit(Struct, frozen=True):
+    """An unrequested exit of a process whose stanza asks for a restart."""
+
+    worker: str
+    status: int | None
+    lived_ms: int
+    became_ready: bool
+    """This process became ready before it exited."""
+    was_ever_ready: bool
+    """This process or an earlier one of the same stanza became ready."""
+    was_hung: bool
+    """rmd killed it for a missed deadline."""
+
+
+class Response(Enum):
+    """What rmd does after an exit."""
+
+    RESTART = "restart"
+    RESTART_OVER_LIMIT = "restart over limit"
+    """HA_RESTARTS is exceeded, but HA_ESCALATION is `keep`: log an error and restart."""
+    GIVE_UP = "give up"
+    """HA_RESTARTS is exceeded: stop restarting, and escalate."""
+    CANNOT_START = "cannot start"
+    """The worker rejects its configuration: do not restart it, and escalate."""
 
 
 class Verdict(Struct, frozen=True):
@@ -69,6 +102,18 @@ class Restarts:
     def hung_in_start(self) -> None:
         """It was killed before its first beat."""
         self._hung_starts += 1
+
+    def on_exit(self, ended: Exit, now: Instant) -> tuple[Response, int]:
+        """Record an exit. Return the response to it, and the delay in milliseconds before a restart."""
+        if ended.status in FATAL_EXIT_CODES and not ended.was_ever_ready:
+            return Response.CANNOT_START, 0
+        if ended.was_hung and not ended.became_ready:
+            self.hung_in_start()
+        verdict = self.died(ended.lived_ms, now)
+        if verdict.exceeded and self._recovery.escalation is not Escalation.KEEP:
+            return Response.GIVE_UP, 0
+        delay_ms = MGMTD_RETRY_MS if ended.worker == MGMTD and not ended.became_ready else verdict.delay_ms
+        return Response.RESTART_OVER_LIMIT if verdict.exceeded else Response.RESTART, delay_ms
 
     def died(self, lived_ms: int, now: Instant) -> Verdict:
         self.restarts += 1

@@ -104,14 +104,14 @@ def bind_to_parent(parent: int) -> None:
         os._exit(EXIT_CRASHED)
 
 
-def run(name: str, node: str, main: Callable[[Root], int], root: Root) -> NoReturn:
+def run(name: str, node: str, main: Callable[[Root], int], root: Root, rmd_main: succession.RmdMain) -> NoReturn:
     """Call the worker's main and leave with its status."""
     setproctitle(f"ha-{name} {node}")
     status = EXIT_CRASHED
     try:
         status = main(root)
     except Succession as call:
-        succession.succeed(root, call)
+        succession.succeed(root, call, rmd_main)
     except SystemExit as leaving:
         status = leaving.code if isinstance(leaving.code, int) else EXIT_CRASHED
         if isinstance(leaving.code, str):

@@ -12,8 +12,6 @@ import codecs
 import gc
 import importlib
 
-from ha.rmd.io import packing
-
 ENCODINGS = ("ascii", "latin-1", "utf-8", "idna", "unicode_escape")
 LATE_MODULES = (
     "fcntl",
@@ -48,6 +46,5 @@ def freeze() -> None:
     Source: the gc module's documentation of freeze().
     """
     gc.collect()
-    packing.pack()
     gc.freeze()
     gc.enable()

@@ -3,64 +3,78 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ha.apphbd.io import lease_file
 from ha.apphbd.msg import LEASE_MS, Lease
-from ha.machine import Instant
-
-if TYPE_CHECKING:
-    from ha.rmd.io.guard import Guard
-    from ha.rmd.io.loop import RootSupervisor
+from ha.machine import Instant, Local
+from ha.rmd.io import clock
+from ha.rmd.io.log import Log
+from ha.rmd.io.pair import Channel
+from ha.rmd.io.rmd_socket import RmdSocket
+from ha.rmd.model import CRMD
+from ha.rmd.msg import WatchdogArmed
+from ha.root import Root
 
 
 class LeaseKeeper:
     """`watchdog_timeout_ms` 0: apphbd pets none, as far as it has said yet."""
 
-    def __init__(self, supervisor: RootSupervisor, guard: Guard) -> None:
-        self.supervisor = supervisor
-        self._guard = guard
+    def __init__(self, root: Root, channel: Channel, socket: RmdSocket, log: Log) -> None:
+        self._root = root
+        self._channel = channel
+        self._socket = socket
+        self._log = log
         self.watchdog_timeout_ms = 0
         self.watchdog_stops_on_close = False
         self.until: Instant | None = None
         self._complained = False
         try:
-            self.until = lease_file.load(supervisor.root)
+            self.until = lease_file.load(self._root)
         except lease_file.LeaseFileError as error:
-            supervisor.error(str(error))
-            self.until = supervisor.now()
+            self._log.error(str(error))
+            self.until = clock.now()
+
+    def on_watchdog(self, timeout_ms: int, *, stops_on_close: bool) -> None:
+        """Record apphbd's report of the watchdog that it feeds, and forward it to crmd."""
+        self.watchdog_timeout_ms = timeout_ms
+        self.watchdog_stops_on_close = stops_on_close
+        self.send_to_crmd()
+
+    def send_to_crmd(self) -> None:
+        """Send crmd the watchdog's properties, and whether a lease is in effect."""
+        armed = WatchdogArmed(
+            timeout_ms=self.watchdog_timeout_ms,
+            leased=self.until is not None,
+            stops_on_close=self.watchdog_stops_on_close,
+        )
+        self._socket.send(Local(CRMD), armed)
 
     def renew(self, until: Instant) -> bool:
         """Whether it is in force for good: a successor too would find it."""
         if not self.watchdog_timeout_ms:
-            self.supervisor.warn("ignoring the watchdog lease from crmd: no watchdog device is active on this node")
+            self._log.warn("ignoring the watchdog lease from crmd: no watchdog device is active on this node")
             return False
-        until = min(until, self.supervisor.now() + LEASE_MS)
+        until = min(until, clock.now() + LEASE_MS)
         if self.until is None:
-            self.supervisor.info("self-fencing is active: the watchdog is fed only while crmd renews its lease")
+            self._log.info("self-fencing is active: the watchdog is fed only while crmd renews its lease")
         return self._take(until)
 
     def release(self) -> None:
         if self.until is not None:
-            self.supervisor.info(
-                "self-fencing is inactive: crmd released its lease, and the watchdog is fed unconditionally"
-            )
+            self._log.info("self-fencing is inactive: crmd released its lease, and the watchdog is fed unconditionally")
             self._take(None)
 
     def tell(self) -> None:
         """To apphbd, which may be a new one."""
-        self._guard.channel.send(Lease(until=self.until))
+        self._channel.send(Lease(until=self.until))
 
     def _take(self, until: Instant | None) -> bool:
         self.until = until
         try:
-            lease_file.keep(self.supervisor.root, until)
+            lease_file.keep(self._root, until)
             self._complained = False
         except OSError as error:
             if not self._complained:
                 self._complained = True
-                self.supervisor.error(
-                    f"cannot save the watchdog lease, so it would not survive a restart of rmd: {error}"
-                )
+                self._log.error(f"cannot save the watchdog lease, so it would not survive a restart of rmd: {error}")
         self.tell()
         return not self._complained

@@ -5,10 +5,9 @@ from __future__ import annotations
 
 import os
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ha.directives import Directive
-    from ha.root import Root
+from ha.directives import FALSE_WORDS, Directive, directives
+from ha.root import Root
+from ha.saved_text import MAX_CONFIG_BYTES, ConfigError, decoded_with_raw_bytes
 
 
 def haresources_mode(root: Root) -> bool:
@@ -19,17 +18,12 @@ def haresources_mode(root: Root) -> bool:
     folder = f"{root.prefix}/etc/ha.d"
     if not os.path.isfile(f"{folder}/haresources") or not os.path.isfile(f"{folder}/ha.cf"):
         return False
-    from ha.directives import FALSE_WORDS
-
     modes = [line.value.split()[0].lower() for line in ha_cf_directives(root) if line.name in ("crm", "pacemaker")]
     return not modes or modes[0] in FALSE_WORDS
 
 
 def ha_cf_directives(root: Root) -> list[Directive]:
     """Return the lines of ha.cf that have a value, or none if it cannot be read: the heartbeat worker reports that."""
-    from ha.directives import directives
-    from ha.saved_text import MAX_CONFIG_BYTES, ConfigError, decoded_with_raw_bytes
-
     path = f"{root.prefix}/etc/ha.d/ha.cf"
     try:
         with open(path, "rb") as file:

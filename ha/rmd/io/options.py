@@ -18,11 +18,14 @@ import pwd
 import signal
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from supervisor import loggers
 from supervisor import options as supervisor_options
 from supervisor.options import ProcessConfig, ServerOptions, UnhosedConfigParser
+from supervisor.process import Subprocess
+from supervisor.states import SupervisorStates
+from supervisor.supervisord import Supervisor
 
 from ha import whole_file
 from ha.apphbd.io.stderr import to_stderr
@@ -34,10 +37,6 @@ from ha.rmd.model import recovery, worker_function
 from ha.rmd.model.notify import NotifySettings, notify_settings, refuse_for_worker
 from ha.root import Root
 from ha.saved_text import INI_COMMENT
-
-if TYPE_CHECKING:
-    from ha.rmd.io.loop import RootSupervisor
-    from ha.rmd.io.process import Worker
 
 CONFIGURATION = "supervisord.conf"
 CLIENT_CONFIGURATION = "supervisorctl.conf"
@@ -157,14 +156,12 @@ class WorkerConfig(ProcessConfig):
         self.notify = notify_settings(environment, self.name)
         self.notify_uid = owner_of(self.notify, self.name, self.uid)
 
-    def make_process(self, group: Any = None) -> Worker:
-        from ha.rmd.io.process import Worker  # it names this class in turn
-
-        process = Worker(self, self.options.supervisor)
+    def make_process(self, group: Any = None) -> Subprocess:
+        process = self.options.make_worker(self)
         process.group = group
         return process
 
-    def make_dispatchers(self, proc: Worker) -> tuple[dict[int, Any], dict[str, int]]:
+    def make_dispatchers(self, proc: Subprocess) -> tuple[dict[int, Any], dict[str, int]]:
         """As supervisor's, but a worker is started also where its log cannot be opened: on a read-only disk the cluster
         would stand still for want of a log."""
         try:
@@ -173,14 +170,14 @@ class WorkerConfig(ProcessConfig):
             log: str | None = self.stdout_logfile
             if log is None:
                 raise
-            self.options.supervisor.warn(f"starting {self.name} without its log: {error.strerror}: {log}")
+            proc.log.warn(f"starting {self.name} without its log: {error.strerror}: {log}")
         self.stdout_logfile = None
         try:
             return self._make_dispatchers(proc)
         finally:
             self.stdout_logfile = log
 
-    def _make_dispatchers(self, proc: Worker) -> tuple[dict[int, Any], dict[str, int]]:
+    def _make_dispatchers(self, proc: Subprocess) -> tuple[dict[int, Any], dict[str, int]]:
         """Pipes that lead nowhere are closed again: it is tried once a second."""
         pipes: list[dict[str, int]] = []
         make_pipes = self.options.make_pipes
@@ -192,7 +189,7 @@ class WorkerConfig(ProcessConfig):
         self.options.make_pipes = remember
         try:
             made: tuple[dict[int, Any], dict[str, int]] = super().make_dispatchers(proc)
-            proc.open_notify_socket()
+            proc.monitoring.open_notify_socket()
             return made
         except OSError:
             for opened in pipes:
@@ -206,14 +203,35 @@ class WorkerConfig(ProcessConfig):
 class RootOptions(ServerOptions):
     """supervisor's options. Mistakes raise ConfigError instead of ending the process."""
 
-    supervisor: RootSupervisor
-    spawning: Worker
+    make_worker: Callable[[WorkerConfig], Subprocess]
+    _take_spare: Callable[[Subprocess], int]
+    _spawning: Subprocess
 
     def __init__(self, root: Root, *, foreground: bool, log_dir: Path | None = None) -> None:
         super().__init__()
         self.log_dir = log_dir or root.log_dir
         self.root = root
         self.foreground = foreground
+
+    def attach(
+        self, make_worker: Callable[[WorkerConfig], Subprocess], take_spare: Callable[[Subprocess], int]
+    ) -> None:
+        """Set how processes are created and forked. A configuration check starts no process and does not call this."""
+        self.make_worker = make_worker
+        self._take_spare = take_spare
+
+    @property
+    def accepts_starts(self) -> bool:
+        """True unless rmd is reloading or exiting. A node that is still leaving the cluster needs its workers."""
+        return bool(self.mood == SupervisorStates.RUNNING)
+
+    @property
+    def reloads(self) -> bool:
+        return bool(self.mood == SupervisorStates.RESTARTING)
+
+    def begin_spawn(self, process: Subprocess) -> None:
+        """Record which process the next `fork` is for, because supervisor calls that without an argument."""
+        self._spawning = process
 
     def usage(self, msg: object) -> None:
         raise ConfigError(str(msg))
@@ -265,7 +283,7 @@ class RootOptions(ServerOptions):
 
     def fork(self) -> int:
         """supervisor's call in the middle of a spawn."""
-        return self.supervisor.spare.take(self.spawning) or child.fork()
+        return self._take_spare(self._spawning) or child.fork()
 
     def setsignals(self) -> None:
         super().setsignals()
@@ -284,7 +302,7 @@ class RootOptions(ServerOptions):
             handler.setLevel(self.loglevel)
             self.logger.addHandler(handler)
 
-    def openhttpservers(self, supervisord: RootSupervisor) -> None:
+    def openhttpservers(self, supervisord: Supervisor) -> None:
         # A socket left by an rmd that was killed: the lock says that nobody listens there, so supervisor need not try.
         self.root.socket(SOCKET).unlink(missing_ok=True)
         super().openhttpservers(supervisord)

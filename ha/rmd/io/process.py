@@ -12,50 +12,55 @@ import os
 import signal
 import sys
 import time
-import traceback
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn, Protocol
 
 from supervisor.options import BadCommand
 from supervisor.process import Subprocess
 from supervisor.states import RUNNING_STATES, ProcessStates
 
-from ha.apphbd.io.pulse import make_page
 from ha.apphbd.io.realtime import hurry, slow_down
-from ha.apphbd.io.rmd import CHANNEL_VARIABLE
-from ha.apphbd.msg import BEATS_VARIABLE, PULSE_VARIABLE
 from ha.log_events import WorkerFailed, WorkerReady
 from ha.machine import Instant
 from ha.rmd.core.handover import FormerWorker
-from ha.rmd.core.restarts import Restarts
-from ha.rmd.io import child, evidence
+from ha.rmd.core.restarts import Exit, Response, Restarts
+from ha.rmd.io import child, clock
+from ha.rmd.io.launcher import Launcher
 from ha.rmd.io.loading import LoadError, load
-from ha.rmd.io.notify import NotifySocket
+from ha.rmd.io.log import Log
+from ha.rmd.io.monitoring import Monitoring
+from ha.rmd.io.options import WorkerConfig
 from ha.rmd.io.systemd import VARIABLES as SYSTEMD_VARIABLES
-from ha.rmd.model import APPHBD, HEARTBEAT, MGMTD, Escalation, Recovery, recovery, worker_function
+from ha.rmd.model import APPHBD, HEARTBEAT, Recovery, recovery, worker_function
 from ha.root import Root
-
-if TYPE_CHECKING:
-    from ha.rmd.io.loop import RootSupervisor
-    from ha.rmd.io.options import WorkerConfig
-
-
-EXITS_FOR_GOOD = frozenset({71, 78})
-"""sysexits.h EX_OSERR and EX_CONFIG: a device or a file is not as it must be. A worker that ends with one of them at
-its first start is not started again: it would say the same."""
 
 MAX_LAST_WORDS_BYTES = 1000
 
-MGMTD_RETRY_MS = 5_000
-"""The pause after a failed start of mgmtd. Each try costs a second of CPU time, which the workers may need."""
+
+class WorkerObserver(Protocol):
+    """What a worker reports to the rest of rmd, and asks of it."""
+
+    def holds_back(self, worker: Worker) -> bool:
+        """Return True if the first start of `worker` must wait."""
+
+    def apphbd_pid(self) -> int:
+        """Return the pid of apphbd, or 0 if it is not running."""
+
+    def on_forked(self, worker: Worker) -> None: ...
+    def on_ready(self, worker: Worker) -> None: ...
+    def on_reaped(self, worker: Worker, pid: int) -> None: ...
+    def on_restarting(self, worker: Worker) -> None: ...
+    def on_given_up(self, worker: Worker, reason: str) -> None: ...
 
 
 class Worker(Subprocess):
-    """`config` is a WorkerConfig; `supervisor` is set before the first transition."""
+    """One supervised process: a worker that is forked from rmd, or an external program."""
 
-    def __init__(self, config: WorkerConfig, supervisor: RootSupervisor) -> None:
+    def __init__(self, config: WorkerConfig, *, launcher: Launcher, observer: WorkerObserver, log: Log) -> None:
         super().__init__(config)
-        self.supervisor = supervisor
+        self._launcher = launcher
+        self._observer = observer
+        self.log = log
         self.name: str = config.name
         self.function = worker_function(config.command)
         self.recovery: Recovery = recovery(config.environment or {}, config.name)
@@ -71,10 +76,7 @@ class Worker(Subprocess):
         self.hung = False
         self.was_ready = False
         """At least once: its configuration was good enough."""
-        self.notify: NotifySocket | None = None
-        """Of the program that runs; None for a worker, and for a program that is offered none."""
-        self.pulse: int | None = None
-        """The page for the beats of the worker that runs."""
+        self.monitoring = Monitoring(config, log)
         self._unloadable = False
         self._main: Callable[[Root], int] | None = None
 
@@ -86,7 +88,7 @@ class Worker(Subprocess):
     @property
     def may_start(self) -> bool:
         """Before a reload programs are stopped, and workers live on."""
-        return self.supervisor.accepts_starts or (self.supervisor.reloads and self.function is not None)
+        return bool(self.config.options.accepts_starts or (self.config.options.reloads and self.function is not None))
 
     @property
     def is_loaded(self) -> bool:
@@ -100,7 +102,8 @@ class Worker(Subprocess):
 
     @property
     def waits_for_beat(self) -> bool:
-        owes_one = self.watched or self.name == APPHBD or (self.notify is not None and self.notify.owes_ready)
+        notify = self.monitoring.notify
+        owes_one = self.watched or self.name == APPHBD or (notify is not None and notify.owes_ready)
         return self.state == ProcessStates.STARTING and owes_one
 
     @property
@@ -122,13 +125,13 @@ class Worker(Subprocess):
         if self.function is None or self._main is not None:
             return
         if self.function.module not in sys.modules:
-            self.supervisor.announce_long_step()
+            self._launcher.channel.beat(busy=True)
         try:
             self._main = load(self.function)
         except LoadError as error:
             raise BadCommand(f"{self.name}: {error}") from error
         finally:
-            self.supervisor.end_long_step()
+            self._launcher.channel.beat()
 
     def get_execv_args(self) -> tuple[str, list[str]]:
         if self.function is None:
@@ -138,7 +141,7 @@ class Worker(Subprocess):
             self.load()
         except BadCommand as error:
             self._unloadable = True
-            self.supervisor.error(error.args[0])
+            self.log.error(error.args[0])
             raise
         self._unloadable = False
         return self.config.command, [self.config.command]
@@ -147,11 +150,10 @@ class Worker(Subprocess):
 
     def spawn(self) -> int | None:
         if self.name == APPHBD:
-            self.supervisor.channel.open()
-            self.supervisor.beat_line.drain()
+            self._launcher.prepare_for_apphbd()
         elif self.watched:
-            self._open_pulse()
-        self.config.options.spawning = self
+            self.monitoring.open_pulse()
+        self.config.options.begin_spawn(self)
         pid: int | None = super().spawn()
         if self.state == ProcessStates.BACKOFF:
             self._not_started()
@@ -160,59 +162,25 @@ class Worker(Subprocess):
     @property
     def hurried_below(self) -> int:
         """The pid of apphbd if this is a worker that is missed, else 0."""
-        apphbd = self.supervisor.worker(APPHBD)
-        return apphbd.pid if apphbd is not None and self.was_ready and self.watched else 0
-
-    def open_notify_socket(self) -> None:
-        """Before the fork. Raises OSError for a program that has to be heard; any other runs without."""
-        self._close_notify_socket()
-        settings = self.config.notify
-        if not settings.offered:
-            return
-        try:
-            self.notify = NotifySocket(self.supervisor.root, self.name, settings, self.config.notify_uid)
-        except OSError as error:
-            self.supervisor.warn(f"{self.name}: no NOTIFY_SOCKET: {error.strerror}")
-            if settings.start_deadline_ms:
-                raise
-
-    def _close_notify_socket(self) -> None:
-        if self.notify is not None:
-            self.notify.close()
-            self.notify = None
-
-    def _open_pulse(self) -> None:
-        self._close_pulse()
-        try:
-            self.pulse = make_page(self.name)
-        except OSError as error:
-            self.supervisor.warn(
-                f"{self.name}: cannot create shared memory for its heartbeats; sending them as messages: "
-                f"{error.strerror}"
-            )
-
-    def _close_pulse(self) -> None:
-        if self.pulse is not None:
-            os.close(self.pulse)
-            self.pulse = None
+        return self._observer.apphbd_pid() if self.was_ready and self.watched else 0
 
     def _not_started(self) -> None:
         if self._unloadable:
             self.give_up()  # no retry can help: an operator starts it again when its code is repaired
             return
-        self.supervisor.error(f"cannot start {self.name}: {self.spawnerr}", WorkerFailed(self.name, 0))
-        self.restart_at = self.supervisor.now() + self.restarts.died(0, self.supervisor.now()).delay_ms
+        self.log.error(f"cannot start {self.name}: {self.spawnerr}", WorkerFailed(self.name, 0))
+        self.restart_at = clock.now() + self.restarts.died(0, clock.now()).delay_ms
 
     def _spawn_as_parent(self, pid: int) -> int:
         if self.name in (APPHBD, HEARTBEAT):
-            hurry(self.supervisor.pid, pid)  # by an rmd that was apphbd a moment ago: the whole node is missed
+            hurry(self._launcher.rmd_pid, pid)  # by an rmd that was apphbd a moment ago: the whole node is missed
         result: int = super()._spawn_as_parent(pid)
-        self.forked_at = self.supervisor.now()
+        self.forked_at = clock.now()
         self.ready_ms = 0
         self.deadline_ms = 0
         self.restart_at = None
         self.hung = False
-        self.supervisor.forked(self)
+        self._observer.on_forked(self)
         return result
 
     def _spawn_as_child(self, filename: str, argv: list[str]) -> None:
@@ -222,8 +190,8 @@ class Worker(Subprocess):
             self.become(self.descriptors())
         for variable in SYSTEMD_VARIABLES:
             os.environ.pop(variable, None)
-        if self.notify is not None:
-            self.notify.tell(os.environ)
+        if self.monitoring.notify is not None:
+            self.monitoring.notify.tell(os.environ)
         super()._spawn_as_child(filename, argv)
 
     def descriptors(self) -> list[int]:
@@ -233,49 +201,12 @@ class Worker(Subprocess):
         streams = [self.pipes["child_stdin"], self.pipes["child_stdout"], error]
         if self.function is None:
             return streams
-        own = self.supervisor.channel.theirs if self.name == APPHBD else self.pulse
-        return [*streams, self.supervisor.beat_line.end_of(self.name), *([] if own is None else [own])]
+        return [*streams, *self._launcher.inherited_descriptors(self.name, self.monitoring.pulse)]
 
     def become(self, descriptors: list[int]) -> NoReturn:
         """In a fork, which may be older than this start: of the worker's state it knows the `descriptors` alone."""
-        supervisor = self.supervisor
         assert self._main is not None
-        parent = supervisor.pid
-        try:
-            if self.recovery.rtprio:
-                child.take_priority(self.recovery.rtprio)
-            os.setpgid(0, 0)
-            child.prepare_descriptors(descriptors)
-            self._set_environment()
-            os.environ[BEATS_VARIABLE] = str(child.FIRST_HANDED)
-            if self.name == APPHBD:
-                os.environ[CHANNEL_VARIABLE] = f"{child.FIRST_HANDED + 1}:{parent}"
-            elif len(descriptors) > child.FIRST_HANDED + 1:
-                os.environ[PULSE_VARIABLE] = str(child.FIRST_HANDED + 1)
-            if self.config.umask is not None:
-                os.umask(self.config.umask)
-            if self.config.directory is not None:
-                os.chdir(self.config.directory)
-            refusal = self.set_uid()
-            if refusal:
-                raise PermissionError(refusal)
-            evidence.dump_on_signal(supervisor.root, self.name)
-        except Exception:
-            os.write(2, f"{self.name} was not started:\n{traceback.format_exc()}".encode())
-            os._exit(child.EXIT_CRASHED)
-        child.run(self.name, supervisor.node, self._main, supervisor.root)
-
-    def _set_environment(self) -> None:
-        """What supervisor gives to programs, and the root; what systemd said is for the root pair alone."""
-        if self.name != APPHBD:
-            for variable in SYSTEMD_VARIABLES:
-                os.environ.pop(variable, None)
-        os.environ["SUPERVISOR_ENABLED"] = "1"
-        os.environ["SUPERVISOR_PROCESS_NAME"] = self.name
-        os.environ["SUPERVISOR_GROUP_NAME"] = self.group.config.name
-        os.environ["SUPERVISOR_SERVER_URL"] = self.config.serverurl or self.config.options.serverurl
-        os.environ["HA_ROOT"] = self.supervisor.root.prefix
-        os.environ.update(self.config.environment or {})
+        self._launcher.become(self, self._main, self.recovery.rtprio, descriptors)
 
     def _prepare_child_fds(self) -> None:
         """For programs that are executed."""
@@ -285,7 +216,7 @@ class Worker(Subprocess):
         """In the fork, after descriptors and before main or exec. Returns why it could not be done."""
         refusal: str | None = super().set_uid()
         if refusal is None and self.name != APPHBD:
-            child.bind_to_parent(self.supervisor.pid)
+            child.bind_to_parent(self._launcher.rmd_pid)
         return refusal
 
     def as_former(self) -> FormerWorker:
@@ -297,32 +228,38 @@ class Worker(Subprocess):
 
     def finish(self, pid: int, sts: int) -> None:
         super().finish(pid, sts)
-        supervisor = self.supervisor
-        supervisor.ended(self, pid)
-        self._close_pulse()
-        self._close_notify_socket()
+        self._observer.on_reaped(self, pid)
+        self.monitoring.close()
         if self.state not in (ProcessStates.EXITED, ProcessStates.BACKOFF):
             return
-        now = supervisor.now()
+        now = clock.now()
         ending = f"{self.name} (pid {pid}) {_describe_exit(sts)}"
         if self.state == ProcessStates.EXITED and not self._is_to_restart():
             event = None if self.exitstatus in self.config.exitcodes else WorkerFailed(self.name, pid)
-            supervisor.warn(f"{ending} and is not configured to restart", event)
+            self.log.warn(f"{ending} and is not configured to restart", event)
             return
-        supervisor.warn(ending, WorkerFailed(self.name, pid))
-        if self.exitstatus in EXITS_FOR_GOOD and not self.was_ready:
-            self._give_up(f"{self.name} cannot start: {self._last_words()}")
-            return
-        if self.hung and not self.ready_ms:
-            self.restarts.hung_in_start()
-        verdict = self.restarts.died(now - self.forked_at, now)
-        if verdict.exceeded and self._escalate():
-            return
-        if delay_ms := (MGMTD_RETRY_MS if self.name == MGMTD and not self.ready_ms else verdict.delay_ms):
+        self.log.warn(ending, WorkerFailed(self.name, pid))
+        ended = Exit(self.name, self.exitstatus, now - self.forked_at, bool(self.ready_ms), self.was_ready, self.hung)
+        response, delay_ms = self.restarts.on_exit(ended, now)
+        limit = f"{self.recovery.max_restarts} times in {self.recovery.period_ms // 1000} s"
+        too_often = f"{self.name} was restarted more than {limit}"
+        match response:
+            case Response.CANNOT_START:
+                self._give_up(f"{self.name} cannot start: {self._last_words()}")
+            case Response.GIVE_UP:
+                self._give_up(too_often)
+            case Response.RESTART_OVER_LIMIT:
+                self.log.error(f"{too_often}; continuing to restart it (HA_ESCALATION keep)")
+                self._schedule_restart(delay_ms, now)
+            case Response.RESTART:
+                self._schedule_restart(delay_ms, now)
+
+    def _schedule_restart(self, delay_ms: int, now: Instant) -> None:
+        if delay_ms:
             self.restart_at = now + delay_ms
             if self.state == ProcessStates.EXITED:
                 self.change_state(ProcessStates.BACKOFF)
-        supervisor.restart_dependants(self)
+        self._observer.on_restarting(self)
 
     def _is_to_restart(self) -> bool:
         how = self.config.autorestart
@@ -332,23 +269,12 @@ class Worker(Subprocess):
     def _restarts_when_unexpected(how: Any) -> bool:
         return getattr(how, "__name__", "") == "RestartWhenExitUnexpected"
 
-    def _escalate(self) -> bool:
-        """True when the worker is given up."""
-        kind = self.recovery.escalation
-        limit = f"{self.recovery.max_restarts} times in {self.recovery.period_ms // 1000} s"
-        text = f"{self.name} was restarted more than {limit}"
-        if kind is Escalation.KEEP:
-            self.supervisor.error(f"{text}; continuing to restart it (HA_ESCALATION keep)")
-            return False
-        self._give_up(text)
-        return True
-
     def _give_up(self, text: str) -> None:
         if self.state == ProcessStates.EXITED:
             self.change_state(ProcessStates.BACKOFF)
         self.give_up()
         self.spawnerr = text
-        self.supervisor.escalate(self.recovery.escalation, self.name, text)
+        self._observer.on_given_up(self, text)
 
     def _last_words(self) -> str:
         """The last line of its captured output: there a worker says which file and line it cannot obey."""
@@ -364,8 +290,8 @@ class Worker(Subprocess):
         """SIGKILL without supervisor's notion of a wished stop: its death is answered by a restart."""
         self.hung = True
         try:
-            if self.notify is not None:
-                self.notify.kill(self.pid)
+            if self.monitoring.notify is not None:
+                self.monitoring.notify.kill(self.pid)
             else:
                 self.config.options.kill(self.pid, signal.SIGKILL)
         except OSError as error:
@@ -374,14 +300,15 @@ class Worker(Subprocess):
 
     # States ----------------------------------------------------------------------------------------------------------
 
-    def become_running(self) -> None:
+    def become_running(self, deadline_ms: int = 0) -> None:
         """Its first beat has come."""
+        self.deadline_ms = deadline_ms
         if self.state != ProcessStates.STARTING:
             return
         self.was_ready = True
-        if self.notify is not None:
-            self.notify.became_ready()
-        self.ready_ms = self.supervisor.now() - self.forked_at
+        if self.monitoring.notify is not None:
+            self.monitoring.notify.became_ready()
+        self.ready_ms = clock.now() - self.forked_at
         if self.function is not None:
             slow_down(self.pid)  # one that runs in `ha.shell` has not waited for that
         if self.watched:
@@ -389,10 +316,8 @@ class Worker(Subprocess):
         self.delay = 0
         self.backoff = 0
         self.change_state(ProcessStates.RUNNING)
-        self.supervisor.info(
-            f"{self.name} (pid {self.pid}) ready after {self.ready_ms} ms", WorkerReady(self.name, self.pid)
-        )
-        self.supervisor.became_running(self)
+        self.log.info(f"{self.name} (pid {self.pid}) ready after {self.ready_ms} ms", WorkerReady(self.name, self.pid))
+        self._observer.on_ready(self)
 
     def transition(self) -> None:
         match self.state:
@@ -404,7 +329,7 @@ class Worker(Subprocess):
                     self.spawn()
             case ProcessStates.STARTING if self.waits_for_beat:
                 pass
-            case ProcessStates.STOPPED if self.supervisor.holds_back(self):
+            case ProcessStates.STOPPED if self._observer.holds_back(self):
                 pass
             case ProcessStates.STOPPED if self.start_after is not None and self.start_after.is_starting:
                 pass
@@ -416,7 +341,7 @@ class Worker(Subprocess):
                 super().transition()
 
     def _restart_is_due(self) -> bool:
-        return self.restart_at is None or self.supervisor.now() >= self.restart_at
+        return self.restart_at is None or clock.now() >= self.restart_at
 
     def change_state(self, new_state: int, expected: bool = True) -> None:
         super().change_state(new_state, expected)
@@ -438,11 +363,11 @@ class Worker(Subprocess):
             self.restarts.forgive()
             self.spawn()
 
-    def ensure_stopped(self) -> None:
+    def ensure_stopped(self, *, then_start: bool = False) -> None:
         """Repeatable."""
-        self.start_after_stop = False
         if self.state in RUNNING_STATES:
             self.stop()
+        self.start_after_stop = then_start
 
     @property
     def is_starting(self) -> bool:
@@ -463,7 +388,7 @@ class Worker(Subprocess):
             case ProcessStates.BACKOFF:
                 if self.restart_at is None or not self.may_start:
                     return None
-                return max(0, self.restart_at - self.supervisor.now()) / 1000
+                return max(0, self.restart_at - clock.now()) / 1000
             case ProcessStates.STOPPING:
                 return max(0.0, float(self.delay) - time.time())
             case ProcessStates.STARTING if not self.waits_for_beat:

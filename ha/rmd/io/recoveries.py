@@ -12,20 +12,22 @@ import os
 import signal
 import stat
 import traceback
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, NoReturn
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import NoReturn
 
 from supervisor.options import decode_wait_status
 
 from ha import system_calls
 from ha.apphbd.msg import ClientEvent
-from ha.machine import Instant, Level
-from ha.rmd.core.recoveries import EndScript, Key, KillProcess, Order, Recoveries, RunScript, Tell
-from ha.rmd.io import child
+from ha.machine import Execute, Instant, Note
+from ha.rmd.core.lifecycle import TimePassed
+from ha.rmd.core.recoveries import EndScript, Key, KillProcess, ProcessEnded, Recoveries, RunScript, ScriptEnded
+from ha.rmd.io import child, clock
+from ha.rmd.io.log import Log
+from ha.rmd.io.options import RootOptions
+from ha.rmd.io.poller import Poller
 from ha.rmd.model.recoverymgrd import Account, RecoveryAction
-
-if TYPE_CHECKING:
-    from ha.rmd.io.loop import RootSupervisor
 
 LOG = "recovery.log"
 MAX_LOG_BYTES = 1024 * 1024
@@ -39,19 +41,20 @@ EXIT_NOT_RUN = 127
 class Script:
     """One that runs; supervisor's table of children holds it until it is reaped."""
 
-    def __init__(self, runner: RecoveryRunner, key: Key, pid: int) -> None:
-        self._runner = runner
-        self._key = key
+    def __init__(self, pid: int, on_end: Callable[[str], None]) -> None:
+        self._on_end = on_end
         self.pid = pid
 
     def finish(self, pid: int, status: int) -> None:
         """supervisor's call when it has reaped the process."""
-        self._runner.script_ended(self._key, "" if status == 0 else decode_wait_status(status)[1])
+        self._on_end("" if status == 0 else decode_wait_status(status)[1])
 
 
 class RecoveryRunner:
-    def __init__(self, supervisor: RootSupervisor, actions: Sequence[RecoveryAction]) -> None:
-        self._supervisor = supervisor
+    def __init__(self, options: RootOptions, actions: Sequence[RecoveryAction], poller: Poller, log: Log) -> None:
+        self._options = options
+        self._poller = poller
+        self._log = log
         self._core = Recoveries(actions)
         self._scripts: dict[Key, Script] = {}
         self._dying: dict[Key, int] = {}
@@ -60,43 +63,37 @@ class RecoveryRunner:
     @property
     def due(self) -> Instant | None:
         """When `turn` has something to do. While the node stops nothing is begun any more: never."""
-        return self._core.due if self._supervisor.accepts_starts else None
+        return self._core.due if self._options.accepts_starts else None
 
     def heard(self, event: ClientEvent) -> None:
-        self._carry_out(self._core.heard(event, self._now()))
+        self._step(event)
 
     def turn(self) -> None:
-        due, now = self.due, self._now()
-        if due is not None and now >= due:
-            self._carry_out(self._core.fired(now))
+        if (due := self.due) is not None and clock.now() >= due:
+            self._step(TimePassed())
 
-    def _now(self) -> Instant:
-        return self._supervisor.now()
+    def _step(self, event: ClientEvent | ProcessEnded | ScriptEnded | TimePassed) -> None:
+        for effect in self._core.step(event, clock.now()):
+            match effect:
+                case Note():
+                    self._log.write(effect)
+                case Execute(request=KillProcess() | RunScript() | EndScript() as request):
+                    self._execute(request)
+                case _:
+                    raise AssertionError(effect)
 
-    def _carry_out(self, orders: list[Order]) -> None:
-        for order in orders:
-            match order:
-                case Tell(level, text):
-                    self._tell(level, text)
-                case _ if not self._supervisor.accepts_starts:
-                    self._tell("info", f"skipping {type(order).__name__} for {order.key[1]}: this node is stopping")
-                    if isinstance(order, RunScript):
-                        self._carry_out(self._core.finished(order.key, "this node is stopping", self._now()))
-                case KillProcess(key, pid, uid):
-                    self._kill(key, pid, uid)
-                case RunScript(key, action, event):
-                    self._run(key, action, event)
-                case EndScript(key):
-                    self._end(self._scripts[key])
-
-    def _tell(self, level: Level, text: str) -> None:
-        match level:
-            case "error":
-                self._supervisor.error(text)
-            case "warning":
-                self._supervisor.warn(text)
-            case _:
-                self._supervisor.info(text)
+    def _execute(self, request: KillProcess | RunScript | EndScript) -> None:
+        match request:
+            case _ if not self._options.accepts_starts:
+                self._log.info(f"skipping {type(request).__name__} for {request.key[1]}: this node is stopping")
+                if isinstance(request, RunScript):
+                    self._step(ScriptEnded(request.key, "this node is stopping"))
+            case KillProcess(key, pid, uid):
+                self._kill(key, pid, uid)
+            case RunScript(key, action, event):
+                self._run(key, action, event)
+            case EndScript(key):
+                self._end(self._scripts[key])
 
     # The process that failed -----------------------------------------------------------------------------------------
 
@@ -105,17 +102,17 @@ class RecoveryRunner:
         try:
             life = system_calls.pidfd_open(pid)
         except ProcessLookupError:
-            self._carry_out(self._core.ended(key, self._now()))
+            self._step(ProcessEnded(key))
             return
         uids = _uids_of(pid)
         if uid not in uids:
             os.close(life)
             if uids:
-                self._supervisor.warn(f"not killing pid {pid}: it no longer belongs to uid {uid}")
-            self._carry_out(self._core.ended(key, self._now()))
+                self._log.warn(f"not killing pid {pid}: it no longer belongs to uid {uid}")
+            self._step(ProcessEnded(key))
             return
         self._dying[key] = life
-        self._supervisor.watch(life, lambda: self._died(key))
+        self._poller.watch(life, lambda: self._died(key))
         try:
             system_calls.pidfd_send_signal(life, signal.SIGKILL)
         except ProcessLookupError:
@@ -123,12 +120,12 @@ class RecoveryRunner:
 
     def _died(self, key: Key) -> None:
         self._forget_dying(key)
-        self._carry_out(self._core.ended(key, self._now()))
+        self._step(ProcessEnded(key))
 
     def _forget_dying(self, key: Key) -> None:
         life = self._dying.pop(key, None)
         if life is not None:
-            self._supervisor.unwatch(life)
+            self._poller.unwatch(life)
             os.close(life)
 
     # The script ------------------------------------------------------------------------------------------------------
@@ -143,19 +140,19 @@ class RecoveryRunner:
             except OSError as error:
                 failure = f"cannot create a process: {error.strerror}"
         if failure:
-            self._carry_out(self._core.finished(key, failure, self._now()))
+            self._step(ScriptEnded(key, failure))
             return
         if pid == 0:
             self._become_script(action, event)
-        script = Script(self, key, pid)
+        script = Script(pid, partial(self._on_script_ended, key))
         self._scripts[key] = script
-        self._supervisor.options.pidhistory[pid] = script
+        self._options.pidhistory[pid] = script
 
-    def script_ended(self, key: Key, failure: str) -> None:
+    def _on_script_ended(self, key: Key, failure: str) -> None:
         del self._scripts[key]
         if failure:
-            failure = f"{failure}: see {self._supervisor.root.log_dir / LOG}"
-        self._carry_out(self._core.finished(key, failure, self._now()))
+            failure = f"{failure}: see {self._options.root.log_dir / LOG}"
+        self._step(ScriptEnded(key, failure))
 
     @staticmethod
     def _end(script: Script) -> None:
@@ -188,7 +185,7 @@ class RecoveryRunner:
         null = os.open(os.devnull, os.O_RDWR)
         log = null
         try:
-            log = os.open(self._supervisor.root.log_dir / LOG, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o640)
+            log = os.open(self._options.root.log_dir / LOG, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o640)
             if os.fstat(log).st_size > MAX_LOG_BYTES:
                 os.ftruncate(log, 0)
         except OSError:

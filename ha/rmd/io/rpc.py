@@ -8,7 +8,7 @@ again until that returns something other than NOT_DONE_YET.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from supervisor.http import NOT_DONE_YET
 from supervisor.rpcinterface import SupervisorNamespaceRPCInterface, isNotRunning, make_allfunc
@@ -16,25 +16,26 @@ from supervisor.states import RUNNING_STATES, ProcessStates
 from supervisor.xmlrpc import Faults, RPCError
 
 from ha.rmd.core.vital import ADVICE
-
-if TYPE_CHECKING:
-    from ha.rmd.io.loop import RootSupervisor
-    from ha.rmd.io.process import Worker
+from ha.rmd.io.loop import RootSupervisor
+from ha.rmd.io.process import Worker
 
 ASK_AGAIN_S = 0.05
 """As supervisor's own calls."""
 
 
 class RootInterface(SupervisorNamespaceRPCInterface):
-    supervisord: RootSupervisor
+    def __init__(self, supervisord: RootSupervisor) -> None:
+        super().__init__(supervisord)
+        self._workers = supervisord.workers
+        self._channel = supervisord.channel
 
     def reloadConfig(self) -> Any:
         """`reread` and `update`. A name service that is slow to find a stanza's user makes no frozen rmd."""
-        self.supervisord.announce_long_step()
+        self._channel.beat(busy=True)
         try:
             return super().reloadConfig()
         finally:
-            self.supervisord.end_long_step()
+            self._channel.beat()
 
     def stopProcess(self, name: str, wait: bool = True) -> Any:
         self._update("stopProcess")
@@ -42,7 +43,7 @@ class RootInterface(SupervisorNamespaceRPCInterface):
         if worker is None or not worker.recovery.vital or worker.state not in RUNNING_STATES:
             return super().stopProcess(name, wait)
         former = worker.pid
-        self.supervisord.stop_by_hand(worker)
+        self._workers.stop_by_hand(worker)
         # By its number: it is never seen in the state STOPPED.
         return self._deferred(lambda: NOT_DONE_YET if wait and former and worker.pid == former else True)
 
@@ -60,9 +61,9 @@ class RootInterface(SupervisorNamespaceRPCInterface):
         """The second half of a restart succeeds, although rmd has been quicker."""
         self._update("startProcess")
         _, worker = self._getGroupAndProcess(name)
-        if worker is None or worker.name not in self.supervisord.stops_by_hand:
+        if worker is None or worker.name not in self._workers.stops_by_hand:
             return super().startProcess(name, wait)
-        self.supervisord.stops_by_hand.started(worker.name)
+        self._workers.stops_by_hand.started(worker.name)
         if not worker.is_wanted:
             return super().startProcess(name, wait)
 
@@ -85,14 +86,14 @@ class RootInterface(SupervisorNamespaceRPCInterface):
 
     def _start_all(self, processes: list[tuple[Any, Worker]], wait: bool) -> Any:
         def is_to_start(worker: Worker) -> bool:
-            return bool(isNotRunning(worker)) or worker.name in self.supervisord.stops_by_hand
+            return bool(isNotRunning(worker)) or worker.name in self._workers.stops_by_hand
 
         return self._deferred(make_allfunc(processes, is_to_start, self.startProcess, wait=wait))
 
     def _interpretProcessInfo(self, info: dict[str, Any]) -> str:
         """supervisorctl prints nothing but "stopped" for a stop that succeeds: `status` is where it can be told."""
         description: str = super()._interpretProcessInfo(info)
-        if info["name"] in self.supervisord.stops_by_hand:
+        if info["name"] in self._workers.stops_by_hand:
             return f"{description}; vital, so restarted after a manual stop. {ADVICE}"
         return description
 

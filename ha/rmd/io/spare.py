@@ -14,19 +14,18 @@ import os
 import signal
 import socket
 import traceback
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 from setproctitle import setproctitle
 from supervisor.states import ProcessStates
 
 from ha.apphbd.io.realtime import hurry
 from ha.machine import Instant
-from ha.rmd.io import child
+from ha.rmd.io import child, clock
+from ha.rmd.io.options import RootOptions
+from ha.rmd.io.process import Worker
+from ha.rmd.io.workers import WorkerTable
 from ha.runner.process import keep_only
-
-if TYPE_CHECKING:
-    from ha.rmd.io.loop import RootSupervisor
-    from ha.rmd.io.process import Worker
 
 REST_MS = 300
 """Between one spare's end and the next one's fork: the recovery that it was needed for has the processors."""
@@ -37,8 +36,10 @@ MAX_DESCRIPTORS = 8
 class Spare:
     """rmd's side. `pid` is 0 while there is none."""
 
-    def __init__(self, supervisor: RootSupervisor) -> None:
-        self._supervisor = supervisor
+    def __init__(self, options: RootOptions, node: str, workers: WorkerTable) -> None:
+        self._options = options
+        self._node = node
+        self._workers = workers
         self.pid = 0
         self._order: socket.socket | None = None
         self._known: list[Worker] = []
@@ -47,16 +48,15 @@ class Spare:
     @property
     def due(self) -> Instant | None:
         """When the next one is to be forked. Never while a worker starts: its first beat brings another turn."""
-        supervisor = self._supervisor
-        if self.pid or not (supervisor.is_ready and supervisor.accepts_starts):
+        if self.pid or not self._options.accepts_starts:
             return None
-        workers = [worker for worker in supervisor.workers() if worker.is_loaded]
+        workers = [worker for worker in self._workers.all() if worker.is_loaded]
         if any(worker.state == ProcessStates.STARTING for worker in workers):
             return None
         return self._fork_at if any(worker.watched for worker in workers) else None
 
     def turn(self) -> None:
-        if (due := self.due) is not None and self._supervisor.now() >= due:
+        if (due := self.due) is not None and clock.now() >= due:
             self._rest()
             with contextlib.suppress(OSError):  # no process to be had: a worker's own fork will tell of that
                 self._fork()
@@ -90,12 +90,11 @@ class Spare:
     def _rest(self) -> None:
         if self._order is not None:
             self._order.close()
-        self.pid, self._order, self._fork_at = 0, None, self._supervisor.now() + REST_MS
+        self.pid, self._order, self._fork_at = 0, None, clock.now() + REST_MS
 
     def _fork(self) -> None:
         """Raises OSError."""
-        options = self._supervisor.options
-        self._known = [worker for worker in self._supervisor.workers() if worker.is_loaded]
+        self._known = [worker for worker in self._workers.all() if worker.is_loaded]
         self._order, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET | socket.SOCK_CLOEXEC)
         with theirs:
             try:
@@ -105,14 +104,14 @@ class Spare:
                 raise
             if self.pid == 0:
                 self._wait(theirs.detach())
-        options.pidhistory[self.pid] = self
+        self._options.pidhistory[self.pid] = self
 
     def _wait(self, descriptor: int) -> NoReturn:
         """In the fork."""
         try:
             child.begin(executes=False)
             with socket.socket(fileno=keep_only(descriptor)) as order:
-                setproctitle(f"ha-spare {self._supervisor.node}")
+                setproctitle(f"ha-spare {self._node}")
                 name, descriptors, _, _ = socket.recv_fds(order, MAX_NAME_BYTES, MAX_DESCRIPTORS)
             if name:
                 next(worker for worker in self._known if worker.name == name.decode()).become(descriptors)

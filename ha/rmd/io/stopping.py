@@ -15,8 +15,10 @@ import time
 
 from ha import system_calls
 from ha.rmd.io import pidfile
-from ha.rmd.io.loop import STOP_ASKED
 from ha.root import Root
+
+STOP_ASKED = "stop-asked"
+"""This file exists in the run directory while the node is stopping. If rmd dies, its successor continues the stop."""
 
 TAKEOVER_WAIT_MS = 5_000
 """How long apphbd may take to lock the pid file of an rmd that died."""

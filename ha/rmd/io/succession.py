@@ -14,8 +14,9 @@ import os
 import signal
 import sys
 import traceback
+from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import NoReturn
+from typing import NoReturn, TypeAlias
 
 from supervisor import events
 from supervisor.medusa import asyncore_25 as asyncore
@@ -25,6 +26,9 @@ from ha.apphbd.io.rmd import CHANNEL_VARIABLE, SHORT_LIVES_VARIABLE, Succession
 from ha.apphbd.msg import BEATS_VARIABLE
 from ha.rmd.io.evidence import SIGNAL as STACKS_SIGNAL
 from ha.root import Root
+
+RmdMain: TypeAlias = Callable[[Sequence[str]], int]
+"""The entry point of the `rmd` command: takes its arguments and returns its exit status."""
 
 GENERATIONS_VARIABLE = "HA_RMD_GENERATIONS"
 """How many rmds have handed on this image."""
@@ -46,19 +50,19 @@ _LEGACY: list[object] = []
 number belongs to somebody else by then."""
 
 
-def succeed(root: Root, call: Succession) -> NoReturn:
+def succeed(root: Root, call: Succession, rmd_main: RmdMain) -> NoReturn:
     """Does not return. An error ends the process, and is told on standard error, which is rmd's log by then: the
     watchdog, or init, is the second line."""
     status = EXIT_FAILED
     try:
-        status = _become_rmd(root, call)
+        status = _become_rmd(root, call, rmd_main)
     except BaseException:
         traceback.print_exc()
     finally:
         os._exit(status)
 
 
-def _become_rmd(root: Root, call: Succession) -> int:
+def _become_rmd(root: Root, call: Succession, rmd_main: RmdMain) -> int:
     """Returns the new rmd's exit status.
 
     Real-time scheduling is kept until the new rmd has started its workers: until then this node is silent, and its
@@ -79,9 +83,7 @@ def _become_rmd(root: Root, call: Succession) -> int:
         _execute(arguments)
     os.environ[GENERATIONS_VARIABLE] = str(generations)
     _forget_the_former(call)
-    from ha.rmd.daemon import main_cli  # it starts the loop that forks whoever comes here
-
-    return main_cli(arguments)
+    return rmd_main(arguments)
 
 
 def _take_the_log_for_output(root: Root) -> None:

@@ -12,6 +12,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ha.apphbd.msg import ClientEvent
+from ha.machine import Effect, Execute, Note
+from ha.rmd.core.lifecycle import TimePassed
 from ha.rmd.core.recoveries import (
     BUSY_RETRY_MS,
     KILL_TIMEOUT_MS,
@@ -19,11 +21,12 @@ from ha.rmd.core.recoveries import (
     MAX_TRACKED,
     EndScript,
     KillProcess,
-    Order,
+    ProcessEnded,
     Recoveries,
     RunScript,
-    Tell,
+    ScriptEnded,
 )
+from ha.rmd.io import clock
 from ha.rmd.io.recoveries import RecoveryRunner, _uids_of, _why_not, environment_of
 from ha.rmd.model.recoverymgrd import Account, RecoveryAction, RecoveryStanza
 
@@ -48,29 +51,31 @@ class World:
     def __init__(self, *actions: RecoveryAction) -> None:
         self.core = Recoveries(actions or (action(),))
         self.now = 1_000_000
-        self.orders: list[Order] = []
+        self.effects: list[Effect] = []
 
-    def take(self, orders: list[Order]) -> list[Order]:
-        self.orders += orders
-        return [order for order in orders if not isinstance(order, Tell)]
+    def step(self, event: Any) -> list[object]:
+        """Return the requests that the event causes."""
+        effects = self.core.step(event, self.now)
+        self.effects += effects
+        return [effect.request for effect in effects if isinstance(effect, Execute)]
 
-    def hear(self, said: ClientEvent) -> list[Order]:
-        return self.take(self.core.heard(said, self.now))
+    def hear(self, said: ClientEvent) -> list[object]:
+        return self.step(said)
 
-    def ended(self, instance: str = "one") -> list[Order]:
-        return self.take(self.core.ended((0, instance), self.now))
+    def ended(self, instance: str = "one") -> list[object]:
+        return self.step(ProcessEnded((0, instance)))
 
-    def finished(self, failure: str = "", instance: str = "one") -> list[Order]:
-        return self.take(self.core.finished((0, instance), failure, self.now))
+    def finished(self, failure: str = "", instance: str = "one") -> list[object]:
+        return self.step(ScriptEnded((0, instance), failure))
 
-    def wait(self) -> list[Order]:
-        """Until the next moment at which something is due."""
+    def wait(self) -> list[object]:
+        """Advance the time to the next deadline."""
         assert self.core.due is not None
         self.now = max(self.now, self.core.due)
-        return self.take(self.core.fired(self.now))
+        return self.step(TimePassed())
 
     def told(self) -> list[str]:
-        return [order.text for order in self.orders if isinstance(order, Tell)]
+        return [effect.text for effect in self.effects if isinstance(effect, Note)]
 
 
 def test_the_hung_is_killed_then_its_script_runs_and_its_own_hang_up_is_no_failure() -> None:
@@ -147,7 +152,7 @@ def test_others_and_other_events_are_passed_over() -> None:
         ClientEvent(event="HUP", module="player/one", pid=7, silent_ms=1),
     ):  # fmt: skip
         assert world.hear(other) == []
-    assert world.orders == []
+    assert world.effects == []
 
 
 def test_instances_do_not_wait_for_each_other_up_to_a_bound() -> None:
@@ -211,16 +216,14 @@ class StoppingNode:
     def __init__(self) -> None:
         self.said: list[str] = []
 
-    def now(self) -> int:
-        return 1_000_000
-
     def info(self, text: str) -> None:
         self.said.append(text)
 
 
-def test_a_node_that_stops_begins_nothing_and_does_not_turn_for_it() -> None:
+def test_a_node_that_stops_begins_nothing_and_does_not_turn_for_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(clock, "now", lambda: 1_000_000)
     node = StoppingNode()
-    runner = RecoveryRunner(node, [action()])  # type: ignore[arg-type]
+    runner = RecoveryRunner(node, [action()], None, node)  # type: ignore[arg-type]
     runner.heard(event())
     assert node.said == ["skipping KillProcess for one: this node is stopping"]
     assert runner.due is None

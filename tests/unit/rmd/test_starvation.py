@@ -15,11 +15,23 @@ import pytest
 from ha.apphbd.io.pulse import Pulse, make_page
 from ha.apphbd.io.usage import usage_of
 from ha.apphbd.model.starvation import MOST, Starvation, Usage
+from ha.rmd.io import clock
 from ha.rmd.io.guard import Guard
+from ha.rmd.io.pair import Channel
 from ha.rmd.model import Settings
 from ha.root import Root
 
 PID, DEADLINE_MS = 7, 1000
+
+
+def guard_of(worker: Any, root: Path) -> Guard:
+    workers: Any = SimpleNamespace(all=lambda: [worker], find={worker.name: worker}.get)
+    log: Any = SimpleNamespace(error=print)
+    unused: Any = None
+    return Guard(
+        Root(str(root)), Settings(), workers=workers, channel=Channel(Settings()), lease=unused, poller=unused, log=log,
+        on_application_event=unused, reset=pytest.fail,
+    )  # fmt: skip
 
 
 def waited(waited_ms: int) -> Usage:
@@ -82,19 +94,22 @@ def test_who_beats_again_is_forgotten() -> None:
 
 @pytest.mark.parametrize(("beat_at", "is_killed"), [(1_000, True), (1_450, False)])
 def test_one_that_was_excused_and_beats_again_lives_before_apphbd_has_told(
-    tmp_path: Path, beat_at: int, is_killed: bool
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, beat_at: int, is_killed: bool
 ) -> None:
     page, pid = make_page("heartbeat"), 1 << 23  # of no process: the kernel has no further excuse for it
     kills: list[int] = []
     worker = SimpleNamespace(
-        name="heartbeat", function="main", pid=pid, pulse=page, deadline_ms=300, kill_hung=lambda: kills.append(pid)
+        name="heartbeat",
+        function="main",
+        pid=pid,
+        monitoring=SimpleNamespace(pulse=page),
+        deadline_ms=300,
+        kill_hung=lambda: kills.append(pid),
     )
-    rmd: Any = SimpleNamespace(
-        root=Root(str(tmp_path)), now=lambda: 1_460, workers=lambda: [worker], worker=lambda name: None, error=print
-    )
+    monkeypatch.setattr(clock, "now", lambda: 1_460)
     Pulse(os.dup(page), 100, 200, 300).beat(beat_at)
-    watch = Guard(rmd, Settings(), pytest.fail)
-    with watch.beat_line._heard, watch.beat_line._said, open(page, "rb"):
+    watch = guard_of(worker, tmp_path)
+    with open(page, "rb"):
         watch._starvation.late(pid, 200, waited(0), 1_200)
         assert watch._starvation.excuses(pid, waited(100), 300, 1_300)
         watch.turn()
@@ -107,16 +122,20 @@ def test_one_that_was_excused_and_beats_again_lives_before_apphbd_has_told(
     ids=["in time", "held up", "a little late at every beat"],
 )
 def test_an_rmd_that_was_held_up_in_its_work_does_not_accuse_apphbd(
-    tmp_path: Path, turns_at: Sequence[int], is_killed: bool
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, turns_at: Sequence[int], is_killed: bool
 ) -> None:
     kills: list[int] = []
-    apphbd = SimpleNamespace(name="apphbd", pid=1 << 23, pulse=None, killing=False, kill_hung=lambda: kills.append(1))
-    rmd: Any = SimpleNamespace(root=Root(str(tmp_path)), worker=lambda name: apphbd, error=print)
-    watch = Guard(rmd, Settings(), pytest.fail)
-    with watch.beat_line._heard, watch.beat_line._said:
-        watch._watch.started(0)
-        watch._watch.beat(0)
-        for now in turns_at:
-            rmd.now = partial(int, now)
-            watch.turn()
+    apphbd = SimpleNamespace(
+        name="apphbd",
+        pid=1 << 23,
+        monitoring=SimpleNamespace(pulse=None),
+        killing=False,
+        kill_hung=lambda: kills.append(1),
+    )
+    watch = guard_of(apphbd, tmp_path)
+    watch._watch.started(0)
+    watch._watch.beat(0)
+    for now in turns_at:
+        monkeypatch.setattr(clock, "now", partial(int, now))
+        watch.turn()
     assert bool(kills) == is_killed
