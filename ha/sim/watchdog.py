@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from ha.apphbd.core.lease import LeaseWatch
 from ha.apphbd.msg import Lease
-from ha.machine import Effect, Instant, Note
+from ha.machine import Instant, Note, Outbox
 from ha.sim.agenda import MS, SECOND, Ticket
 from ha.sim.environment import Environment
 from ha.sim.host import Host
@@ -28,19 +28,20 @@ class WatchdogTwin:
         self._power_cycle = power_cycle
         self.timeout_ms = timeout_ms
         self._agenda = env.agenda
-        self._lease = LeaseWatch(None, timeout_ms)
+        self._outbox = Outbox()
+        self._lease = LeaseWatch(self._outbox, None, timeout_ms)
         self._boot = host.boot
         self._reset: Ticket | None = None
         self._turn()
 
     def told(self, until: Instant | None) -> None:
-        effects: list[Effect] = []
         now = self._now()
+        self._outbox.begin(now)
         was_allowed = self._lease.allows(now)
-        self._lease.told(Lease(until=until), now, effects)
+        self._lease.on_lease(Lease(until=until))
         if not was_allowed and self._lease.allows(now):
             self._pet()
-        self._say(effects)
+        self._write_log()
 
     @property
     def leased(self) -> bool:
@@ -55,12 +56,12 @@ class WatchdogTwin:
                 self._reset.cancel()
             return
         if not self._host.paused:
-            effects: list[Effect] = []
+            self._outbox.begin(self._now())
             if self._lease.allows(self._now()):
                 self._pet()
             else:
-                self._lease.fired(self._now(), effects)
-            self._say(effects)
+                self._lease.check_expiry()
+            self._write_log()
         self._agenda.after(INTERVAL_US, self._turn)
 
     def _pet(self) -> None:
@@ -72,7 +73,7 @@ class WatchdogTwin:
         if self._host.is_up_since(self._boot):
             self._power_cycle("reset by its watchdog")
 
-    def _say(self, effects: list[Effect]) -> None:
-        for effect in effects:
+    def _write_log(self) -> None:
+        for effect in self._outbox.take():
             if isinstance(effect, Note):
                 self._env.log(f"{self._host.name}/apphbd", effect.level, effect.text)

@@ -11,7 +11,8 @@ from __future__ import annotations
 
 import errno
 
-from ha.apphbd.core.watched import EventName, Key, Watched
+from ha.apphbd.core.reporter import Reporter
+from ha.apphbd.core.watched import Key, Watched
 from ha.apphbd.model.registrations import AwaitEnd, KeepRegistrations, Registration
 from ha.apphbd.msg import (
     AppAnswer,
@@ -24,89 +25,83 @@ from ha.apphbd.msg import (
     Register,
     Subscribe,
 )
-from ha.machine import Client, Effect, Execute, Instant, Message, Note, Reply
+from ha.machine import Client, Execute, Message, Outbox
 
 MAX_APPLICATIONS = 256
 MAX_PER_USER = 64
 """Of one user who is not root: no single user may take all the places."""
-MAX_SUBSCRIBERS = 16
 MAX_NAME_LENGTH = 255
 FIRST_INTERVAL_MS = 600_000
 """Until the application says otherwise. Source: Heartbeat 3.0.6."""
 
 ADOPTED = "apphbd has restarted: only the exit of this application is detected until it registers again"
 
-Report = tuple[Watched, EventName, int]
-"""Who, what, and after which silence in milliseconds."""
-
 
 class Applications:
     """`clients` is apphbd's table of all clients: applications stand in it beside the workers."""
 
-    def __init__(self, clients: dict[Key, Watched]) -> None:
+    def __init__(self, outbox: Outbox, clients: dict[Key, Watched], reporter: Reporter) -> None:
+        self._outbox = outbox
+        self._reporter = reporter
         self._clients = clients
         self._by_program: dict[Client, Watched] = {}
         self._adopted: dict[Key, Watched] = {}
         self.changed = False
         """The registrations have, since they were kept."""
-        self.subscribers: list[Client] = []
 
     @staticmethod
-    def understand(message: Message) -> bool:
+    def handles(message: Message) -> bool:
         return isinstance(message, AppRequest | Subscribe)
 
-    def heard(self, program: Client, message: Message, now: Instant, effects: list[Effect]) -> list[Report]:
+    def on_request(self, program: Client, message: Message) -> None:
         client = self._by_program.get(program)
         match message:
             case Subscribe():
-                effects.append(Reply(program, AppAnswer(error=self._subscribe(program))))
+                self._outbox.reply(program, AppAnswer(error=self._reporter.subscribe(program)))
             case Register():
-                effects.append(Reply(program, AppAnswer(error=self._register(program, message, now, effects))))
+                self._outbox.reply(program, AppAnswer(error=self._register(program, message)))
             case AppBeat():
-                return [] if client is None else _beat(client, now)
+                if client is not None:
+                    self._on_beat(client)
             case _ if client is None:
-                effects.append(Reply(program, AppAnswer(error=errno.ESRCH)))
+                self._outbox.reply(program, AppAnswer(error=errno.ESRCH))
             case AppInterval(interval_ms=interval_ms):
                 self.changed = True
                 client.interval_ms = client.deadline_ms = max(0, interval_ms)
-                effects.append(Reply(program, AppAnswer(error=0)))
-                client.beat(now)
+                self._outbox.reply(program, AppAnswer(error=0))
+                client.beat(self._outbox.now)
             case AppWarn(warntime_ms=warntime_ms):
                 self.changed = True
                 client.warntime_ms = max(0, warntime_ms)
-                effects.append(Reply(program, AppAnswer(error=0)))
-                client.beat(now)
+                self._outbox.reply(program, AppAnswer(error=0))
+                client.beat(self._outbox.now)
             case AppBoot(reset=reset):
                 self.changed = True
                 allowed = program.uid == 0
                 client.reset = reset and allowed
-                effects.append(Reply(program, AppAnswer(error=0 if allowed or not reset else errno.EPERM)))
+                self._outbox.reply(program, AppAnswer(error=0 if allowed or not reset else errno.EPERM))
             case AppUnregister():
                 self._forget(program, client)
                 if client.reset:  # it ends when it is answered, and a successor would reset the node for that
-                    effects.append(Execute("keep", self.kept()))
-                effects.append(Reply(program, AppAnswer(error=0)))
-                return [(client, "HBUNREG", now - client.since)]
-        return []
+                    self.save()
+                self._outbox.reply(program, AppAnswer(error=0))
+                self._reporter.report(client, "HBUNREG", self._outbox.now - client.since)
 
-    def hung_up(self, program: Client, now: Instant) -> list[Report]:
+    def on_disconnect(self, program: Client) -> None:
         """Its connection has ended. Whoever had not unregistered has failed."""
-        if program in self.subscribers:
-            self.subscribers.remove(program)
+        self._reporter.unsubscribe(program)
         client = self._by_program.get(program)
         if client is None:
-            return []
+            return
         self._forget(program, client)
-        return [(client, "HUP", now - client.since)]
+        self._reporter.report(client, "HUP", self._outbox.now - client.since)
 
-    def _subscribe(self, program: Client) -> int:
-        if program not in self.subscribers:
-            if len(self.subscribers) >= MAX_SUBSCRIBERS:
-                return errno.ENOSPC
-            self.subscribers.append(program)
-        return 0
+    def _on_beat(self, client: Watched) -> None:
+        silent_ms = self._outbox.now - client.since
+        if (event := client.beat(self._outbox.now)) is not None:
+            self._reporter.report(client, event, silent_ms)
 
-    def _register(self, program: Client, request: Register, now: Instant, effects: list[Effect]) -> int:
+    def _register(self, program: Client, request: Register) -> int:
         if program in self._by_program:
             return errno.EEXIST
         names = (request.name, request.instance)
@@ -116,11 +111,9 @@ class Applications:
             return errno.EINVAL
         same_user = sum(other.uid == program.uid for other in self._by_program)
         if len(self._by_program) >= MAX_APPLICATIONS or (program.uid and same_user >= MAX_PER_USER):
-            effects.append(
-                Note(
-                    "warning",
-                    f"cannot monitor {request.name} (pid {request.pid}): too many applications are registered",
-                )
+            self._outbox.log(
+                "warning",
+                f"cannot monitor {request.name} (pid {request.pid}): too many applications are registered",
             )
             return errno.ENOSPC
         module = f"{request.name}/{request.instance}"
@@ -130,12 +123,12 @@ class Applications:
         if key in self._clients:
             return errno.EEXIST
         self.changed = True
-        client = Watched(module, program.pid, "well", now, deadline_ms=FIRST_INTERVAL_MS, expected=True)
+        client = Watched(module, program.pid, "well", self._outbox.now, deadline_ms=FIRST_INTERVAL_MS, expected=True)
         client.kind = "application"
         client.registered = request
         client.interval_ms = FIRST_INTERVAL_MS
         self._clients[key] = self._by_program[program] = client
-        effects.append(Note("info", f"monitoring {client.label} of uid {program.uid}"))
+        self._outbox.log("info", f"monitoring {client.label} of uid {program.uid}")
         return 0
 
     def _forget(self, program: Client, client: Watched) -> None:
@@ -145,40 +138,40 @@ class Applications:
 
     # Of a former apphbd ----------------------------------------------------------------------------------------------
 
-    def adopt(self, registrations: tuple[Registration, ...], now: Instant, effects: list[Effect]) -> None:
+    def adopt(self, registrations: tuple[Registration, ...]) -> None:
         for one in registrations[:MAX_APPLICATIONS]:
             key = (f"{one.name}/{one.instance}", one.pid)
             if key in self._clients:
                 continue  # it was quicker
-            client = Watched(*key, "well", now, expected=True, reset=one.reset, kind="application", status=ADOPTED)
+            client = Watched(
+                *key, "well", self._outbox.now, expected=True, reset=one.reset, kind="application", status=ADOPTED
+            )
             client.registered = Register(name=one.name, instance=one.instance, pid=one.pid, uid=one.uid, gid=one.gid)
             client.interval_ms = one.interval_ms
             self._clients[key] = self._adopted[key] = client
-            effects.append(Execute(f"life {one.pid} {key[0]}", AwaitEnd(one.pid, one.begun)))
+            self._outbox.emit(Execute(f"life {one.pid} {key[0]}", AwaitEnd(one.pid, one.begun)))
         if registrations:
             self.changed = True
-            effects.append(
-                Note(
-                    "info",
-                    f"took over {len(registrations)} applications from the previous apphbd; monitoring them for exit",
-                )
+            self._outbox.log(
+                "info",
+                f"took over {len(registrations)} applications from the previous apphbd; monitoring them for exit",
             )
 
-    def ended(self, operation: str, now: Instant) -> list[Report]:
+    def on_process_ended(self, operation: str) -> None:
         """The process of an application of a former apphbd. One that has registered again hangs up by itself."""
         _, pid, module = operation.split(" ", 2)
         client = self._adopted.pop((module, int(pid)), None)
         if client is None:
-            return []
+            return
         self.changed = True
         del self._clients[module, int(pid)]
-        return [(client, "HUP", now - client.since)]
+        self._reporter.report(client, "HUP", self._outbox.now - client.since)
 
-    def kept(self) -> KeepRegistrations:
+    def save(self) -> None:
         """All there are, for a successor."""
         self.changed = False
         clients = [*self._by_program.values(), *self._adopted.values()]
-        return KeepRegistrations(tuple(_registration(client) for client in clients))
+        self._outbox.emit(Execute("keep", KeepRegistrations(tuple(_registration(client) for client in clients))))
 
 
 def _registration(client: Watched) -> Registration:
@@ -188,12 +181,6 @@ def _registration(client: Watched) -> Registration:
         name=who.name, instance=who.instance, pid=who.pid, uid=who.uid, gid=who.gid,
         interval_ms=client.interval_ms, warntime_ms=client.warntime_ms, reset=client.reset,
     )  # fmt: skip
-
-
-def _beat(client: Watched, now: Instant) -> list[Report]:
-    silent_ms = now - client.since
-    report = client.beat(now)
-    return [] if report is None else [(client, report, silent_ms)]
 
 
 def _printable(name: str) -> bool:

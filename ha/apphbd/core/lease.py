@@ -14,13 +14,14 @@ from __future__ import annotations
 
 from ha.apphbd.msg import LEASE_MS, Lease
 from ha.log_events import NodeResetting
-from ha.machine import Effect, Instant, Note
+from ha.machine import Instant, Outbox
 
 
 class LeaseWatch:
     """`until` None: not in force. `timeout_ms` is the watchdog's."""
 
-    def __init__(self, until: Instant | None, timeout_ms: int) -> None:
+    def __init__(self, outbox: Outbox, until: Instant | None, timeout_ms: int) -> None:
+        self._outbox = outbox
         self.until = until
         self.timeout_ms = timeout_ms
         self._said_ended = False
@@ -34,12 +35,13 @@ class LeaseWatch:
         """Whether the watchdog may be petted."""
         return not self.lapsed and (self.until is None or now < self.until)
 
-    def told(self, lease: Lease, now: Instant, effects: list[Effect]) -> None:
+    def on_lease(self, lease: Lease) -> None:
         """rmd's word. No lease is longer than LEASE_MS, whoever gives it; what has lapsed comes to nothing."""
+        now = self._outbox.now
         was_ended = not self.allows(now)
         self.until = None if lease.until is None else min(lease.until, now + LEASE_MS)
         if was_ended and self._said_ended and self.allows(now):
-            effects.append(Note("notice", "the watchdog lease is renewed; feeding the watchdog again"))
+            self._outbox.log("notice", "the watchdog lease is renewed; feeding the watchdog again")
         if self.allows(now):
             self._said_ended = False
 
@@ -49,19 +51,18 @@ class LeaseWatch:
             return None
         return self.until + self.timeout_ms if self._said_ended else self.until
 
-    def fired(self, now: Instant, effects: list[Effect]) -> bool:
+    def check_expiry(self) -> bool:
         """True, once: the watchdog should have reset the node by now."""
+        now = self._outbox.now
         if self.until is None or self.lapsed or now < self.until:
             return False
         if not self._said_ended:
             self._said_ended = True
-            effects.append(
-                Note(
-                    "critical",
-"self-fencing: the watchdog lease has expired, because resources are active without quorum or "
-f"crmd is not responding; the watchdog will reset this node within {self.timeout_ms} ms of its "
-"last keepalive", NodeResetting(),
-                )
-            )  # fmt: skip
+            self._outbox.log(
+                "critical",
+                "self-fencing: the watchdog lease has expired, because resources are active without quorum or crmd is "
+                f"not responding; the watchdog will reset this node within {self.timeout_ms} ms of its last keepalive",
+                NodeResetting(),
+            )
         self.lapsed = now >= self.until + self.timeout_ms
         return self.lapsed

@@ -7,27 +7,25 @@ passed without a beat, and hung when all of it has: then systemd would kill it t
 
 from __future__ import annotations
 
+from ha.apphbd.core.reporter import RMD, Reporter
 from ha.apphbd.core.watched import EventName, Key, Watched
 from ha.apphbd.msg import ExpectProgram, Notice, Promised
-from ha.machine import Effect, Instant, Local, Note, Send
-
-RMD = Local("rmd")
-
-Report = tuple[Watched, EventName, int]
-"""Who, what, and after which silence in milliseconds."""
+from ha.machine import Outbox
 
 
 class Programs:
     """`clients` is apphbd's table of all clients: programs stand in it beside workers and applications."""
 
-    def __init__(self, clients: dict[Key, Watched]) -> None:
+    def __init__(self, outbox: Outbox, clients: dict[Key, Watched], reporter: Reporter) -> None:
+        self._outbox = outbox
+        self._reporter = reporter
         self._clients = clients
         self._promised: dict[Key, Promised] = {}
         """What rmd knows of each."""
 
-    def expect(self, program: ExpectProgram, now: Instant) -> None:
+    def expect(self, program: ExpectProgram) -> None:
         key = (program.module, program.pid)
-        client = Watched(*key, "well", now, expected=True, kind="program")
+        client = Watched(*key, "well", self._outbox.now, expected=True, kind="program")
         self._clients[key] = client
         self._promised[key] = Promised(
             module=program.module, pid=program.pid, main_pid=program.main_pid, watchdog_ms=program.watchdog_ms
@@ -41,13 +39,13 @@ class Programs:
     def forget(self, key: Key) -> None:
         self._promised.pop(key, None)
 
-    def heard(self, notice: Notice, now: Instant, effects: list[Effect]) -> list[Report]:
+    def on_notice(self, notice: Notice) -> None:
         """One that has said STOPPING=1 is shown until it has ended, and what it says then changes nothing."""
-        key = (notice.module, notice.pid)
+        key, now = (notice.module, notice.pid), self._outbox.now
         client = self._clients.get(key)
         if client is None or client.kind != "program" or key not in self._promised:
-            return []
-        self._promise(key, notice, effects)
+            return
+        self._promise(key, notice)
         if notice.status is not None:
             client.status = notice.status
         if notice.stopping:
@@ -55,18 +53,21 @@ class Programs:
             client.state = "well"
             client.interval_ms = client.warntime_ms = client.deadline_ms = 0
             client.status = client.status or "stopping"
-            return [(client, "HBUNREG", now - client.since)]
+            self._reporter.report(client, "HBUNREG", now - client.since)
+            return
         silent_ms = now - client.since
         if notice.watchdog == "trigger":
-            return self._become_hung(client, silent_ms, effects)
+            self._become_hung(client, silent_ms)
+            return
         report: EventName | None = None
         if notice.watchdog == "1" or (notice.ready if client.state == "starting" else notice.watchdog_ms is not None):
             report = client.beat(now)
         if client.state != "starting":
             self._watch(client)
-        return [] if report is None else [(client, report, silent_ms)]
+        if report is not None:
+            self._reporter.report(client, report, silent_ms)
 
-    def _promise(self, key: Key, notice: Notice, effects: list[Effect]) -> None:
+    def _promise(self, key: Key, notice: Notice) -> None:
         former = self._promised[key]
         promised = Promised(
             module=notice.module,
@@ -76,7 +77,7 @@ class Programs:
         )
         if promised != former:
             self._promised[key] = promised
-            effects.append(Send(RMD, promised))
+            self._outbox.send(RMD, promised)
 
     def _watch(self, client: Watched) -> None:
         watchdog_ms = self._promised[(client.module, client.pid)].watchdog_ms
@@ -84,10 +85,9 @@ class Programs:
         client.warntime_ms = watchdog_ms * 3 // 4
         client.deadline_ms = watchdog_ms
 
-    @staticmethod
-    def _become_hung(client: Watched, silent_ms: int, effects: list[Effect]) -> list[Report]:
+    def _become_hung(self, client: Watched, silent_ms: int) -> None:
         if client.state == "hung":
-            return []
+            return
         client.state = "hung"
-        effects.append(Note("warning", f"{client.label} reports that it is hung (WATCHDOG=trigger)"))
-        return [(client, "NOHB", silent_ms)]
+        self._outbox.log("warning", f"{client.label} reports that it is hung (WATCHDOG=trigger)")
+        self._reporter.report(client, "NOHB", silent_ms)

@@ -8,7 +8,8 @@ from typing import Literal, TypeAlias
 from msgspec import Struct
 
 from ha.apphbd.msg import Register
-from ha.machine import Instant
+from ha.log_events import WorkerFailed
+from ha.machine import Instant, Outbox
 
 FORGET_MS = 60_000
 """A hung client that rmd does not know (an application) is forgotten after this silence."""
@@ -57,6 +58,14 @@ class Watched(Struct):
         self.state = "well"
         self.since = now
         return report
+
+    def declare_hung(self, outbox: Outbox) -> int:
+        """Mark the client as hung and log it. Return for how many milliseconds it has been silent."""
+        self.state = "hung"
+        silent_ms = outbox.now - self.since
+        text = f"{self.label} is hung: no heartbeat for {silent_ms} ms"
+        outbox.log("warning", text, WorkerFailed(self.module, self.pid))
+        return silent_ms
 
     @property
     def label(self) -> str:

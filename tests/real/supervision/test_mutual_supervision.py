@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.apphbd.core import MAX_SHORT_LIVES
+from ha.apphbd.core.rmd_monitor import MAX_SHORT_LIVES
 from ha.apphbd.model import PLAYGROUND_MARKER
 from ha.apphbd.msg import Clients, GetClients
 from ha.ipc.client import Connection

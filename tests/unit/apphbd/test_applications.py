@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from ha.apphbd.core.applications import FIRST_INTERVAL_MS, MAX_APPLICATIONS, MAX_PER_USER
-from ha.apphbd.core.programs import RMD
+from ha.apphbd.core.reporter import RMD
 from ha.apphbd.model import KeepFailure, ReplaceRmd
 from ha.apphbd.model.applications import HEADER, MAGIC, ProtocolError, Requests, answer, encode, error_of
 from ha.apphbd.model.registrations import (

@@ -9,15 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ha.apphbd.core import (
-    LATENESS_TOLERANCE_MS,
-    MAX_CLIENTS,
-    MAX_SHORT_LIVES,
-    RMD,
-    RMD_START_MS,
-    SHORT_LIFE_MS,
-    build,
-)
+from ha.apphbd.core import LATENESS_TOLERANCE_MS, build
+from ha.apphbd.core.deadlines import MAX_CLIENTS
+from ha.apphbd.core.reporter import RMD
+from ha.apphbd.core.rmd_monitor import MAX_SHORT_LIVES, RMD_START_MS, SHORT_LIFE_MS
 from ha.apphbd.core.watched import FORGET_MS
 from ha.apphbd.model import End, ReplaceRmd
 from ha.apphbd.model.registrations import KeepRegistrations, LoadRegistrations, Registration
