@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The ccm worker: takes the nodes and timings from ha.cf and runs the machine."""
+"""The ccm worker: reads the nodes and timings from ha.cf, and runs the membership machine."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ha.root import Root
 from ha.shell import PROFILE_BEATS, run_worker
 
 EXIT_CONFIG = 78
-"""ha.cf is unusable (EX_CONFIG of sysexits.h)."""
+"""The exit code for an unusable ha.cf (EX_CONFIG of sysexits.h)."""
 
 
 def main(root: Root) -> int:

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What ccm says: which nodes form the cluster, by which agreement, and with what right.
+"""ccm's messages: first those for workers and tools, then those between the ccms of different nodes.
 
-The first half is for the other modules and the tools; the second is what the ccms of the nodes say to each other
-(`ha.ccm.core` describes the protocol).
+`ha.ccm.core` describes the protocol and its terms.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ import msgspec
 import ha.machine
 
 NODES_LIMIT = 256
-"""Most nodes a message may speak of; ha.cf allows fewer."""
+"""The most nodes that a message may list. ha.cf allows fewer."""
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"ccm.{name}"):
@@ -23,67 +22,66 @@ class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"
 
 
 ERA = 1_000_000
-"""When an operator has nodes without quorum go on, the numbers of views and node lists go on from the next multiple of
-this: all that the lost nodes may have agreed on among themselves has lower ones."""
+"""When an operator forces quorum, view and node list numbers jump to the next multiple of this.
+
+Anything that the lost nodes agreed on among themselves then has lower numbers.
+"""
 
 
 class ViewId(msgspec.Struct, frozen=True, order=True):
-    """Names one agreed view; never used twice (P2).
-
-    `instance` is the persisted counter of the coordinator, greater than any seen by a member; `coordinator` is that
-    ccm's incarnation. Ordered by instance, then coordinator.
-    """
+    """The unique id of a view. Ids are ordered by instance, then by coordinator."""
 
     instance: int
+    """The view's number, greater than any that a member has promised before."""
     coordinator: str
+    """The id of the ccm run that proposed the view."""
 
     @property
     def era(self) -> int:
-        """How often an operator has had nodes go on without the quorum."""
+        """Return how many times an operator had forced quorum before this view."""
         return self.instance // ERA
 
 
 class Member(msgspec.Struct, frozen=True):
-    """A node in a view. `born_on` is the instance in which it joined: members are listed by age, the oldest first.
-
-    `life` names the node from one start of its cluster stack to its end: another after a reboot or a clean leave,
-    the same after the restart of a worker.
-    """
+    """A node in a view. Members are listed oldest first."""
 
     node: str
     born_on: int
+    """The instance of the view in which it joined."""
     life: str = ""
+    """The node's incarnation. It changes with a reboot or a clean shutdown, but not with the restart of a worker."""
 
 
 def lives(members: Iterable[Member]) -> dict[str, str]:
-    """By node."""
+    """Return each member's incarnation, by node name."""
     return {member.node: member.life for member in members}
 
 
 class View(msgspec.Struct, frozen=True):
-    """What every member of `members` holds true while it is in force.
-
-    `joined` and `lost` are against the previous view of this node; without quorum, `lost` also has who was lost before
-    and is still away. `left` are those of `lost` that said goodbye after stopping their resources. `evidence` tells per
-    lost node who missed it and on what ground. `votes` are the weights of all nodes of the cluster, members or not, by
-    the version `node_list` of the node list.
-    """
+    """A membership that all its members have agreed on, with the changes since this node's previous view."""
 
     id: ViewId
     members: tuple[Member, ...]
     quorate: bool
     joined: tuple[str, ...] = ()
     lost: tuple[str, ...] = ()
+    """Members of the previous view that are gone. Without quorum, also nodes that were lost earlier and are still
+    absent.
+    """
     left: tuple[str, ...] = ()
+    """The lost nodes that shut down cleanly, after stopping their resources."""
     evidence: dict[str, str] = {}
+    """For each lost node, which members lost it and why."""
     votes: dict[str, int] = {}
+    """The votes of all nodes of the cluster, members or not."""
     node_list: int = 0
+    """The version of the node list that `votes` come from."""
 
     def names(self) -> tuple[str, ...]:
         return tuple(member.node for member in self.members)
 
     def has_majority(self, nodes: Collection[str]) -> bool:
-        """Whether more than half of all votes are theirs: any two such sets have a node in common."""
+        """Return True if `nodes` have more than half of all votes. Any two such sets share a node."""
         return 2 * sum(self.votes.get(node, 0) for node in nodes) > sum(self.votes.values())
 
 
@@ -91,11 +89,15 @@ EventName = Literal["NEW_MEMBERSHIP", "INVALID", "NOT_PRIMARY", "PRIMARY_RESTORE
 
 
 class MembershipEvent(Message, frozen=True, kw_only=True):
-    """To every connected module of the node, at once when it connects and then on each change.
+    """The membership, sent to each worker of this node when it connects and on every change.
 
-    Source: the classic CCM (class OC_EV_MEMB_CLASS). NEW_MEMBERSHIP: a view with quorum. INVALID: a view without.
-    NOT_PRIMARY: the view is in doubt, begin nothing new. PRIMARY_RESTORED: it stands after all, same members; a view
-    without quorum is INVALID again then. EVICTED: this node is out; `view` is None.
+    * NEW_MEMBERSHIP: a view with quorum.
+    * INVALID: a view without quorum.
+    * NOT_PRIMARY: the view is in doubt, so start nothing new.
+    * PRIMARY_RESTORED: the doubted view is confirmed. A view without quorum is confirmed by INVALID.
+    * EVICTED: this node is not a member, and `view` is None.
+
+    Source: the classic CCM (class OC_EV_MEMB_CLASS).
     """
 
     event: EventName
@@ -103,60 +105,66 @@ class MembershipEvent(Message, frozen=True, kw_only=True):
 
 
 MAX_MULTICAST_BYTES = 320 * 1024
-"""Of one body; a larger one is dropped, and the log says so. The longest value of an attribute fits."""
+"""The largest multicast body, enough for the longest attribute value. A larger one is dropped and logged."""
 
 
 class Multicast(Message, frozen=True, kw_only=True):
-    """From a module's shell, for `Send(Members)`: `body`, an encoded message, is for `to_module` on every member. It
-    arrives as `ha.heartbeat.msg.Deliver`, in its place among the MembershipEvents."""
+    """A worker's request to deliver the encoded message `body` to `to_module` on every member.
+
+    The shell sends it for `Send(Members)`. It arrives as `ha.heartbeat.msg.Deliver`, in order with the
+    MembershipEvents.
+    """
 
     to_module: str
     body: bytes
 
 
 class GetMembership(Message, frozen=True, kw_only=True):
-    """From a program: answer with the latest MembershipEvent."""
+    """A client's request for the latest MembershipEvent."""
 
 
 class GoOnWithout(Message, frozen=True, kw_only=True):
-    """From a program, by an operator's word: these nodes are off, and the others go on without them. What they alone
-    had acknowledged is given up. Answered by GoingOn, and said again until that is `done`.
+    """An operator's request to force quorum, confirming that `nodes` are off. Changes that only they have are
+    discarded.
 
-    A member passes it on to the coordinator, which does not answer. `dry_run`: tell only whether it is refused. So the
-    nodes can be confirmed down before there is quorum, and are not fenced: that might switch them on.
+    The client repeats it until the reply, GoingOn, is `done`. A member forwards it to the coordinator, which does not
+    reply.
     """
 
     nodes: Annotated[tuple[str, ...], msgspec.Meta(min_length=1, max_length=NODES_LIMIT)]
     dry_run: bool = False
+    """Only check the request. The client can then confirm the nodes down first, as fencing might power them on."""
 
 
 class GoingOn(Message, frozen=True, kw_only=True):
-    """`refused` says why the nodes that are there do not go on; `done`: they do, with quorum. Neither: soon."""
+    """The reply to GoOnWithout: `refused` gives the reason, `done` means that there is quorum, neither means in
+    progress.
+    """
 
     refused: str = ""
     done: bool = False
 
 
 class ConfirmedDown(Message, frozen=True, kw_only=True):
-    """From the crmd: these nodes were fenced with confirmation, so a two-node half may count as quorate."""
+    """The crmd's report that these nodes were fenced successfully, which can give the survivor of two nodes quorum."""
 
     nodes: tuple[str, ...]
 
 
 class Synchronized(Message, frozen=True, kw_only=True):
-    """From the cib: this node has, durably, all that the cluster had acknowledged when `view` began.
+    """The cib's report that this node durably has all changes that were acknowledged before `view` began.
 
-    Said again whenever the link stands anew. Of two nodes only one that was synchronized with the other may become the
-    cluster alone: what was acknowledged while the other was alone is nowhere else.
+    It is repeated on every reconnection. Of two nodes, only one that has synchronized with its peer may have quorum
+    alone, because changes that the peer made alone exist nowhere else.
     """
 
     view: ViewId
 
 
 class ChangeNodes(Message, frozen=True, kw_only=True):
-    """From the crmd: let `node` be one of the cluster's nodes from now on, with so many `votes`, or no longer.
+    """The crmd's request to add `node` to the cluster with `votes`, or to delete it.
 
-    Passed on to the coordinator, which answers with NodesChanged. What is so already is no error: it may be repeated.
+    It is forwarded to the coordinator, which replies with NodesChanged. Repeating it is harmless.
     """
 
     request_id: str
@@ -166,8 +174,9 @@ class ChangeNodes(Message, frozen=True, kw_only=True):
 
 
 class NodesChanged(Message, frozen=True, kw_only=True):
-    """Answers ChangeNodes. `refused` says why nothing was changed; "": the node list of `version` says what was
-    asked for, and a majority has it on its disks."""
+    """The reply to ChangeNodes. Unless `refused` gives a reason, node list `version` has the change and is on a
+    majority's disks.
+    """
 
     request_id: str
     version: int = 0
@@ -177,70 +186,72 @@ class NodesChanged(Message, frozen=True, kw_only=True):
 # Between the ccms of the nodes ---------------------------------------------------------------------------------------
 
 EVIDENCE_LIMIT = 400
-"""Most characters of evidence per lost node; the rest is cut off."""
+"""The most characters of evidence per lost node. The rest is truncated."""
 
 
 class NodeList(msgspec.Struct, frozen=True):
-    """Which nodes the cluster consists of, and how much the vote of each weighs.
+    """The nodes of the cluster and their votes.
 
-    Version 0 is what ha.cf says. Each later one was agreed by the members of a view with quorum, and differs from the
-    one before by one node; or it was forced (`Change`). `deleted` are nodes that do not come in by themselves, whatever
-    ha.cf or autojoin say.
+    Version 0 comes from ha.cf. Each later version was agreed by a view with quorum and differs by one node, or was
+    forced by an operator.
     """
 
     votes: dict[str, Annotated[int, msgspec.Meta(ge=0)]]
     version: int = 0
     deleted: Annotated[tuple[str, ...], msgspec.Meta(max_length=NODES_LIMIT)] = ()
+    """Nodes that may not join until they are added again, regardless of ha.cf and autojoin."""
 
 
 class Change(msgspec.Struct, frozen=True):
-    """A node list that was put to the members of `view`: it may have been decided since, or not.
-
-    `proposer` is the node that puts it and that could take it back; "" when it was taken over from an earlier view,
-    where it may have been decided already: then nobody can. `forced`: by an operator's word, in a view without quorum.
-    """
+    """A node list that was proposed to the members of `view`. It may or may not have been decided since."""
 
     nodes: NodeList
     view: ViewId
     proposer: str = ""
+    """The node that may withdraw it. Empty if it was inherited from an earlier view, where it may have been decided."""
     forced: bool = False
+    """An operator has forced it in a view without quorum."""
 
 
 class Report(msgspec.Struct, frozen=True):
-    """What one node says of itself. `starts` and `serial` order its reports; others pass them on unchanged.
-
-    `hears` names the nodes (itself included) that it hears, `missed` says of others on what ground not. `view` is the
-    view it holds, `quorate` and `born_on` are that view's quorum and its own age there. It has promised not to agree
-    to an instance up to `promised` any more; `promise` is the agreed proposal that may yet become its view. `base` is
-    the latest view with quorum that it held in this life, `synchronized` the latest one whose CIB it has had (said only
-    where there is a tie-breaker). It counts by version `node_list` of the node list; `change` is the one that it has
-    accepted and that may come next. `multicasts`: it is of a release that knows Casts.
-    """
+    """One node's connectivity and membership state. `starts` and `serial` order its reports, which others may relay."""
 
     node: str
     incarnation: str
+    """The id of this run of its ccm."""
     life: str
+    """The node's incarnation."""
     boot: str
     starts: int
     serial: int
     hears: Annotated[tuple[str, ...], msgspec.Meta(max_length=NODES_LIMIT)]
+    """The nodes that it receives from, including itself."""
     view: ViewId | None = None
+    """The view that it holds. `quorate` and `born_on` refer to this view."""
     quorate: bool = False
     born_on: int = 0
     promised: int = 0
+    """It will accept no proposal with this instance or a lower one."""
     promise: ViewId | None = None
+    """The proposal that it accepted last, which may yet become its view."""
     base: ViewId | None = None
+    """The latest view with quorum that it held in this incarnation."""
     synchronized: ViewId | None = None
+    """The latest view with quorum whose CIB it has had. Set only in clusters with a tie-breaker."""
     missed: dict[str, str] = {}
+    """The nodes that it does not receive from, with the reason."""
     node_list: int = 0
+    """The version of the node list that it uses."""
     change: Change | None = None
+    """The node list change that it has accepted, and that may take effect next."""
     multicasts: bool = False
+    """Its release supports Casts."""
 
 
 class Ended(msgspec.Struct, frozen=True):
-    """A life that is over for certain: the node said goodbye after stopping its resources, or its fencing is confirmed.
+    """A node incarnation that has certainly ended, by a clean shutdown or confirmed fencing.
 
-    `life` is empty when the node was never heard.
+    `life` is empty if the node never reported.
     """
 
     node: str
@@ -249,10 +260,7 @@ class Ended(msgspec.Struct, frozen=True):
 
 
 class Reach(Message, frozen=True, kw_only=True):
-    """To every ccm: my own report first, then those that some listener of mine cannot hear for itself.
-
-    `ask`: answer with yours.
-    """
+    """A ccm's own report, followed by reports that it relays. With `ask`, the receiver replies with its own."""
 
     reports: Annotated[tuple[Report, ...], msgspec.Meta(min_length=1, max_length=NODES_LIMIT)]
     ended: Annotated[tuple[Ended, ...], msgspec.Meta(max_length=NODES_LIMIT)] = ()
@@ -260,25 +268,23 @@ class Reach(Message, frozen=True, kw_only=True):
 
 
 class Propose(Message, frozen=True, kw_only=True):
-    """From the coordinator to each of `members`: let this be our next view. Repeated until all of them accepted.
-
-    `base` is given by a half that has quorum by a tie-breaker: the view with quorum that it comes from.
-    """
+    """The coordinator's proposal of the next view, repeated to each member until it accepts."""
 
     id: ViewId
     members: Annotated[tuple[Member, ...], msgspec.Meta(min_length=1, max_length=NODES_LIMIT)]
     quorate: bool
     evidence: dict[str, str] = {}
     base: ViewId | None = None
+    """Set if a tie-breaker granted quorum: the view with quorum that this half comes from."""
     node_list: int = 0
 
 
 WINDOW = 256
-"""Most casts of one ccm that not all members have acknowledged."""
+"""The most casts of one ccm that may be unacknowledged by some member."""
 
 
 class Cast(msgspec.Struct, frozen=True):
-    """One multicast. `stream` is the incarnation of the ccm on `node`; `number` counts from 1 in each view."""
+    """One multicast message. `stream` identifies the sending ccm's run, and `number` counts from 1 in each view."""
 
     node: str
     stream: str
@@ -289,7 +295,10 @@ class Cast(msgspec.Struct, frozen=True):
 
 
 class Casts(Message, frozen=True, kw_only=True):
-    """To each other member of `view`: deliver these. Those up to `stable` all members have: forget them."""
+    """Multicasts for another member of `view` to deliver.
+
+    All members have those up to `stable`, which may be dropped.
+    """
 
     view: ViewId
     stream: str
@@ -298,7 +307,7 @@ class Casts(Message, frozen=True, kw_only=True):
 
 
 class CastsTaken(Message, frozen=True, kw_only=True):
-    """Answers Casts: I have delivered your stream up to `last`."""
+    """The acknowledgement of Casts: the sender has delivered `stream` up to number `last`."""
 
     view: ViewId
     stream: str
@@ -306,7 +315,9 @@ class CastsTaken(Message, frozen=True, kw_only=True):
 
 
 class Delivered(msgspec.Struct, frozen=True):
-    """What a node has delivered in `view`: the `last` number of each stream, and the casts that others may lack."""
+    """The multicasts that a node has delivered in `view`: the `last` number of each stream, and casts that others may
+    lack.
+    """
 
     view: ViewId
     last: dict[str, int] = {}
@@ -314,35 +325,39 @@ class Delivered(msgspec.Struct, frozen=True):
 
 
 class Accept(Message, frozen=True, kw_only=True):
-    """To the proposer: I have promised, durably, to agree to nothing older than this, and deliver no more in the view
-    that I come from, if there is one."""
+    """A member's acceptance of a proposal.
+
+    It has saved its promise, and delivers no more multicasts in its old view.
+    """
 
     id: ViewId
     delivered: Delivered | None = None
 
 
 class Flush(Message, frozen=True, kw_only=True):
-    """From the proposer of `id`: others have delivered these in the view you come from. Do so, and accept again."""
+    """Multicasts of the old view that a member lacks. It must deliver them, then accept the proposal `id` again."""
 
     id: ViewId
     casts: tuple[Cast, ...]
 
 
 class Enrol(Message, frozen=True, kw_only=True):
-    """From the coordinator to each other member of a view at rest: let this be our next node list. Repeated until all
-    of them have accepted."""
+    """The coordinator's proposal of the next node list, repeated to each member until it accepts."""
 
     change: Change
 
 
 class Enrolled(Message, frozen=True, kw_only=True):
-    """To the coordinator: I keep that change, durably, and count by both lists until it is decided."""
+    """A member's acceptance of Enrol.
+
+    It has saved the change, and requires quorum by both lists until it is decided.
+    """
 
     view: ViewId
     version: int
 
 
 class NodesInForce(Message, frozen=True, kw_only=True):
-    """To a ccm that counts by an older node list: this one was decided."""
+    """The decided node list, sent to ccms that may still use an older one."""
 
     nodes: NodeList

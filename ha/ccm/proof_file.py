@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The file in which ccm keeps its `Proof` across restarts, and where `ha status` reads it; and the remedies."""
+"""The file that stores the tie-breaker's test result for ccm and `ha status`, and the remedies for a failed test."""
 
 from __future__ import annotations
 

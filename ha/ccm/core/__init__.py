@@ -1,56 +1,63 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Agrees with the ccms of the other nodes which nodes form the cluster, and tells the modules of this node.
+"""Cluster membership: agree with the other nodes' ccms on a view, and deliver it to the workers of this node.
 
-    membership    the Machine: events, lives, timers
-    agreement     what is promised, proposed, accepted, installed, doubted
-    multicast     what the modules say to all members, and that survivors have heard the same of it
-    reporter      what this node says of itself to the others
-    context       what these share: the durable state, the effects
-    connectivity  who hears whom, from heartbeat and from the others' reports
-    clique        the largest set of nodes that all hear each other
-    flapping      who comes and goes is held out for a growing time
-    succession    from one view to the next: ages, joined, lost
-    quorum        which set may act as the cluster: plug-ins
-    enrolment     nodes that are added and deleted while the cluster runs
-    forced_quorum nodes that go on without quorum, by an operator's word
-    tie_breaker   which half goes on after an even split
+    membership      the Machine: dispatches events and messages
+    lifecycle       start, stop and node incarnations
+    review          the order in which the parts below act, and the retry timers
+    agreement       proposing, accepting and installing views
+    multicast       view-synchronous messages between workers
+    reporter        publishing this node's report
+    context         the shared state and the outbox
+    connectivity    which nodes receive from which, according to heartbeat and the reports
+    clique          the largest fully connected set of nodes
+    flapping        excluding nodes that repeatedly fail and return
+    responsiveness  excluding nodes whose ccm does not respond
+    next_view       the members of a new view, and who joined or was lost
+    view_status     whether a group has quorum and a view is settled
+    quorum          the quorum rules
+    node_changes    adding and deleting nodes at run time
+    forced_quorum   continuing without quorum on an operator's command
+    tie_breaker     which half continues after an even split
+
+Terms. A node *hears* another if its heartbeat reports that node as active and it is not excluded. A node's *group* is
+the fully connected set that it belongs to. The *instance* is a view's number. A *promise* is a node's durable
+commitment never to accept that instance or a lower one again. Fields named `life` identify a node incarnation, and
+fields named `incarnation` identify one run of a ccm worker.
 
 The protocol
 
-1. Report. Whenever what a node hears changes, or the view it holds, it broadcasts a Reach with its Report. Somewhat
-   later it passes on to those that cannot hear the author what others report, if that is needed still. From equal
-   reports every node computes the same fully connected group for itself, and the same coordinator: its most senior
-   member. Nodes that crash together are given up within one keepalive: heartbeat says whether more are about to be, and
-   then all of them are reported, and a view proposed, once.
-2. Propose. A coordinator whose group differs from its view proposes a view of that group at once, without waiting:
-   instance one above all that anyone reported. Meanwhile it makes its own promise durable.
-3. Accept. A member whose own group and coordinator are the same, and that promised no such or higher instance, makes
-   the promise durable, the proposal with it, and accepts. Until it agrees it answers with its Reach; it keeps the
-   proposal and accepts as soon as its own heartbeat has seen what the coordinator has.
-4. Install. When all members accepted, none lacks a multicast, and nothing higher was promised meanwhile, the
-   coordinator makes the view durable, tells its modules and reports it as held. That report is the order to install:
-   whoever promised a view and learns that anyone holds it knows that all its members had agreed, whatever became of
-   the coordinator.
+1. Report. A node broadcasts its Report in a Reach whenever its view or the set of nodes that it hears changes. A little
+   later it relays reports to nodes that cannot hear their authors. From the same reports every node computes the same
+   group and the same coordinator, the most senior member. Nodes that crash together are declared dead within one
+   keepalive. heartbeat announces when more are about to follow, so that one report and one proposal cover them all.
+2. Propose. A coordinator whose group differs from its view proposes that group at once, with an instance one above the
+   highest reported. It saves its own promise meanwhile.
+3. Accept. A member accepts if it computes the same group and coordinator and has not promised this instance or a higher
+   one. It saves the promise and the proposal first. Until it agrees, it replies with its Reach and keeps the proposal,
+   to accept it as soon as its own heartbeat has caught up.
+4. Install. When all members have accepted, none lacks a multicast, and nothing higher was promised, the coordinator
+   saves the view, delivers it to its workers and reports that it holds it. A member installs the view that it promised
+   as soon as any node reports holding it, because that proves that all members accepted, even if the coordinator has
+   failed since.
 
-A loss that all survivors have seen is thus agreed after two message delays, and everywhere in force after three.
-Timers only repeat what may be lost, and give up on a ccm that says nothing at all though its node is heard.
+A loss that all survivors have detected is agreed after two message delays, and installed everywhere after three. Timers
+only repeat messages that may be lost, and exclude a node whose ccm does not respond.
 
 Why it is safe
 
-* One content per id: only the incarnation named in the id makes proposals of that id, each with a greater instance than
-  the one before; incarnations are never reused. So ids are neither (P2).
-* Agreed before told: a view is held only after every member had promised it durably, in the life named in the view.
-* In order: a promise is strictly greater than every earlier one of that node, and a view is installed only while it
-  is the node's latest promise. Instances grow at every node, through crashes too. A member that promised on may skip
-  a view, and never goes back to one.
-* Majorities of the nodes intersect; `quorum` says why two halves of two nodes are never quorate together, `enrolment`
-  why that holds while nodes are added and deleted.
-* A restarted worker takes up the view it held only when all its members still hold it, or would, and it has promised
-  nothing since; a node in a new life (boot, clean leave) never does.
-* A life that left, or whose fencing is confirmed, is never a member again: such a node takes a new life.
+* A view id names one view (single DC). Only the worker run named in the id proposes under it, each time with a greater
+  instance, and run ids are never reused.
+* A view is delivered only after every member has promised it durably, in the node incarnation that the view names.
+* Instances grow on every node, across crashes too. Each promise is greater than the last, and a view is installed only
+  while it is the node's latest promise. A member may skip a view, but never returns to one.
+* Majorities intersect. `quorum` explains why both nodes of a two-node cluster never have quorum separately, and
+  `node_changes` why that holds while nodes are added and deleted.
+* A restarted worker resumes its view only if all members still hold it or are about to, and it has promised nothing
+  since. A new node incarnation never resumes a view.
+* An incarnation that has left, or whose fencing is confirmed, is never a member again. The node starts a new one.
 
-Sources: the two-phase agreement with numbered promises is that of single-decree Paxos (Lamport 2001) with all members
-as the quorum, as in the virtual synchrony of Isis (Birman 1987); the events are those of Heartbeat's CCM.
+Sources: the two-phase agreement with numbered promises is single-decree Paxos (Lamport 2001) with all members as the
+quorum, as in the virtual synchrony of Isis (Birman 1987). The events are those of Heartbeat's CCM.
 """
 
 from __future__ import annotations
@@ -66,10 +73,10 @@ from ha.heartbeat.model.tie_breaker import TieBreakerConfig
 from ha.machine import Machine
 
 REPEAT_MS = 50
-"""How soon what was not answered is said again; twice as long after each time without progress."""
+"""The first delay before unanswered messages are repeated. It doubles after each repeat without progress."""
 
 REPEAT_MS_PER_NODE = 8
-"""Not sooner than so long for each node: when all ask all, the answers must be through before they ask again."""
+"""The least repeat delay per node, so that a round of all-to-all replies completes before the next requests."""
 
 
 def build(
@@ -85,16 +92,15 @@ def build(
     tie_breaker_wait_ms: int = 0,
     autojoin: bool = False,
 ) -> Machine:
-    """The ccm of `node` in a cluster of the configured `nodes` (ha.cf), which may have weights. ValueError for weights
-    that cannot be.
+    """Create the ccm of `node`, in a cluster of the `nodes` of ha.cf. Raises ValueError for invalid weights.
 
-    `nodes` count until the cluster agrees on other ones at run time. A node that is not among them has no vote, and
-    waits to be taken in. `autojoin`: who is heard and is no node yet is taken in.
+    `nodes` apply until the cluster agrees on another list at run time. A node that is not among them has no vote and
+    waits to be added. With `autojoin`, unknown nodes are added when heartbeat finds them.
 
-    A ccm that does not answer while its node is heard is given two deadtimes and four keepalives, so that rmd can
-    replace a hung one (deadline 1 s, fast profile 300 ms) before its node is cut out for it.
+    A ccm that does not respond gets two deadtimes and four keepalives before its node is excluded. That lets rmd
+    replace a hung ccm first (after 1 s, or 300 ms with the fast profile).
 
-    `tie_breaker_wait_ms`: `HaCf.tie_breaker_wait_ms`. With a `tie_breaker` of kind lease or http the shell serves
+    `tie_breaker_wait_ms` is `HaCf.tie_breaker_wait_ms`. With any tie-breaker but a ping node, the shell must execute
     ReadRegister and WriteRegister.
     """
     node_list = NodeList(quorum.votes_of(nodes, weights or {}))

@@ -1,7 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""From who hears whom to an agreed view: what is promised, proposed, accepted, installed, doubted.
+"""The agreement on views: proposing, accepting and installing them.
 
-Each of the steps looks at all that is known and does its part if it is due; the machine calls them until none is.
+Problem. Nodes detect failures at different times, and any of them may crash halfway through a change. Yet all members
+of a view must see the same view under its id.
+
+Rule. A view is installed only after every member has promised it durably. `ha.ccm.core` gives the protocol and its
+safety argument. Each step here inspects the whole state, acts if it is due, and returns True if it changed something.
+`advance` runs the steps until none does.
 """
 
 from __future__ import annotations
@@ -10,7 +15,7 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from ha.ccm.core import succession
+from ha.ccm.core import next_view
 from ha.ccm.core.connectivity import SETTLED, dropped
 from ha.ccm.core.context import Context
 from ha.ccm.core.multicast import Multicaster, lacking
@@ -22,21 +27,18 @@ from ha.log_events import Evicted, ViewAgreed, ViewInDoubt, ViewProposed
 from ha.machine import Remote
 
 STEPS_LIMIT = 20
-"""Most things one event can set off; more is a loop, a broken invariant."""
+"""The most changes that one event can cause. More means an endless loop, which is a broken invariant."""
 
 
 class Proposal(Struct):
-    """Our own proposal under way and who has accepted it, with what each has delivered."""
+    """This node's pending proposal, with the members that accepted it and the multicasts that each delivered."""
 
     agreed: Propose
     accepted: dict[str, Delivered | None] = {}
 
 
 class Agreement:
-    """`gathering`: not every node that is heard has reported since we started. `starting`: others may boot with us.
-
-    `pending` holds what others proposed and we do not agree to yet. `progress` is set when something moved.
-    """
+    """This node's part in agreeing on views, as coordinator or as member."""
 
     def __init__(
         self,
@@ -53,31 +55,37 @@ class Agreement:
         self.tie_breaker = tie_breaker
         self.proposal: Proposal | None = None
         self.pending: dict[str, Propose] = {}
-        self.gathering = True
+        """By proposer, the proposals that this node cannot accept yet."""
+        self.is_awaiting_reports = True
+        """Some node that this one hears has not reported since this worker started."""
         self.starting = True
+        """Other nodes may still be booting together with this one."""
         self.progress = False
+        """A view or node list was proposed, or a view installed, since the last review."""
 
     def advance(self) -> None:
-        """Do all that is due, in order; whatever changes something makes all be looked at again."""
+        """Run the steps in order until none changes anything. After each change, start again from the first."""
         links = self.context.links
         steps = self._steps()
         for _ in range(STEPS_LIMIT):
             self.reporter.refresh()
-            self.gathering = self.gathering and any(links.peers[node].report is None for node in links.heard())
+            self.is_awaiting_reports = self.is_awaiting_reports and any(
+                links.peers[node].report is None for node in links.heard()
+            )
             if not any(step() for step in steps):
                 return
         raise AssertionError(f"one event set off more than {STEPS_LIMIT} changes")
 
     def _steps(self) -> tuple[Callable[[], bool], ...]:
         return (
-            self._install_agreed, self._leave_void, self._resume, self._ask_tie_breaker, self._accept, self._propose,
-            self._conclude,
+            self._install_agreed, self._evict_if_left_behind, self._resume, self._ask_tie_breaker, self._accept,
+            self._propose, self._install_own_proposal,
         )  # fmt: skip
 
-    def forget(self) -> None:
-        """A new life, or none: no proposal of ours stands, and no view is in force."""
+    def reset(self) -> None:
+        """Drop this node's proposal and mark its view as not installed, after an eviction or for a new incarnation."""
         self.proposal = None
-        self.context.in_force = False
+        self.context.is_installed = False
 
     def withdraw_proposal(self) -> None:
         self.proposal = None
@@ -99,9 +107,10 @@ class Agreement:
     def on_accept(self, peer: str, accept: Accept) -> None:
         if self.proposal is not None and self.proposal.agreed.id == accept.id:
             self.proposal.accepted[peer] = accept.delivered
-            self.context.links.promised(peer, accept.id)
+            self.context.links.record_promise(peer, accept.id)
 
     def _install_agreed(self) -> bool:
+        """Install the promised view if any node reports that it holds it, which proves that all members accepted."""
         promise = self.context.state.promise
         if promise is None or self.context.holds(promise.id):
             return False
@@ -110,8 +119,8 @@ class Agreement:
             return True
         return False
 
-    def _leave_void(self) -> bool:
-        """Members of our view went on without us."""
+    def _evict_if_left_behind(self) -> bool:
+        """Evict this node if a member of its view has moved on to a later view without it."""
         view = self.context.state.view
         if view is None:
             return False
@@ -126,20 +135,20 @@ class Agreement:
         return False
 
     def _resume(self) -> bool:
-        """After a restart: the view we held stands when all its members still hold it."""
+        """Resume the saved view after a restart of this worker, if all its members still hold it."""
         view = self.context.state.view
-        if view is None or self.context.in_force or self.context.state.promised > view.id.instance:
+        if view is None or self.context.is_installed or self.context.state.promised > view.id.instance:
             return False
         if not self.view_status.is_settled_on(view):
             return False
-        self.context.in_force = True
+        self.context.is_installed = True
         self.context.log("notice", f"resumed view {view.id.instance}: {', '.join(view.names())} still hold it")
-        self.context.tell(_event(view), view)
+        self.context.send_event(_event_name(view), view)
         return True
 
     def _ask_tie_breaker(self) -> bool:
         tie_breaker = self.tie_breaker
-        if tie_breaker is None or self.gathering or self.booting() or self._outranked():
+        if tie_breaker is None or self.is_awaiting_reports or self.is_booting() or self._is_outranked():
             return False
         return tie_breaker.review()
 
@@ -149,7 +158,7 @@ class Agreement:
             if proposal.id.instance <= self.context.state.promised:
                 del self.pending[peer]
                 continue
-            if self.acceptable(peer, proposal):
+            if self.is_acceptable(peer, proposal):
                 del self.pending[peer]
                 self._become_promised(proposal)
                 self.send_acceptance(peer, proposal.id)
@@ -157,7 +166,7 @@ class Agreement:
         return False
 
     def is_promised(self, view: ViewId) -> bool:
-        """Whether we have accepted it, and wait to hear that it is agreed."""
+        """Return True if this node has accepted `view` but not yet installed it."""
         promise = self.context.state.promise
         return promise is not None and promise.id == view and not self.context.holds(view)
 
@@ -165,29 +174,32 @@ class Agreement:
         accept = Accept(id=view, delivered=self.multicaster.delivered())
         self.context.send(Remote(peer, "ccm"), accept)
 
-    def acceptable(self, peer: str, proposal: Propose) -> bool:
-        """Whether we would propose the same, with this coordinator, and are free to promise it."""
+    def is_acceptable(self, peer: str, proposal: Propose) -> bool:
+        """Return True if the proposal matches this node's own group, coordinator and quorum, and has a new instance."""
         if proposal.id.instance <= self.context.state.promised:
             return False
         group = self.context.links.group()
         return (
             group[0] == peer
             and proposal.node_list == self.context.node_list.version
-            and lives(proposal.members) == self.context.lives_of(group)
+            and lives(proposal.members) == self.context.incarnations_of(group)
             and self._quorum_is_right(proposal, group)
         )
 
     def _quorum_is_right(self, proposal: Propose, group: tuple[str, ...]) -> bool:
-        """A tie-breaker answers the coordinator alone: its word is taken."""
+        """Return True if this node agrees with the proposal's quorum flag.
+
+        Only the coordinator asks the tie-breaker, so its claim to have won is trusted if it is plausible.
+        """
         if proposal.quorate == self.context.quorate_alone(group):
             return True
         tie_breaker = self.tie_breaker
-        if tie_breaker is None or any(self.context.undecided(group)):
+        if tie_breaker is None or any(self.context.pending_changes(group)):
             return False
-        return proposal.quorate and tie_breaker.acceptable(proposal)
+        return proposal.quorate and tie_breaker.is_acceptable(proposal)
 
     def _propose(self) -> bool:
-        if self.gathering or self.booting() or self.context.is_losing_more():
+        if self.is_awaiting_reports or self.is_booting() or self.context.is_losing_more():
             return False
         group = self.context.links.group()
         if group[0] != self.context.node or not self._change_needed(group):
@@ -196,7 +208,7 @@ class Agreement:
         instance = max(self.context.state.promised, *(report.promised for report in reports.values())) + 1
         tie_breaker, base = self.tie_breaker, None
         if tie_breaker is not None:
-            if tie_breaker.undecided(group):
+            if tie_breaker.is_pending(group):
                 return False
             claimed = tie_breaker.instance(group, instance)
             if claimed is None:
@@ -204,12 +216,12 @@ class Agreement:
             instance = claimed
             if tie_breaker.wins(group) and self.context.state.base is not None:
                 base = self.context.state.base.id
-        members = succession.seat(self.context.state.view, reports, group, instance)
+        members = next_view.build_members(self.context.state.view, reports, group, instance)
         proposal = Propose(
             id=ViewId(instance, self.context.incarnation),
             members=members,
             quorate=self.view_status.has_quorum(group),
-            evidence=succession.evidence(self.context.state.view, self.context.links, members),
+            evidence=next_view.evidence(self.context.state.view, self.context.links, members),
             base=base,
             node_list=self.context.node_list.version,
         )
@@ -221,47 +233,47 @@ class Agreement:
         return True
 
     def _change_needed(self, group: tuple[str, ...]) -> bool:
-        """Whether we, the coordinator of `group`, have to propose (again)."""
+        """Return True if this node, as coordinator of `group`, must propose a view or replace its pending proposal."""
         reports = self.context.links.reports()
         highest = max(reports[node].promised for node in group)
         proposal = self.proposal
         if proposal is not None and not any(dropped(reports[node], proposal.agreed.id) for node in group):
-            same_members = lives(proposal.agreed.members) == self.context.lives_of(group)
+            same_members = lives(proposal.agreed.members) == self.context.incarnations_of(group)
             if same_members and proposal.agreed.quorate == self.view_status.has_quorum(group):
                 return False
-        if self._outranked():
+        if self._is_outranked():
             return False
         view = self.context.state.view
         if view is None:
             return True
         return (
-            lives(view.members) != self.context.lives_of(group)
+            lives(view.members) != self.context.incarnations_of(group)
             or view.quorate != self.view_status.has_quorum(group)
             or view.node_list != self.context.node_list.version
             or highest > view.id.instance
             or any(dropped(reports[node], view.id) for node in group)
         )
 
-    def booting(self) -> bool:
-        """Whether, just started and without a view, we may yet hear of a node that boots with us, or be heard by it."""
-        if self.context.in_force or self.context.state.view is not None or not self.starting:
+    def is_booting(self) -> bool:
+        """Return True if this node has just started without a view, and must wait for nodes that boot with it."""
+        if self.context.is_installed or self.context.state.view is not None or not self.starting:
             return False
         links = self.context.links
         heard = links.heard()
         return any(peer.state not in SETTLED for node, peer in links.peers.items() if node not in heard) or not (
-            all(links.peers[node].report is not None for node in heard) and links.whole(heard)
+            all(links.peers[node].report is not None for node in heard) and links.is_fully_connected(heard)
         )
 
-    def _outranked(self) -> bool:
-        """Whether a better group than ours, some of which we hear, has still to agree on its view.
+    def _is_outranked(self) -> bool:
+        """Return True if this node must wait for a better group, some of whose nodes it hears, to agree on a view.
 
-        Who misses a node cannot tell whether that node died or only the link to it. If others go on with it they say
-        so, by a view without us; if it died they will miss it too, and then our groups are the same. Who was deleted
-        has nobody to wait for: nobody will speak to it.
+        A node cannot tell a dead peer from a broken link. If only the link broke, the others form a view without this
+        node. If the peer died, they lose it too, and the groups become equal. A deleted node never waits, because
+        nobody reports to it.
         """
         if self.context.node not in self.context.nodes:
             return False
-        reports = self.context.links.expected()
+        reports = self.context.links.expected_reports()
         held = None if self.context.state.view is None else self.context.state.view.id
         for group in self.context.links.groups()[:-1]:
             views = {reports[node].view for node in group}
@@ -271,7 +283,8 @@ class Agreement:
                 return True
         return False
 
-    def _conclude(self) -> bool:
+    def _install_own_proposal(self) -> bool:
+        """Install this node's proposal once all members have accepted it and none lacks a multicast."""
         proposal = self.proposal
         if proposal is None or self.awaited():
             return False
@@ -286,7 +299,7 @@ class Agreement:
         return True
 
     def awaited(self) -> list[str]:
-        """Who has yet to accept our proposal."""
+        """Return the members that have not yet accepted this node's proposal."""
         if self.proposal is None:
             return []
         return [m.node for m in self.proposal.agreed.members if m.node not in self.proposal.accepted]
@@ -301,20 +314,23 @@ class Agreement:
     def _become_promised(self, proposal: Propose, *, own: bool = False) -> None:
         assert proposal.id.instance > self.context.state.promised
         self.proposal = Proposal(proposal, {self.context.node: None}) if own else None
-        self.send_proposal()  # the others' disks work while ours does; that ours is done comes before all that follows
-        # Who agrees to join the other no longer claims to be the last man: the coordinator may be it by now.
+        self.send_proposal()  # before saving, so that all disks write in parallel; later effects wait for ours
+        # A node that agrees to join its peer is no longer the last man standing: the coordinator may be by now.
         last_man = self.context.state.last_man and (own or len(proposal.members) == 1)
-        complete = self.context.state.complete or (own and len(proposal.members) == 2 and self._is_latest_man())
+        complete = self.context.state.complete or (own and len(proposal.members) == 2 and self._is_current_last_man())
         change = self.context.state.change
         if change is not None and change.proposer == self.context.node:
-            change = None  # we have not decided it, and nobody else could: `enrolment`
+            change = None  # withdraw it: only this node could have decided it (see `node_changes`)
         self.context.save(
             promise=proposal, promised=proposal.id.instance, last_man=last_man, complete=complete, change=change
         )
 
-    def _is_latest_man(self) -> bool:
-        """Whether we have the CIB already: the other may be lost again before the two have agreed on that. Had it gone
-        on alone after us, by an operator's word, it would have promised more."""
+    def _is_current_last_man(self) -> bool:
+        """Return True if this node is the last man standing of two, and so already has the current CIB.
+
+        The peer may be lost again before they synchronize. If an operator had forced the peer to continue alone later,
+        it would have promised a higher instance.
+        """
         state, reports = self.context.state, self.context.links.reports()
         others = [report.promised for node, report in reports.items() if node != self.context.node]
         return state.last_man and max(others, default=0) < state.promised
@@ -326,11 +342,11 @@ class Agreement:
         assert lives(agreed.members)[self.context.node] == self.context.state.life
         before = self.context.state.view
         assert before is None or before.id.instance < agreed.id.instance
-        view = succession.succeed(
+        view = next_view.build_view(
             before, agreed, self.context.node, self.context.links, votes=self.context.quorum.votes
         )
         self.proposal = None
-        self.context.in_force = True
+        self.context.is_installed = True
         self.starting = False
         self.progress = True
         self.context.save(
@@ -339,51 +355,54 @@ class Agreement:
             evicted=False,
             last_man=self.context.state.last_man and agreed.quorate and len(agreed.members) == 1,
         )
-        self.context.log("notice", _change(before, view), ViewAgreed(view.id.instance, tuple(view.names())))
-        if before is not None and self.context.told is None:
-            # We held it before a restart, and cannot know whether it was told then: joined and lost build on it.
-            self.context.tell(_event(before), before)
-        self.context.tell(_event(view), view)
+        self.context.log("notice", _describe_change(before, view), ViewAgreed(view.id.instance, tuple(view.names())))
+        if before is not None and self.context.last_event is None:
+            # The previous worker may have died before delivering this view, to which `joined` and `lost` refer.
+            self.context.send_event(_event_name(before), before)
+        self.context.send_event(_event_name(view), view)
 
     def become_evicted(self, reason: str) -> None:
         self.context.log("warning", f"member => evicted: {reason}", Evicted())
-        self.forget()
+        self.reset()
         self.starting = False
         self.context.save(view=None, promise=None, evicted=True)
-        # After a restart of ours the modules still hold what the former incarnation told them.
-        self.context.tell_evicted()
+        # Even after a restart of ccm, the workers still hold the view that its previous run sent.
+        self.context.send_evicted()
 
     # Doubt -----------------------------------------------------------------------------------------------------------
 
-    def doubt(self) -> None:
-        """While a member of the view in force is known to be lost, nothing new should begin."""
+    def review_doubt(self) -> None:
+        """Send NOT_PRIMARY while a member of the installed view is missing, and confirm the view if all members return.
+
+        Workers start nothing new while the view is in doubt.
+        """
         view = self.context.state.view
-        if view is None or not self.context.in_force or self.context.told is None or self.gathering:
+        if view is None or not self.context.is_installed or self.context.last_event is None or self.is_awaiting_reports:
             return
         links = self.context.links
-        # Members without quorum drift apart for a moment whenever they are taken into a better group.
-        present = self.context.lives_of(links.group() if view.quorate else links.heard())
+        # Without quorum, the group splits briefly whenever its members are merged into a better one.
+        present = self.context.incarnations_of(links.group() if view.quorate else links.heard())
         missing = [member.node for member in view.members if present.get(member.node) != member.life]
-        if missing and self.context.told.event != "NOT_PRIMARY":
+        if missing and self.context.last_event.event != "NOT_PRIMARY":
             # `missing` also has survivors whose reports still differ from ours, so it must not be logged as lost.
-            heard = self.context.lives_of(links.heard())
+            heard = self.context.incarnations_of(links.heard())
             gone = [member.node for member in view.members if heard.get(member.node) != member.life]
             cause = f"no contact with {', '.join(gone)}" if gone else "not all members reach each other"
             event = ViewInDoubt(view.id.instance, tuple(gone))
             self.context.log("notice", f"view {view.id.instance} is in doubt: {cause}", event)
-            self.context.tell("NOT_PRIMARY", view)
-        elif missing or self.context.told.event != "NOT_PRIMARY":
+            self.context.send_event("NOT_PRIMARY", view)
+        elif missing or self.context.last_event.event != "NOT_PRIMARY":
             return
         elif self.context.state.promised == view.id.instance:
             self.context.log("notice", f"view {view.id.instance} is confirmed")
-            self.context.tell("PRIMARY_RESTORED" if view.quorate else "INVALID", view)
+            self.context.send_event("PRIMARY_RESTORED" if view.quorate else "INVALID", view)
 
-    def check(self) -> None:
-        """Invariants, after every step of the machine."""
+    def check_invariants(self) -> None:
+        """Assert the invariants that must hold after every step of the machine."""
         state = self.context.state
         assert state.view is None or state.view.id.instance <= state.promised
         assert state.promise is None or state.promise.id.instance == state.promised
-        assert not self.context.in_force or state.view is not None
+        assert not self.context.is_installed or state.view is not None
         assert state.base is None or (state.base.quorate and state.base.id.instance <= state.promised)
         assert state.view is None or not state.view.quorate or state.base == state.view
         assert self.proposal is None or self.proposal.agreed == state.promise
@@ -391,12 +410,12 @@ class Agreement:
         assert state.change is None or state.change.nodes.version > self.context.node_list.version
 
 
-def _event(view: View) -> EventName:
+def _event_name(view: View) -> EventName:
     return "NEW_MEMBERSHIP" if view.quorate else "INVALID"
 
 
-def _change(before: View | None, view: View) -> str:
-    """One line for the log: the change of view with the reasons of each loss."""
+def _describe_change(before: View | None, view: View) -> str:
+    """Return the log line for a change of view, with the reason for each lost node."""
     old = "no view" if before is None else f"view {before.id.instance} ({', '.join(before.names())})"
     lost = "".join(f"; lost {node}: {view.evidence.get(node, '?')}" for node in view.lost)
     kind = "with quorum" if view.quorate else "WITHOUT quorum"

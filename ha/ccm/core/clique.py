@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The largest set of nodes that all hear each other.
+"""Finding the largest set of nodes that all receive from each other: the maximum clique problem.
 
-Finding it is the maximum clique problem. Broken links are few, so it is solved from the other side: take out the
-fewest nodes until no broken pair is left (a minimum vertex cover of the broken pairs), by branching on the node with
-the most of them. Past BRANCHES_LIMIT the search takes the greedy branch only: the result is then fully connected and
-the same on every node still, but may not be the largest.
+Broken links are few, so the search removes the fewest nodes that leave no broken pair (a minimum vertex cover),
+branching on the node with the most broken links. Past BRANCHES_LIMIT it takes only the greedy branch. The result is
+then still fully connected and the same on every node, but may not be the largest.
 
-Sets of nodes are bits of an integer here, the most senior node the lowest bit: with 128 nodes a search must not hold
-up the loop that beats.
+Sets of nodes are bit masks, with the most senior node in the lowest bit, so that a search over 128 nodes does not delay
+the worker's heartbeats to apphbd.
 """
 
 from __future__ import annotations
@@ -15,16 +14,16 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 BRANCHES_LIMIT = 500
-"""Most branching points explored exactly; 10 nodes with arbitrary broken links stay far below."""
+"""The most branching points that are explored exactly. 10 nodes with arbitrary broken links stay far below it."""
 
 Hearing = Mapping[str, frozenset[str]]
-"""Per node the nodes that it hears, itself or not."""
+"""For each node, the nodes that it receives from. It may include itself or not."""
 
 
 def fully_connected(nodes: Sequence[str], hears: Hearing) -> tuple[str, ...]:
-    """The largest subset of `nodes` (given senior first, kept in that order) whose pairs all hear each other.
+    """Return the largest subset of `nodes` whose pairs all receive from each other.
 
-    Of equally large ones, that with the most senior nodes: the first in the order of their ranks.
+    `nodes` and the result are in order of seniority. Of equally large subsets, the one with the most senior nodes wins.
     """
     broken = broken_links(nodes, hears)
     best = _Search(broken).best((1 << len(nodes)) - 1)
@@ -32,7 +31,9 @@ def fully_connected(nodes: Sequence[str], hears: Hearing) -> tuple[str, ...]:
 
 
 def partition(nodes: Sequence[str], hears: Hearing, of: str) -> tuple[tuple[str, ...], ...]:
-    """The largest sets, taken out of `nodes` one after the other until one contains `of`, which is the last."""
+    """Repeatedly remove the largest fully connected set from `nodes`, and return the sets up to the one containing
+    `of`.
+    """
     rest = tuple(nodes)
     assert of in rest
     groups: list[tuple[str, ...]] = []
@@ -43,7 +44,7 @@ def partition(nodes: Sequence[str], hears: Hearing, of: str) -> tuple[tuple[str,
 
 
 def broken_links(nodes: Sequence[str], hears: Hearing) -> list[int]:
-    """Per node, by rank, the bits of those that it does not hear or that do not hear it."""
+    """Return, for each node in order, a bit mask of the nodes to which its link is broken in either direction."""
     broken = [0] * len(nodes)
     present = frozenset(nodes)
     ranks = {node: rank for rank, node in enumerate(nodes)}
@@ -69,7 +70,7 @@ class _Search:
         self._branches = 0
 
     def best(self, nodes: int) -> int:
-        """The best subset of `nodes`. Steps that leave no choice are taken in the loop, not by recursion."""
+        """Return the largest fully connected subset of the bit mask `nodes`. Only real choices recurse."""
         while True:
             worst, degree = -1, 0
             for rank in _bits(nodes):
@@ -80,19 +81,19 @@ class _Search:
                 return nodes
             without = nodes & ~(1 << worst)
             if degree == 1 or self._branches >= BRANCHES_LIMIT:
-                # Only separate pairs are left: the younger of each goes.
+                # Only disjoint pairs are left, or the limit is reached: drop the junior node with the most breaks.
                 nodes = without
                 continue
             self._branches += 1
             one, hearing = self.best(without), nodes & ~self._broken[worst]
-            if one.bit_count() > self._most(hearing):
+            if one.bit_count() > self._upper_bound(hearing):
                 return one
             return self._better(one, self.best(hearing))
 
-    def _most(self, nodes: int) -> int:
-        """No subset of `nodes` that hears itself is larger: of each of these separate broken pairs one has to go.
+    def _upper_bound(self, nodes: int) -> int:
+        """Return an upper bound on the size of a fully connected subset: each disjoint broken pair costs one node.
 
-        While some nodes know of many deaths and some do not yet, this spares nearly all of the search.
+        The bound prunes nearly the whole search while only some nodes have detected a failure of many.
         """
         count, rest = nodes.bit_count(), nodes
         for rank in _bits(nodes):
@@ -106,6 +107,6 @@ class _Search:
     def _better(one: int, other: int) -> int:
         if one.bit_count() != other.bit_count() or one == other:
             return one if one.bit_count() >= other.bit_count() else other
-        # The first rank where they differ decides: who has it is the more senior.
+        # The set that has the most senior of the differing nodes wins.
         first = (one ^ other) & -(one ^ other)
         return one if one & first else other

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Who hears whom: what our heartbeat says of the others, and what the others' ccms report.
+"""Which nodes receive from which, according to this node's heartbeat and the other ccms' reports.
 
-The reports spread as link states do in OSPF (RFC 2328): each node describes itself under a growing number, others pass
-the description on unchanged to those who cannot hear it, and every node computes the same function of the same set.
+Reports spread like link states in OSPF (RFC 2328). Each node describes itself under a growing serial number, others
+relay the report unchanged to nodes that cannot hear its author, and every node computes its group from the same set.
 """
 
 from __future__ import annotations
@@ -18,20 +18,17 @@ from ha.ccm.msg import EVIDENCE_LIMIT, Change, Ended, Report, View, ViewId
 from ha.heartbeat.msg import NodeState, NodeStatus
 
 SETTLED: frozenset[NodeState] = frozenset({"active", "dead", "left"})
-"""States that say whether a node is there. `init` and `up` say that heartbeat does not know yet."""
+"""The states in which heartbeat has determined whether a node is present. In `init` and `up` it has not yet."""
 
 RELAYERS = 2
-"""So many nodes pass a report on to one that lacks it. If all did, partitions that meet would send n³ reports."""
+"""How many nodes relay a report to a node that lacks it. If all did, merging partitions would send n³ reports."""
 
-GROUNDS_LIMIT = 4
-"""Of so many missed nodes a report says on what ground."""
+MAX_REASONS = 4
+"""The most unreachable nodes for which a report includes the reason."""
 
 
 class Peer(msgspec.Struct):
-    """What we know of one configured node, ourselves included. `silent` and `held` say why we count it as not heard.
-
-    `hears` is who its report says that it hears, itself included.
-    """
+    """What this ccm knows about one node of the cluster, which may be its own."""
 
     node: str
     state: NodeState | None = None
@@ -40,13 +37,16 @@ class Peer(msgspec.Struct):
     generation: int = 0
     evidence: str = ""
     silent: str = ""
+    """The reason, if the node is excluded because its ccm does not respond."""
     held: str = ""
+    """The reason, if the node is excluded because it is flapping."""
     report: Report | None = None
     hears: frozenset[str] = frozenset()
+    """The nodes that it receives from according to its report, including itself."""
 
 
 class Connectivity:
-    """The configured nodes and who of them hears whom. `own` is our report as the others shall know it."""
+    """The latest status and report of every node, and the fully connected groups that follow from them."""
 
     def __init__(self, node: str, nodes: Iterable[str]) -> None:
         self.node = node
@@ -56,17 +56,17 @@ class Connectivity:
         self._groups: tuple[tuple[str, ...], ...] | None = None
         assert node in self.peers
 
-    def only(self, nodes: Iterable[str]) -> None:
-        """These are the nodes now, beside ourselves. Of a new one nothing is known yet."""
+    def set_nodes(self, nodes: Iterable[str]) -> None:
+        """Replace the set of known nodes, always keeping this one. New nodes start without status or report."""
         names = sorted({*nodes, self.node})
         self.peers = {name: self.peers.get(name) or Peer(name) for name in names}
         self.ended = {name: ended for name, ended in self.ended.items() if name in self.peers}
         self._groups = None
 
-    # What heartbeat says ---------------------------------------------------------------------------------------------
+    # Input from heartbeat --------------------------------------------------------------------------------------------
 
-    def status(self, message: NodeStatus) -> None:
-        """Take in a node's state. A new boot means that all we knew of the node is over."""
+    def on_node_status(self, message: NodeStatus) -> None:
+        """Record heartbeat's status of a node. A new boot id discards the node's report."""
         peer = self.peers[message.node]
         if message.boot_id and peer.boot and message.boot_id != peer.boot:
             peer.report = None
@@ -81,27 +81,29 @@ class Connectivity:
             peer.evidence = message.evidence[:EVIDENCE_LIMIT]
         self._groups = None
 
-    def silence(self, node: str, reason: str) -> None:
-        """Count a node as not heard until its ccm speaks again."""
+    def set_unresponsive(self, node: str, reason: str) -> None:
+        """Exclude a node because its ccm does not respond. An empty `reason` ends the exclusion."""
         self.peers[node].silent = reason
         self._groups = None
 
-    def hold_out(self, node: str, reason: str) -> None:
-        """Count a node as not heard until that is ended by the reason ""."""
+    def set_flapping(self, node: str, reason: str) -> None:
+        """Exclude a node because it is flapping. An empty `reason` ends the exclusion."""
         self.peers[node].held = reason
         self._groups = None
 
-    # What the ccms say -----------------------------------------------------------------------------------------------
+    # Input from the ccms ---------------------------------------------------------------------------------------------
 
-    def take(self, report: Report, *, direct: bool) -> None:
-        """Take in a report: from the node itself, or passed on by another for a node that we do not hear."""
+    def store_report(self, report: Report, *, direct: bool) -> None:
+        """Store a node's report unless it is outdated. A relayed one (not `direct`) counts only for a node we do not
+        hear.
+        """
         peer = self.peers[report.node]
         known = peer.report
         if direct:
             if peer.silent:
-                self.silence(report.node, "")
+                self.set_unresponsive(report.node, "")
             if peer.boot and report.boot and report.boot != peer.boot:
-                # Said by the machine that was there before, and overtaken by the news of its boot.
+                # Sent before the node rebooted, and delivered after heartbeat reported the reboot.
                 return
             if known is not None and known.incarnation == report.incarnation and known.serial > report.serial:
                 return
@@ -118,21 +120,23 @@ class Connectivity:
         known, peer.report = peer.report, report
         if known is None or known.hears != report.hears:
             peer.hears = frozenset((*report.hears, report.node))
-        if known is None or _bearing(known) != _bearing(report):
+        if known is None or _group_fields(known) != _group_fields(report):
             self._groups = None
 
-    def hold(self, view: View | None) -> None:
-        """We hold this view: so will its members, of whom we have only older reports."""
+    def set_held_view(self, view: View | None) -> None:
+        """Record the view that this node holds. Its members are assumed to hold it too, even if their reports are
+        older.
+        """
         if view != self._held:
             self._held = view
             self._groups = None
 
-    def take_own(self, report: Report) -> None:
+    def store_own_report(self, report: Report) -> None:
         assert report.node == self.node
         self._store(report)
 
-    def promised(self, node: str, view: ViewId) -> None:
-        """The node has accepted `view`: what its next report will say is known already."""
+    def record_promise(self, node: str, view: ViewId) -> None:
+        """Update a node's stored report to show that it has accepted `view`, without waiting for its next report."""
         report = self.peers[node].report
         if report is not None and report.promised < view.instance:
             self.peers[node].report = replace(report, promised=view.instance, promise=view)
@@ -141,14 +145,14 @@ class Connectivity:
     def restore_ended(self, ended: Mapping[str, Ended]) -> None:
         self.ended = dict(ended)
 
-    def end(self, ended: Ended) -> None:
+    def record_ended(self, ended: Ended) -> None:
         self.ended[ended.node] = ended
         self._groups = None
 
-    # What follows ----------------------------------------------------------------------------------------------------
+    # Queries ---------------------------------------------------------------------------------------------------------
 
     def hears(self, node: str) -> bool:
-        """Whether we hear the node, in a life that is not over."""
+        """Return True if the node is this one, or is active and not excluded, and its incarnation has not ended."""
         peer = self.peers[node]
         if node == self.node:
             return True
@@ -159,30 +163,33 @@ class Connectivity:
     def heard(self) -> tuple[str, ...]:
         return tuple(node for node in self.peers if self.hears(node))
 
-    def life(self, node: str) -> str:
-        """The node's latest known life, "" when it never reported."""
+    def incarnation_of(self, node: str) -> str:
+        """Return the node's incarnation from its latest report, or "" if there is no report."""
         report = self.peers[node].report
         return "" if report is None else report.life
 
     def proved_down(self, node: str) -> bool:
-        """Whether the node is known for certain to be down: its last life was fenced or left, and none followed."""
-        ended = self.ended.get(node)  # of a node that is not counted yet nothing is known
-        return ended is not None and not self.peers[node].active and self.life(node) in ("", ended.life)
+        """Return True if the node is certainly down: its last incarnation was fenced or left, and no new one has
+        appeared.
+        """
+        ended = self.ended.get(node)  # None also for a node that is not in the list yet
+        return ended is not None and not self.peers[node].active and self.incarnation_of(node) in ("", ended.life)
 
     def reports(self) -> Mapping[str, Report]:
         return {node: peer.report for node, peer in self.peers.items() if peer.report is not None}
 
     def group(self) -> tuple[str, ...]:
-        """The fully connected set that this node belongs to, the most senior first."""
+        """Return the fully connected set of nodes that this node belongs to, the most senior first."""
         return self.groups()[-1]
 
     def groups(self) -> tuple[tuple[str, ...], ...]:
-        """That set, last, after those that are taken out of the reporting nodes before it because they are better.
+        """Split the reporting nodes into fully connected groups, best first, ending with this node's group.
 
-        While the holders of the latest quorate view are whole, nobody of them is dropped for the sake of others.
+        While the holders of the latest view with quorum are fully connected, none of them is dropped in favour of other
+        nodes.
         """
         if self._groups is None:
-            reports = self.expected()
+            reports = self.expected_reports()
             assert self.node in reports
             order = by_seniority(reports)
             hearing = self._hearing()
@@ -197,23 +204,25 @@ class Connectivity:
             self._groups = (best,) if self.node in best else (best, *partition(rest, hearing, self.node))
         return self._groups
 
-    def whole(self, nodes: Iterable[str]) -> bool:
-        """Whether these, which have all reported, hear each other."""
+    def is_fully_connected(self, nodes: Iterable[str]) -> bool:
+        """Return True if these nodes, which must all have reported, all receive from each other."""
         return not any(broken_links(tuple(nodes), self._hearing()))
 
     def _hearing(self) -> dict[str, frozenset[str]]:
-        """Who hears whom, itself included; for ourselves heartbeat's word of this moment counts."""
+        """Return, for each node, the nodes that it receives from. This node's entry is current, not from its report."""
         hearing = {node: peer.hears for node, peer in self.peers.items() if peer.report is not None}
         hearing[self.node] = frozenset(self.heard())
         return hearing
 
     def relays(self, nodes: Iterable[str]) -> dict[str, list[Report]]:
-        """For those of the nodes that hear us: the reports that each needs from us, because it does not hear their
-        authors. Who is not heard yet is no matter: a node that boots will hear it for itself."""
+        """Return the reports that this node must relay to each of `nodes`, because that node has lost their authors.
+
+        Only nodes that hear this one are served. An author that a booting node has not found yet is not relayed.
+        """
         reports = self.reports()
         listeners = (node for node in nodes if node != self.node and self.node in self.peers[node].hears)
         lacking = [node for node in listeners if node in reports and reports[node].missed]
-        authors = self._heard_by_others().intersection(reports) - {self.node} if lacking else frozenset()
+        authors = self._reachable_authors().intersection(reports) - {self.node} if lacking else frozenset()
         lacks = {node: lack for node in lacking if (lack := authors.intersection(reports[node].missed))}
         heard = [self.peers[node] for node in self.heard()] if lacks else []
         hearers = {
@@ -225,12 +234,12 @@ class Connectivity:
         }
 
     def _is_relayer(self, listener: str, hearers: list[str]) -> bool:
-        """Whether we are among the first of an author's `hearers` that the listener hears, or it hears none of them."""
+        """Return True if we are among the first RELAYERS `hearers` that the listener hears, or it hears none."""
         first = list(islice(filter(self.peers[listener].hears.__contains__, hearers), RELAYERS))
         return not first or self.node in first
 
-    def _heard_by_others(self) -> frozenset[str]:
-        """Whose words can come here, from one to the next. Who is heard by none of these has nothing new to say."""
+    def _reachable_authors(self) -> frozenset[str]:
+        """Return the nodes whose reports can reach this node, directly or through relays."""
         heard, before = frozenset(self.heard()), frozenset[str]()
         while heard != before:
             known = (self.peers[node] for node in heard - before if node in self.peers)
@@ -238,31 +247,34 @@ class Connectivity:
         return heard
 
     def missed(self) -> dict[str, str]:
-        """Per node that we should hear and do not: on what ground. Of many it is said of the first ones: then it is the
-        network, and the words would be most of what it carries when it is back."""
-        missed = [node for node, peer in self.peers.items() if not self.hears(node) and peer.state in SETTLED]
-        return {node: self._ground(node) if number < GROUNDS_LIMIT else "" for number, node in enumerate(missed)}
+        """Return the nodes that this node does not hear although their state is known, with the reason for the first
+        few.
 
-    def _ground(self, node: str) -> str:
+        If many are missing, the network is the cause, and the reasons would be most of the traffic when it recovers.
+        """
+        missed = [node for node, peer in self.peers.items() if not self.hears(node) and peer.state in SETTLED]
+        return {node: self._reason_missing(node) if number < MAX_REASONS else "" for number, node in enumerate(missed)}
+
+    def _reason_missing(self, node: str) -> str:
         peer = self.peers[node]
         return peer.silent or peer.held or peer.evidence or str(peer.state)
 
     def why_lost(self, node: str, group: Iterable[str]) -> str:
-        """Why the node is not in `group`: who of it misses the node, and on what ground."""
+        """Return a text that explains why `node` is not in `group`: which members have lost it, and for what reason."""
         reports = self.reports()
-        own = self._ground(node) if node in self.peers else ""
-        grounds = [
+        own = self._reason_missing(node) if node in self.peers else ""
+        reasons = [
             f"{member}: {(member == self.node and own) or reports[member].missed.get(node) or 'no contact'}"
             for member in group
             if member in reports and node not in reports[member].hears
         ]
         deaf = [member for member in group if node in reports and member not in reports[node].hears]
         if deaf:
-            grounds.append(f"it receives nothing from {', '.join(deaf)}")
-        return "; ".join(grounds)[:EVIDENCE_LIMIT] or "restarted"
+            reasons.append(f"it receives nothing from {', '.join(deaf)}")
+        return "; ".join(reasons)[:EVIDENCE_LIMIT] or "restarted"
 
-    def expected(self) -> dict[str, Report]:
-        """The reports, brought up to the view we hold."""
+    def expected_reports(self) -> dict[str, Report]:
+        """Return the reports as they will be once all members that can install this node's view have done so."""
         reports = dict(self.reports())
         for member in () if self._held is None else self._held.members:
             report = reports.get(member.node)
@@ -276,11 +288,11 @@ class Connectivity:
 
 
 def by_seniority(reports: Mapping[str, Report]) -> list[str]:
-    """The reporting nodes, the one first that should lead, and whose view is the one to go on from.
+    """Return the reporting nodes in order of seniority. The first is the preferred coordinator.
 
-    Holders of a quorate view come before others, the latest such view first (two quorate views have a member in
-    common, so the later one followed from the earlier). Other views follow by their oldest member. Within a view age
-    counts, then the name. Nodes without a view come last.
+    Holders of a view with quorum come first, the latest view first: two such views share a member, so the later one
+    followed from the earlier. Other views are ordered by their oldest member. Within a view, age decides, then the
+    name. Nodes without a view come last.
     """
     eldest: dict[ViewId | None, tuple[int, str]] = {}
     for report in reports.values():
@@ -296,8 +308,8 @@ def by_seniority(reports: Mapping[str, Report]) -> list[str]:
     return [report.node for report in sorted(reports.values(), key=rank)]
 
 
-def _bearing(report: Report) -> Report:
-    """What of a report has a bearing on the groups."""
+def _group_fields(report: Report) -> Report:
+    """Return the report without the fields that cannot affect the groups."""
     return replace(report, serial=0, starts=0, missed={})
 
 
@@ -306,18 +318,18 @@ def _version(report: Report) -> tuple[int, int]:
 
 
 def dropped(report: Report, view: ViewId) -> bool:
-    """Whether the node has bound itself elsewhere: it does not hold `view` and can no longer install it.
+    """Return True if the reporting node neither holds `view` nor can install it, because it has promised another one.
 
-    A report with less promised than a member of it had to promise is merely an old one.
+    A report whose promise is lower than the view's instance is merely old.
     """
     return report.promised >= view.instance and view not in (report.view, report.promise)
 
 
-def is_taken_back(change: Change, reports: Mapping[str, Report]) -> bool:
-    """Whether its proposer has gone on to another view without having decided it, and never will.
+def is_withdrawn(change: Change, reports: Mapping[str, Report]) -> bool:
+    """Return True if the change's proposer has withdrawn it, so that it can never take effect.
 
-    It decides first of all. So if it has promised a later instance, counts by the old list still, and has dropped the
-    change, nobody can ever count by the new one.
+    The proposer is always the first to decide. If it has promised a later view, still uses the old list and has dropped
+    the change, no node can have decided it.
     """
     report = reports.get(change.proposer)
     return (

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the parts of the machine share: the durable state, who hears whom, the effects of this step."""
+"""The state that all parts of ccm share, and the outbox through which they act."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ha.ccm import model
 from ha.ccm.core import quorum
-from ha.ccm.core.connectivity import Connectivity, is_taken_back
+from ha.ccm.core.connectivity import Connectivity, is_withdrawn
 from ha.ccm.core.quorum import Facts
 from ha.ccm.model import State
 from ha.ccm.msg import Change, Ended, EventName, MembershipEvent, NodeList, View, ViewId, lives
@@ -17,28 +17,29 @@ from ha.log_events import NodeFenced
 from ha.machine import Instant, Local, Outbox, Persist
 
 LOSSES = "losses"
-"""Timer: armed while one node is lost and others are about to be. What follows from it is told and proposed for all of
-them at once: any view with those others in it would wait for their word in vain."""
+"""Timer: armed while one node is dead and more are about to be declared dead.
+
+Reports and proposals wait for it, because a view that still contained those nodes could never be accepted.
+"""
 
 
 class Context(Outbox):
-    """`state` changes by `save` only, so that it is durable before what follows. `told` is the modules' knowledge.
-
-    `in_force`: the view held has been installed, or taken up after a restart, in this incarnation. `node_list` is what
-    we count by; this node may not be in it.
-    """
+    """ccm's outbox, with its durable state, the node list in effect and the connectivity of the nodes."""
 
     def __init__(self, *, node: str, node_list: NodeList, has_tie_breaker: bool) -> None:
         super().__init__()
         self.node = node
         self.has_tie_breaker = has_tie_breaker
         self.links = Connectivity(node, (*node_list.votes, node))
-        self.count_by(node_list)
+        self.use_node_list(node_list)
         self.state = State()
-        self.told: MembershipEvent | None = None
-        self.in_force = False
+        """Changed only through `save`, so that it is durable before any later effect."""
+        self.last_event: MembershipEvent | None = None
+        """The latest membership event that was sent to this node's workers."""
+        self.is_installed = False
+        """This run of the worker has installed `state.view`, or resumed it after a restart."""
         self.synchronized: ViewId | None = None
-        """In this view our CIB has, durably, all that the cluster had acknowledged before."""
+        """The view in which this node's CIB durably has all changes that were acknowledged before that view."""
         self.incarnation = ""
         self.subscribers: list[Local] = []
         self.armed: dict[str, Instant] = {}
@@ -47,24 +48,26 @@ class Context(Outbox):
         """Adopt the state that the previous run of this worker saved."""
         self.state = state
         if state.nodes is not None:
-            self.count_by(state.nodes)
+            self.use_node_list(state.nodes)
         self.links.restore_ended(state.ended)
 
-    def count_by(self, node_list: NodeList) -> None:
+    def use_node_list(self, node_list: NodeList) -> None:
+        """Count votes by `node_list` from now on. This node need not be in it."""
         self.node_list = node_list
         self.nodes = tuple(sorted(node_list.votes))
         self.quorum = quorum.choose(node_list.votes, has_tie_breaker=self.has_tie_breaker)
-        self.links.only(node_list.votes)
+        self.links.set_nodes(node_list.votes)
 
     # Effects ---------------------------------------------------------------------------------------------------------
 
     def save(self, **changes: object) -> None:
+        """Change fields of the durable state. Later effects wait until the change is on disk."""
         self.state = replace(self.state, **changes)
-        self.links.hold(self.state.view)
+        self.links.set_held_view(self.state.view)
         self.emit(Persist(model.STATE_NAME, model.encode(self.state)))
 
     def arm(self, timer: str, delay_ms: int, *, at_latest: bool = False) -> None:
-        """One that is armed stays as it is, unless it has to fire `at_latest` then."""
+        """Arm a timer unless it is armed already. With `at_latest`, also move a later deadline forward."""
         deadline = self.now + delay_ms
         if timer not in self.armed or (at_latest and deadline < self.armed[timer]):
             self.armed[timer] = deadline
@@ -75,45 +78,51 @@ class Context(Outbox):
             del self.armed[timer]
             super().disarm(timer)
 
-    def end_life(self, ended: Ended) -> None:
-        """Another node's, for certain. It ends once: nodes that know different causes must not go on correcting each
-        other."""
+    def end_incarnation(self, ended: Ended) -> None:
+        """Record that another node's incarnation has left or was fenced.
+
+        Only the first cause is recorded, so that nodes that know different causes do not correct each other for ever.
+        """
         known = self.links.ended.get(ended.node)
         if known is None or known.life != ended.life:
-            self.links.end(ended)
+            self.links.record_ended(ended)
             how = "has left" if ended.how == "left" else "is down: fencing confirmed"
             self.log("notice", f"node {ended.node} {how}", None if ended.how == "left" else NodeFenced(ended.node))
             self.save(ended=dict(self.links.ended))
 
-    def tell_evicted(self) -> None:
-        if self.told is None or self.told.event != "EVICTED":
-            self.tell("EVICTED", None)
+    def send_evicted(self) -> None:
+        if self.last_event is None or self.last_event.event != "EVICTED":
+            self.send_event("EVICTED", None)
 
-    def tell(self, event: EventName, view: View | None) -> None:
-        self.told = MembershipEvent(event=event, view=view)
+    def send_event(self, event: EventName, view: View | None) -> None:
+        """Send a membership event to all connected workers, and keep it for those that connect later."""
+        self.last_event = MembershipEvent(event=event, view=view)
         for subscriber in self.subscribers:
-            self.send(subscriber, self.told)
+            self.send(subscriber, self.last_event)
 
-    # Small questions -------------------------------------------------------------------------------------------------
+    # Queries ---------------------------------------------------------------------------------------------------------
 
-    def life(self, node: str) -> str:
-        """The node's latest known life; after our restart that of the view we held."""
+    def incarnation_of(self, node: str) -> str:
+        """Return the node's latest known incarnation: from its report, or else from the view that this node holds."""
         held = {} if self.state.view is None else lives(self.state.view.members)
-        return self.links.life(node) or held.get(node, "")
+        return self.links.incarnation_of(node) or held.get(node, "")
 
     def is_losing_more(self) -> bool:
+        """Return True if heartbeat is about to declare more nodes dead."""
         return LOSSES in self.armed
 
     def holds(self, view: ViewId) -> bool:
         return self.state.view is not None and self.state.view.id == view
 
-    def lives_of(self, group: tuple[str, ...]) -> dict[str, str]:
-        return {node: self.links.life(node) for node in group}
+    def incarnations_of(self, group: tuple[str, ...]) -> dict[str, str]:
+        """Return the reported incarnation of each node of the group."""
+        return {node: self.links.incarnation_of(node) for node in group}
 
     def quorate_alone(self, group: tuple[str, ...]) -> bool:
-        """By the node list in force, and by every one that may have been decided without our knowledge.
+        """Return True if the group has quorum without a tie-breaker, by the current node list and by every pending one.
 
-        So whoever counts by the old list and whoever counts by the new one have a node in common, whatever the votes.
+        A pending list may have been decided without this node's knowledge. Requiring both ensures that a group that
+        uses the old list and one that uses the new list share a node.
         """
         facts = Facts(self.state.complete, self.state.last_man, self._others_ended(group, self.nodes))
         return (
@@ -121,19 +130,22 @@ class Context(Outbox):
             and self.quorum.quorate(self._voters(group, self.nodes), facts)
             and all(
                 self.quorate_by(change.nodes, group) and not self._is_being_forced(change, group)
-                for change in self.undecided(group)
+                for change in self.pending_changes(group)
             )
         )
 
     def _is_being_forced(self, change: Change, group: tuple[str, ...]) -> bool:
-        """Put to these very nodes while they have no quorum: they get it when the list is in force, and not before."""
+        """Return True if the group is still agreeing on this forced change, which gives it no quorum until it is
+        decided.
+        """
         reports = self.links.reports()
         return change.forced and all(reports[node].view == change.view and not reports[node].quorate for node in group)
 
     def quorate_by(self, node_list: NodeList, group: tuple[str, ...]) -> bool:
-        """Whether the group would have quorum if that list came after ours. Who was the only node is the last man.
+        """Return True if the group would have quorum with `node_list` as the next node list.
 
-        All of the group must come to the same answer, also one that the list deletes.
+        All nodes of the group must get the same answer, including one that the list deletes. The only node of a cluster
+        counts as its last man standing.
         """
         is_last_man = self.state.last_man or self.nodes == (self.node,)
         facts = Facts(complete=False, last_man=is_last_man, others_ended=self._others_ended(group, node_list.votes))
@@ -141,18 +153,18 @@ class Context(Outbox):
         return plug_in.quorate(self._voters(group, node_list.votes), facts)
 
     def may_follow(self, change: Change) -> bool:
-        """Whether it may be the next one after the list in force."""
+        """Return True if the change's version can directly follow that of the current node list."""
         after = change.nodes.version - self.node_list.version
         return after == 1 or (change.forced and after > 0)
 
-    def undecided(self, group: Iterable[str]) -> Iterator[Change]:
-        """What some of the group have accepted, and what may be decided already."""
+    def pending_changes(self, group: Iterable[str]) -> Iterator[Change]:
+        """Yield the node list changes that nodes of the group have accepted, and that may already have been decided."""
         reports = self.links.reports()
         for node in group:
             change = reports[node].change if node in reports else None
             if change is None or not self.may_follow(change):
                 continue
-            if not is_taken_back(change, reports):
+            if not is_withdrawn(change, reports):
                 yield change
 
     def _voters(self, group: Iterable[str], nodes: Iterable[str]) -> tuple[str, ...]:

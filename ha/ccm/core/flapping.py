@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Nodes that come and go: who returned too often of late is held out for a growing time before it is let in again.
+"""Flap damping: a node that fails and returns too often is excluded for a growing time.
 
-Each return costs a change of view, and what runs is moved for nothing. Held out is a node only by members of a view
-with quorum that it is not in, so that holding out never costs anyone the quorum; a node that was started anew, or had
-left, is not flapping. The times grow as in the damping of routes that flap (RFC 2439), without its figures.
+Each return costs a view change and may move resources needlessly. Only members of a view with quorum exclude a node,
+and only one outside that view, so exclusion never costs quorum. A node that rebooted or shut down cleanly is not
+flapping. The times grow as in route flap damping (RFC 2439), with other figures.
 
-A node that has quorum in a view of its own is never held out. That is split brain, which only a merge ends.
+A node that has quorum in a view of its own is never excluded. That is split brain, which only a merge ends.
 """
 
 from __future__ import annotations
@@ -23,19 +23,19 @@ HOLD_TIMER = "held"
 WINDOW_MS = 120_000
 """How long a return is remembered."""
 FREE_RETURNS = 3
-"""So many within the window are let in at once: a cable that is plugged in again, a switch that restarts."""
+"""Returns within the window that are admitted at once, such as after a replugged cable or a restarted switch."""
 FIRST_HOLD_MS = 2_000
 MAX_HOLD_MS = 60_000
 
 
 class Returns:
-    """When which node came back after it was lost, though it had not been started anew."""
+    """The recent times at which each node came back after being declared dead, without having rebooted."""
 
     def __init__(self) -> None:
         self._returns: dict[str, deque[Instant]] = {}
 
     def returned(self, node: str, now: Instant) -> int:
-        """Count a return; gives how long the node is to be held out, in ms (0: not at all)."""
+        """Record a node's return, and return how many milliseconds it should be excluded for, or 0."""
         times = self._returns.setdefault(node, deque())
         times.append(now)
         while times[0] <= now - WINDOW_MS:
@@ -77,10 +77,12 @@ class FlapDamping:
 
     def on_hold_expired(self, node: str) -> None:
         self.context.log("notice", f"node {node} is no longer excluded")
-        self.context.links.hold_out(node, "")
+        self.context.links.set_flapping(node, "")
 
     def on_node_state(self, node: str, old_state: NodeState | None, *, is_same_boot: bool) -> None:
-        """Hold a node out that has just come back, if it did so too often of late."""
+        """Exclude a node that has just come back if it has done so too often recently. A reboot or clean leave resets
+        that.
+        """
         state = self.context.links.peers[node].state
         if state == "left" or not is_same_boot:
             self._returns.forget(node)
@@ -90,11 +92,11 @@ class FlapDamping:
             if hold_ms and self._may_exclude(node):
                 self._admit(node)
                 self.context.log("warning", f"node {node} is flapping; excluding it for {hold_ms / 1000:.0f} s")
-                self.context.links.hold_out(node, f"excluded for {hold_ms / 1000:.0f} s: it is flapping")
+                self.context.links.set_flapping(node, f"excluded for {hold_ms / 1000:.0f} s: it is flapping")
                 self.context.arm(f"{HOLD_TIMER}/{node}", hold_ms)
 
     def admit_needed_nodes(self) -> None:
-        """End each hold-out whose condition no longer holds."""
+        """End the exclusion of nodes that are members, are needed for quorum, or have quorum in another partition."""
         for node, peer in self.context.links.peers.items():
             if not peer.held or self._may_exclude(node):
                 continue
@@ -107,7 +109,7 @@ class FlapDamping:
     def _may_exclude(self, node: str) -> bool:
         """Return True if we have quorum without the node, and the node has none without us."""
         view = self.context.state.view
-        is_dispensable = view is not None and self.context.in_force and view.quorate and node not in view.names()
+        is_dispensable = view is not None and self.context.is_installed and view.quorate and node not in view.names()
         return is_dispensable and not self._has_separate_quorum(node)
 
     def _has_separate_quorum(self, node: str) -> bool:
@@ -116,4 +118,4 @@ class FlapDamping:
 
     def _admit(self, node: str) -> None:
         self.context.disarm(f"{HOLD_TIMER}/{node}")
-        self.context.links.hold_out(node, "")
+        self.context.links.set_flapping(node, "")

@@ -1,21 +1,21 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Nodes without quorum that go on by an operator's word: the others are off, and may never come back.
+"""Forced quorum: nodes without quorum continue because an operator confirms that the missing nodes are off.
 
-Of two nodes the one that waits for the other takes the word for the proof, and the other stays a node. Of more, and
-where a tie-breaker has not decided for us, the lost nodes are deleted: by a node list that is put to all members of the
-view as in `enrolment`, with the word in the place of the old list's majority.
+In a two-node cluster, the confirmation counts as fencing, and the peer stays in the node list. With more nodes, or with
+a tie-breaker, the named nodes are deleted. The new list is agreed as in `node_changes`, with the confirmation in place
+of a majority by the old list.
 
-Why there are not two clusters, if the word is true
+Why there is no split brain if the confirmation is true
 
-* The members must have quorum by what the word leaves of the list in force, and of every list that may have been
-  decided without them. So the nodes that are neither named nor members have none, by any of these.
-* Every member keeps the new list before it is decided, and from then on counts by both. So a set that has quorum by the
-  old list is of named nodes alone, or has it by the new one too.
-* A new era begins (`ha.ccm.msg.ERA`): whatever the named nodes agreed on among themselves, their node lists, views and
-  CIBs are older than ours, and are given up when they hear of us. A named node that is back finds itself deleted.
+* The members must have quorum by the current list without the named nodes, and likewise by every pending list. So the
+  nodes that are neither named nor members have no quorum by any of these.
+* Every member saves the new list before it is decided, and then requires quorum by both. So a set with quorum by the
+  old list either consists of named nodes only, or has quorum by the new list too.
+* A new era begins (`ha.ccm.msg.ERA`). The node lists, views and CIBs of the named nodes are then older than ours, and
+  are discarded on contact. A named node that returns finds itself deleted.
 
-If the word was not true there are two clusters while the network is cut, as the operator was told. When they meet, the
-one of the later era remains: two that were both forced have different numbers.
+If the confirmation is false, there is split brain for as long as the partition lasts, as the operator was warned. On
+merging, the cluster of the later era prevails. Two clusters that were both forced have different numbers.
 """
 
 from __future__ import annotations
@@ -23,31 +23,35 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Set
 
 from ha.ccm.core.context import Context
-from ha.ccm.core.enrolment import Enrolment
+from ha.ccm.core.node_changes import NodeChanges
 from ha.ccm.core.quorum import TwoNode
 from ha.ccm.core.view_status import ViewStatus
 from ha.ccm.msg import ERA, Ended, GoingOn, GoOnWithout, NodeList
 from ha.heartbeat.model.ha_cf import MAX_NODES
 from ha.machine import Remote
 
-PLACE = ERA // 1_000
-"""Between the first numbers of an era that two nodes begin: more than the changes of either until they meet."""
+ERA_OFFSET_PER_NODE = ERA // 1_000
+"""The offset per node within a new era. It keeps the numbers of two separately forced partitions apart until they
+merge.
+"""
 
 
 class ForcedQuorum:
-    def __init__(self, context: Context, enrolment: Enrolment, view_status: ViewStatus) -> None:
+    def __init__(self, context: Context, node_changes: NodeChanges, view_status: ViewStatus) -> None:
         self.context = context
-        self.enrolment = enrolment
+        self.node_changes = node_changes
         self.view_status = view_status
 
     def go_on_without(self, request: GoOnWithout) -> GoingOn:
-        """Do what is due for it now: it is said again until it is done."""
+        """Take the next step towards continuing without the named nodes. The caller repeats the request until it is
+        done.
+        """
         context = self.context
         named = frozenset(request.nodes) - set(context.node_list.deleted)
         view = context.state.view
-        if view is not None and view.quorate and self.view_status.is_settled() and self._are_given_up(named):
+        if view is not None and view.quorate and self.view_status.is_settled() and self._are_removed(named):
             return GoingOn(done=True)
-        if self._is_under_way(named):
+        if self._is_in_progress(named):
             return GoingOn()
         refused = self._refusal(named)
         if refused or request.dry_run:
@@ -55,45 +59,45 @@ class ForcedQuorum:
         coordinator = context.links.group()[0]
         if coordinator != context.node:
             context.send(Remote(coordinator, "ccm"), request)
-        elif self._waits_for_the_other:
+        elif self._uses_two_node_rule:
             self._go_on_alone(*named)
-        elif view is not None and context.synchronized == view.id:  # else a member may have what the others lack
+        elif view is not None and context.synchronized == view.id:  # all members must have the same CIB
             left = _list(view.names())
             context.log("warning", f"an operator has forced quorum: continuing with {left}, without {_list(named)}")
-            self.enrolment.force(self._without(context.node_list, named, version=self._next_era()))
+            self.node_changes.force(self._without(context.node_list, named, version=self._next_era()))
         return GoingOn()
 
     @property
-    def _waits_for_the_other(self) -> bool:
+    def _uses_two_node_rule(self) -> bool:
         return self.context.quorum.name == TwoNode.name and not self.context.has_tie_breaker
 
     @property
     def _others(self) -> Set[str]:
         return set(self.context.nodes) - {self.context.node}
 
-    def _are_given_up(self, named: Set[str]) -> bool:
-        """We have quorum. Of two nodes the other one is still a node."""
+    def _are_removed(self, named: Set[str]) -> bool:
+        """Return True if no named node is left to remove. In a two-node cluster the absent peer stays in the list."""
         is_alone = self.context.links.group() == (self.context.node,)
-        return not named or (self._waits_for_the_other and is_alone and named == self._others)
+        return not named or (self._uses_two_node_rule and is_alone and named == self._others)
 
-    def _is_under_way(self, named: Set[str]) -> bool:
-        """Whether all that is left to do is to agree."""
+    def _is_in_progress(self, named: Set[str]) -> bool:
+        """Return True if the request has been applied, and only the agreement of the members is outstanding."""
         context, change, view = self.context, self.context.state.change, self.context.state.view
         if change is not None and change.forced and view is not None and change.view == view.id:
             return named <= set(change.nodes.deleted)
         if self.view_status.is_settled():
             return False
         is_believed = context.state.complete and named == self._others and all(map(context.links.proved_down, named))
-        return (context.in_force and not named) or (self._waits_for_the_other and is_believed)
+        return (context.is_installed and not named) or (self._uses_two_node_rule and is_believed)
 
     def _refusal(self, named: Set[str]) -> str:
-        """Why not, in one line for people; "" if they can go on."""
+        """Return a message for the operator on why quorum cannot be forced, or "" if it can."""
         context = self.context
         if context.node not in context.nodes:
             return f"this node was deleted from the cluster. To add it, run on a member: ha node add {context.node}"
-        strangers = named - self._others
-        if strangers:
-            return f"not among the other nodes of this cluster: {_list(strangers)}"
+        unknown = named - self._others
+        if unknown:
+            return f"not among the other nodes of this cluster: {_list(unknown)}"
         there = [node for node in named if context.links.peers[node].active]
         if there:
             return f"still running: {_list(there)}"
@@ -115,9 +119,9 @@ class ForcedQuorum:
         return ""
 
     def _lists(self) -> Iterator[NodeList]:
-        """The one in force, and those that may have been decided without us."""
+        """Yield the node list in effect, then the pending ones that may have been decided without this node."""
         yield self.context.node_list
-        for change in self.context.undecided(self.context.links.group()):
+        for change in self.context.pending_changes(self.context.links.group()):
             yield change.nodes
 
     def _without(self, nodes: NodeList, named: Set[str], *, version: int) -> NodeList:
@@ -128,13 +132,13 @@ class ForcedQuorum:
     def _next_era(self) -> int:
         reports = self.context.links.reports().values()
         known = max(*(each.version for each in self._lists()), *(report.promised for report in reports))
-        return (known // ERA + 1) * ERA + PLACE * self.context.nodes.index(self.context.node)
+        return (known // ERA + 1) * ERA + ERA_OFFSET_PER_NODE * self.context.nodes.index(self.context.node)
 
     def _go_on_alone(self, other: str) -> None:
         context = self.context
         context.log("warning", f"an operator has confirmed that {other} is off; continuing without it")
         era = self._next_era()
-        context.end_life(Ended(other, context.life(other), "fenced"))
+        context.end_incarnation(Ended(other, context.incarnation_of(other), "fenced"))
         context.save(complete=True, promised=era, promise=None)
 
 

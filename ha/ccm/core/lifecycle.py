@@ -13,7 +13,7 @@ from ha.heartbeat.msg import NodeStatus
 from ha.machine import Started
 
 INITDEAD = "initdead"
-"""Timer: who has not come by now is not waited for any more by a node that just started."""
+"""Timer: a node that has just started stops waiting for absent nodes."""
 
 
 class Lifecycle:
@@ -26,13 +26,13 @@ class Lifecycle:
         self.agreement = agreement
         self.tie_breaker = tie_breaker
         self._initdead_ms = initdead_ms
-        self._awake = False
+        self._is_ready = False
         self._stopping = False
-        self._lives = 0
+        self._incarnations = 0
 
     def is_participating(self) -> bool:
-        """Whether we know enough to decide, and are not about to end."""
-        return self._awake and not self._stopping
+        """Return True if heartbeat has reported enough for this ccm to make decisions, and it is not shutting down."""
+        return self._is_ready and not self._stopping
 
     def on_started(self, event: Started) -> None:
         self.context.incarnation = event.incarnation
@@ -43,8 +43,10 @@ class Lifecycle:
         self.context.save(starts=self.context.state.starts + 1, **self._outdated_fields())
 
     def _outdated_fields(self) -> dict[str, object]:
-        """What of the record can hold no longer, as the nodes are others than before: ha.cf was changed, or a list was
-        learnt just before the worker died."""
+        """Return the resets for saved fields that no longer fit the node list.
+
+        The list differs if ha.cf was edited, or if a new list was learned just before the worker died.
+        """
         state = self.context.state
         bound = {member.node for agreed in (state.view, state.promise) if agreed for member in agreed.members}
         void: dict[str, object] = {} if len(self.context.nodes) == 2 else {"last_man": False}
@@ -53,67 +55,75 @@ class Lifecycle:
         return void
 
     def on_stopping(self) -> None:
-        # We cannot know whether the node leaves or this worker alone is replaced. A claim of the two-node rule that is
-        # kept wrongly splits the cluster: it stands again if the same heartbeat is still there.
+        # The node may be leaving, or only this worker may be replaced. Keeping `complete` after leaving could cause
+        # split brain, so it is cleared, and restored if the next worker finds the same heartbeat generation.
         self._stopping = True
         if self.context.state.complete:
             self.context.save(complete=False, complete_in=self.context.links.peers[self.context.node].generation)
 
     def on_own_status(self, message: NodeStatus) -> None:
+        """Start a new node incarnation if heartbeat reports a first start, a reboot or a return after leaving."""
         if message.returned_in not in (0, self.context.state.returned_in):
             self.context.save(returned_in=message.returned_in, life="", view=None, evicted=False)
             self._start_incarnation(message.boot_id, "it had left the cluster")
-        booted = not self._lives and message.boot_id != self.context.state.boot
+        booted = not self._incarnations and message.boot_id != self.context.state.boot
         if booted or not self.context.state.life:
             self._start_incarnation(
                 message.boot_id, "the node has booted" if self.context.state.life else "first start"
             )
         elif self.context.state.complete_in:
             self.context.save(complete=message.generation == self.context.state.complete_in, complete_in=0)
-        self._lives = max(self._lives, 1)
+        self._incarnations = max(self._incarnations, 1)
         self.start_if_ready()
 
     def start_if_ready(self) -> None:
-        """Decide nothing before heartbeat has said of every node where it stands, or that it does not know yet.
+        """Begin to participate once heartbeat has sent a status for every node.
 
-        Of members of a view that we held before a restart we wait to know.
+        For members of the view that was held before a restart, the status must be active, dead or left.
         """
-        if self._awake or not self._lives:
+        if self._is_ready or not self._incarnations:
             return
         held = () if self.context.state.view is None else self.context.state.view.names()
         for node, peer in self.context.links.peers.items():
             if peer.state is None or (node in held and node != self.context.node and peer.state not in SETTLED):
                 return
-        self._awake = True
+        self._is_ready = True
         if self.context.state.evicted:
-            self.context.tell_evicted()
+            self.context.send_evicted()
         self.context.arm(INITDEAD, self._initdead_ms)
 
     def on_own_report(self, report: Report) -> None:
-        """Others have later reports of us than we can have given: our durable record was lost."""
+        """Raise the start counter above that of a relayed report about this node, which shows that saved state was
+        lost.
+        """
         if report.incarnation != self.context.incarnation and report.starts >= self.context.state.starts:
             self.context.save(starts=report.starts + 1)
 
     def on_ended(self, ended: Ended) -> None:
+        """Apply a peer's report that an incarnation has left or was fenced. If it is this node's, start a new one."""
         if ended.node == self.context.node:
             if ended.life == self.context.state.life:
                 self._start_incarnation(self.context.state.boot, f"other nodes report it as {ended.how}")
-        elif ended.node in self.context.links.peers and ended.life and ended.life == self.context.life(ended.node):
-            self.context.end_life(ended)
+        elif (
+            ended.node in self.context.links.peers
+            and ended.life
+            and ended.life == self.context.incarnation_of(ended.node)
+        ):
+            self.context.end_incarnation(ended)
 
     def _start_incarnation(self, boot: str, reason: str) -> None:
-        """A new life: nothing of the former one may be taken up, but no instance may be used again either."""
-        self._lives += 1
+        """Start a new node incarnation: discard the view, but keep the promised instance so that none is reused."""
+        self._incarnations += 1
         self.context.log("info", f"this node starts a new incarnation: {reason}")
         state = self.context.state
-        held = self.context.told is not None or (state.view is not None and boot == state.boot)
-        self.agreement.forget()
+        held = self.context.last_event is not None or (state.view is not None and boot == state.boot)
+        self.agreement.reset()
         if self.tie_breaker is not None:
             self.tie_breaker.forget()
         self.context.links.restore_ended({})
-        life = f"{self.context.incarnation}.{self._lives}"
+        life = f"{self.context.incarnation}.{self._incarnations}"
         evicted = held or (self.context.state.evicted and boot == self.context.state.boot)
         self.context.save(life=life, boot=boot, view=None, promise=None, base=None, ended={},
                           complete=False, complete_in=0, evicted=evicted)  # fmt: skip
         if held:
-            self.context.tell_evicted()
+            self.context.send_evicted()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The machine: takes in events, then lets the agreement advance, and keeps the timers."""
+"""ccm's Machine: passes each event to the part that handles it, then triggers a review."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from collections.abc import Callable
 from ha.ccm.core import multicast
 from ha.ccm.core.agreement import Agreement
 from ha.ccm.core.context import LOSSES, Context
-from ha.ccm.core.enrolment import Enrolment
 from ha.ccm.core.flapping import HOLD_TIMER, FlapDamping
 from ha.ccm.core.forced_quorum import ForcedQuorum
 from ha.ccm.core.lifecycle import INITDEAD, Lifecycle
+from ha.ccm.core.node_changes import NodeChanges
 from ha.ccm.core.reporter import Reporter
 from ha.ccm.core.responsiveness import RESPONSE_TIMER, Responsiveness
 from ha.ccm.core.review import PUBLISH, REVIEW, Reviewer
@@ -59,16 +59,20 @@ from ha.machine import (
 HEARTBEAT, CRMD = Local("heartbeat"), Local("crmd")
 
 
-NEWS = frozenset({Reach, NodeStatus, ModuleStatus, Accept})
+BATCHABLE = frozenset({Reach, NodeStatus, ModuleStatus, Accept})
+"""Messages after which the review may be delayed a little, to cover several of them."""
 TRAFFIC = frozenset({Multicast, Casts, CastsTaken, LinkStatus})
-"""Nothing follows from these for the membership."""
+"""Messages that cannot change the membership, and so trigger no review."""
 
 NO_SUBSCRIBERS = frozenset({"heartbeat", "rmd", "apphbd", "logd"})
-"""Workers that may link to us and are told no membership."""
+"""Workers that may connect to ccm but receive no membership events."""
 
 
 class Ccm:
-    """See the package's text. `silence_ms`: how long a ccm may say nothing when asked before its node is cut out."""
+    """The membership state machine of one node; the package's docstring describes the protocol.
+
+    `silence_ms` is how long another node's ccm may fail to respond before that node is excluded.
+    """
 
     def __init__(
         self,
@@ -87,8 +91,8 @@ class Ccm:
         self.reporter = Reporter(context)
         self.multicaster = multicast.Multicaster(context)
         self.agreement = Agreement(context, self.reporter, self.multicaster, view_status, tie_breaker)
-        self.enrolment = Enrolment(context, self.agreement, view_status, tie_breaker, autojoin=autojoin)
-        self.forced_quorum = ForcedQuorum(context, self.enrolment, view_status)
+        self.node_changes = NodeChanges(context, self.agreement, view_status, tie_breaker, autojoin=autojoin)
+        self.forced_quorum = ForcedQuorum(context, self.node_changes, view_status)
         self.lifecycle = Lifecycle(context, self.agreement, tie_breaker, initdead_ms=initdead_ms)
         self.flap_damping = FlapDamping(context)
         self.responsiveness = Responsiveness(context, silence_ms=silence_ms, initdead_ms=initdead_ms)
@@ -97,7 +101,7 @@ class Ccm:
             self.lifecycle,
             self.reporter,
             self.agreement,
-            self.enrolment,
+            self.node_changes,
             view_status,
             self.flap_damping,
             self.responsiveness,
@@ -108,18 +112,18 @@ class Ccm:
         self.context.begin(now)
         self._dispatch(event)
         self.multicaster.advance()
-        self.agreement.check()
+        self.agreement.check_invariants()
         return self.context.take()
 
     def _dispatch(self, event: Event) -> None:
         context = self.context
         kind = type(event.message) if isinstance(event, Received) else None
-        if REVIEW in context.armed and kind not in NEWS and kind is not LinkStatus:
-            self.reviewer.review()  # all else is judged by what follows from the news so far
+        if REVIEW in context.armed and kind not in BATCHABLE and kind is not LinkStatus:
+            self.reviewer.review()  # other events must see the result of the delayed review
             if isinstance(event, Fired) and context.armed.get(event.timer, context.now + 1) > context.now:
-                return  # which has taken this timer back
+                return  # the review has cancelled this timer
         EVENTS[type(event)](self, event)
-        if kind in NEWS:
+        if kind in BATCHABLE:
             self.reviewer.review_soon()
         elif kind not in TRAFFIC and event != Fired(multicast.TIMER):
             self.reviewer.review()
@@ -134,16 +138,16 @@ class Ccm:
 
     def on_connected(self, event: Connected) -> None:
         if event.peer == HEARTBEAT:
-            # What was under way to the other nodes may be lost.
+            # Messages in flight to the other nodes may be lost.
             self.reporter.forget_broadcast()
-            self.enrolment.tell_heartbeat()
+            self.node_changes.update_heartbeat()
             return
         if event.peer.module in NO_SUBSCRIBERS:
             return
         if event.peer not in self.context.subscribers:
             self.context.subscribers.append(event.peer)
-        if self.context.told is not None:
-            self.context.send(event.peer, self.context.told)
+        if self.context.last_event is not None:
+            self.context.send(event.peer, self.context.last_event)
 
     def on_lost(self, event: Lost) -> None:
         if isinstance(event.peer, Local) and event.peer in self.context.subscribers:
@@ -153,7 +157,7 @@ class Ccm:
         self.context.armed.pop(event.timer, None)
         kind, _, node = event.timer.partition("/")
         if node and node not in self.context.links.peers:
-            return  # deleted since
+            return  # the node was deleted after the timer was armed
         if kind == RESPONSE_TIMER:
             self.responsiveness.on_timeout(node)
         elif kind == HOLD_TIMER:
@@ -164,18 +168,18 @@ class Ccm:
             self.agreement.on_initdead()
         elif event.timer in (DEADLINE, RETRY):
             assert self.tie_breaker is not None
-            self.tie_breaker.fired(event.timer)
+            self.tie_breaker.on_timer(event.timer)
         elif event.timer == multicast.TIMER:
-            self.multicaster.fired()
+            self.multicaster.on_timer()
         elif event.timer != REVIEW and self.lifecycle.is_participating():
             self.reviewer.repeat_requests()
 
     def on_ignored(self, event: Event) -> None:
-        """Wall: nothing here depends on it."""
+        """Ignore a change of the wall clock, on which no decision of ccm depends."""
 
     def on_finished(self, event: Finished) -> None:
         assert self.tie_breaker is not None, "ccm executes nothing else"
-        self.tie_breaker.finished(event.operation, event.outcome)
+        self.tie_breaker.on_finished(event.operation, event.outcome)
 
     def on_received(self, event: Received) -> None:
         handler = MESSAGES.get(type(event.message))
@@ -188,61 +192,65 @@ class Ccm:
 
     def on_node_status(self, sender: object, message: NodeStatus) -> None:
         if message.node not in self.context.links.peers:
-            self.enrolment.heard(message)
+            self.node_changes.on_unknown_node(message)
             return
         before = self.context.links.peers[message.node]
         old_state, old_boot, old_generation = before.state, before.boot, before.generation
-        life = self.context.life(message.node)
-        self.context.links.status(message)
+        life = self.context.incarnation_of(message.node)
+        self.context.links.on_node_status(message)
         if message.node == self.context.node:
             self.lifecycle.on_own_status(message)
             return
         if old_boot and before.boot != old_boot:
             self.context.log("warning", f"node {message.node} has rebooted; its previous incarnation is lost")
         if message.state != old_state:
-            grounds = f": {message.evidence}" if message.evidence else ""
-            self.context.log("info", f"node {message.node}: {old_state or 'unknown'} => {message.state}{grounds}")
-        if message.state == "left" and old_state != "left":  # said again, it may be older than the life we know of
-            self.context.end_life(Ended(message.node, life, "left"))
+            evidence = f": {message.evidence}" if message.evidence else ""
+            self.context.log("info", f"node {message.node}: {old_state or 'unknown'} => {message.state}{evidence}")
+        if message.state == "left" and old_state != "left":  # a repeat may refer to an earlier incarnation
+            self.context.end_incarnation(Ended(message.node, life, "left"))
         elif message.state == "dead" and message.more_within_ms:
             self.context.arm(LOSSES, message.more_within_ms)
         elif message.state == "dead":
             self.context.disarm(LOSSES)
         self.flap_damping.on_node_state(message.node, old_state, is_same_boot=before.boot == old_boot)
-        if message.state == "active" and message.generation > old_generation and self.reporter.said is not None:
-            self._tell_nodes(message.node)
-            self.reporter.tell(message.node, ask=True)
+        if (
+            message.state == "active"
+            and message.generation > old_generation
+            and self.reporter.last_broadcast is not None
+        ):
+            self._send_node_list(message.node)
+            self.reporter.send_report(message.node, ask=True)
         self.lifecycle.start_if_ready()
 
     def on_module_status(self, sender: object, message: ModuleStatus) -> None:
         if message.module != "ccm" or message.node == self.context.node or message.node not in self.context.links.peers:
             return
-        if message.up and self.reporter.said is not None:
-            self.reporter.tell(message.node, ask=True)
+        if message.up and self.reporter.last_broadcast is not None:
+            self.reporter.send_report(message.node, ask=True)
         if not message.up:
             self.responsiveness.expect_response(message.node)
 
     def on_ping_status(self, sender: object, message: PingStatus) -> None:
         if self.tie_breaker is not None:
-            self.tie_breaker.pinged(message.name, message.up)
+            self.tie_breaker.on_ping_status(message.name, message.up)
 
     def on_link_status(self, sender: object, message: LinkStatus) -> None:
-        """A node is heard by any of its links: heartbeat sums them up in NodeStatus."""
+        """Ignore the state of a single link, because heartbeat combines all links of a node in NodeStatus."""
 
     def on_confirmed_down(self, sender: object, message: ConfirmedDown) -> None:
         for node in message.nodes:
             if node in self.context.node_list.deleted:
-                continue  # it was given up, and then confirmed
+                continue  # quorum was forced without it before the confirmation
             if node not in self.context.links.peers or node == self.context.node:
                 self.context.log("warning", f"ignoring the confirmed fencing of {node}: not a configured peer")
             elif self.context.links.peers[node].active:
                 self.context.log("info", f"fencing of {node} is confirmed, but heartbeat still reports it as alive")
                 self.context.send(HEARTBEAT, NodeFenced(node=node))
             else:
-                self.context.end_life(Ended(node, self.context.life(node), "fenced"))
+                self.context.end_incarnation(Ended(node, self.context.incarnation_of(node), "fenced"))
 
     def on_go_on_without(self, sender: object, message: GoOnWithout) -> None:
-        """From an operator, or from a member that was told by one."""
+        """Handle a request to force quorum, from an operator's command or forwarded by another member."""
         if isinstance(sender, Client):
             self.context.reply(sender, self.forced_quorum.go_on_without(message))
         elif self._peer(sender) is not None and self.lifecycle.is_participating():
@@ -258,7 +266,7 @@ class Ccm:
             self.context.log("warning", f"ignoring a report on the CIB from {sender}, which is not the cib")
 
     def on_get_membership(self, sender: object, message: GetMembership) -> None:
-        answer = self.context.told or MembershipEvent(event="EVICTED", view=None)
+        answer = self.context.last_event or MembershipEvent(event="EVICTED", view=None)
         if isinstance(sender, Client):
             self.context.reply(sender, answer)
         elif isinstance(sender, Local):
@@ -275,18 +283,18 @@ class Ccm:
             return
         self.responsiveness.on_response(peer)
         if message.reports[0].node_list < self.context.node_list.version:
-            self._tell_nodes(peer)
+            self._send_node_list(peer)
         for report in message.reports:
             if report.node == self.context.node:
                 self.lifecycle.on_own_report(report)
             elif report.node in self.context.links.peers:
-                self.context.links.take(report, direct=report.node == peer)
+                self.context.links.store_report(report, direct=report.node == peer)
         if self.context.links.ended != self.context.state.ended:
             self.context.save(ended=dict(self.context.links.ended))
         for ended in message.ended:
             self.lifecycle.on_ended(ended)
-        if message.ask and self.reporter.said is not None:
-            self.reporter.tell(peer)
+        if message.ask and self.reporter.last_broadcast is not None:
+            self.reporter.send_report(peer)
 
     def on_propose(self, sender: object, message: Propose) -> None:
         peer = self._peer(sender)
@@ -302,10 +310,10 @@ class Ccm:
             self.agreement.send_acceptance(peer, message.id)
             return
         self.agreement.on_proposal(peer, message)
-        if self.reporter.said is not None and not (
-            self.lifecycle.is_participating() and self.agreement.acceptable(peer, message)
+        if self.reporter.last_broadcast is not None and not (
+            self.lifecycle.is_participating() and self.agreement.is_acceptable(peer, message)
         ):
-            self.reporter.tell(peer)
+            self.reporter.send_report(peer)
 
     def on_accept(self, sender: object, message: Accept) -> None:
         peer = self._peer(sender)
@@ -324,11 +332,11 @@ class Ccm:
 
     def on_casts(self, sender: object, message: Casts) -> None:
         if (peer := self._peer(sender)) is not None:
-            self.multicaster.received(peer, message)
+            self.multicaster.on_casts(peer, message)
 
     def on_casts_taken(self, sender: object, message: CastsTaken) -> None:
         if (peer := self._peer(sender)) is not None:
-            self.multicaster.taken(peer, message)
+            self.multicaster.on_acknowledged(peer, message)
 
     def on_flush(self, sender: object, message: Flush) -> None:
         peer = self._peer(sender)
@@ -336,21 +344,21 @@ class Ccm:
             self.multicaster.flush(message.casts)
             self.agreement.send_acceptance(peer, message.id)
 
-    # The nodes themselves ---------------------------------------------------------------------------------------------
+    # The node list ----------------------------------------------------------------------------------------------------
 
-    def _tell_nodes(self, node: str) -> None:
+    def _send_node_list(self, node: str) -> None:
         if self.context.node_list.version:
             self.context.send(Remote(node, "ccm"), NodesInForce(nodes=self.context.node_list))
 
     def on_change_nodes(self, sender: object, message: ChangeNodes) -> None:
         if sender == CRMD or (isinstance(sender, Remote) and self._peer(sender) is not None):
             assert isinstance(sender, (Local, Remote))
-            self.enrolment.ask(sender, message)
+            self.node_changes.on_request(sender, message)
         else:
             self.context.log("warning", f"ignoring a change of the node list from {sender}: not permitted")
 
     def on_nodes_changed(self, sender: object, message: NodesChanged) -> None:
-        """The coordinator answers what we passed on."""
+        """Pass the coordinator's reply to a forwarded node list change on to the crmd."""
         if self._peer(sender) is not None and CRMD in self.context.subscribers:
             self.context.send(CRMD, message)
 
@@ -359,29 +367,35 @@ class Ccm:
         if peer is None:
             return
         self.responsiveness.on_response(peer)
-        taken = self.lifecycle.is_participating() and self.enrolment.offered(peer, message.change)
-        if not taken and self.reporter.said is not None:
-            self.reporter.tell(peer)
+        taken = self.lifecycle.is_participating() and self.node_changes.on_proposal(peer, message.change)
+        if not taken and self.reporter.last_broadcast is not None:
+            self.reporter.send_report(peer)
 
     def on_enrolled(self, sender: object, message: Enrolled) -> None:
         peer = self._peer(sender)
         if peer is not None:
             self.responsiveness.on_response(peer)
-            self.enrolment.enrolled(peer, message)
+            self.node_changes.on_enrolled(peer, message)
 
     def on_nodes_in_force(self, sender: object, message: NodesInForce) -> None:
-        """Also from nodes that we do not know yet."""
+        """Adopt a newer node list from another ccm, even if the sender is not in the current list."""
         if isinstance(sender, Remote) and sender.module == "ccm" and sender.node != self.context.node:
-            self.enrolment.learn(sender.node, message.nodes)
+            self.node_changes.on_decided_list(sender.node, message.nodes)
 
-    # Small questions --------------------------------------------------------------------------------------------------
+    # Senders ----------------------------------------------------------------------------------------------------------
 
     def _peer(self, sender: object) -> str | None:
-        """The other configured node that a message is from; None when it is for nobody here."""
+        """Return the sender's node name if it is the ccm of another known node.
+
+        None means that the message is ignored.
+        """
         if isinstance(sender, Remote) and sender.module == "ccm" and sender.node in self.context.links.peers:
             return sender.node if sender.node != self.context.node else None
-        if isinstance(sender, Remote) and sender.node in (*self.enrolment.strangers, *self.context.node_list.deleted):
-            return None  # it waits to be taken in, or does not know yet that it is deleted
+        if isinstance(sender, Remote) and sender.node in (
+            *self.node_changes.unknown_nodes,
+            *self.context.node_list.deleted,
+        ):
+            return None  # it waits to be added, or has not yet learned that it is deleted
         if not isinstance(sender, Remote) or sender.node != self.context.node:
             self.context.log("warning", f"ignoring a message from {sender}: not a ccm of this cluster")
         return None
@@ -397,7 +411,7 @@ EVENTS: dict[type, Callable[..., None]] = {
     Finished: Ccm.on_finished,
     Wall: Ccm.on_ignored,
 }
-"""An event that is not here is a broken invariant."""
+"""The handler of each event type. Any other event is a broken invariant."""
 
 MESSAGES: dict[type[Message], Callable[..., None]] = {
     NodeStatus: Ccm.on_node_status,

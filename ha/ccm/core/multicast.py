@@ -1,21 +1,25 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""View-synchronous multicast: members that go together from one view into the next have delivered the same in it.
+"""View-synchronous multicast between the workers of all members.
 
-1. In a view each ccm numbers what its modules say (one stream per incarnation), delivers it here and casts it to the
-   other members. They deliver in that order and acknowledge; what is not acknowledged is cast again.
-2. Everybody keeps a cast until its sender says that all members have it: it is stable.
-3. Who has promised another view sends and delivers no more. Its Accept says what it has delivered, with the casts that
-   it keeps. What its modules say meanwhile waits for the next view.
-4. The coordinator gives each member, by a Flush, what others of the same view have delivered and it has not. The member
-   delivers that and accepts again. The view is agreed when nobody lacks anything.
+Problem. A sender may crash after its message has reached only some members, and their replicated state would diverge.
 
-So whatever one survivor has delivered is stable, and all have it, or came with its Accept, and all were given it. Where
-nothing was under way, a change of view takes not one message more for this.
+Rule. Members that move together from one view to the next have delivered the same messages in the old one.
 
-Nothing here is durable. A ccm that starts anew goes on with what is not stable, and so may deliver twice or leave out;
-its modules see their link to it break and transfer their state. docs/internals/cluster-layer.md has the whole contract.
+1. Each ccm numbers its workers' messages in one stream per run, delivers them locally and sends them as *casts* to the
+   other members. These deliver in order and acknowledge. Unacknowledged casts are resent.
+2. Every member keeps a cast until its sender reports that all members have it. It is then *stable*.
+3. A member that has promised another view stops sending and delivering. Its Accept lists what it has delivered and
+   carries its unstable casts. New messages wait for the next view.
+4. The coordinator sends each member a Flush with the casts that others from the same view have delivered and it has
+   not. The member delivers them and accepts again. The view is installed when no member lacks any.
 
-Source: the flush protocol of Isis (Birman, Schiper and Stephenson 1991); "virtual synchrony" and "same view delivery"
+So a cast that one survivor has delivered was either stable or flushed to all. With no casts in flight, a view change
+needs no extra message.
+
+Nothing here is durable. A restarted ccm continues with the unstable casts, so it may duplicate or skip some. Its
+workers see their connection break, and transfer their state. docs/internals/cluster-layer.md has the full contract.
+
+Sources: the flush protocol of Isis (Birman, Schiper and Stephenson 1991); "virtual synchrony" and "same view delivery"
 as defined by Chockler, Keidar and Vitenberg, "Group communication specifications", 2001.
 """
 
@@ -33,21 +37,24 @@ from ha.machine import Local, Remote
 
 TIMER = "multicast"
 REPEAT_MS, MAX_REPEAT_MS = 250, 4_000
-"""heartbeat repairs what the network loses: this is for workers that were replaced. Twice as long each time."""
+"""The first and the longest delay before casts are resent to a restarted worker. heartbeat repairs network loss."""
 
 WINDOW_BYTES = MAX_MULTICAST_BYTES
-"""Most that one ccm has cast and that is not stable. Every member keeps that of every other, and its Accept carries it
-all: 40 MB in the largest cluster. One that heartbeat refused for its size would let no view be agreed."""
+"""The most bytes of unstable casts that one ccm may have.
+
+An Accept carries those of all members, 40 MB in the largest cluster. If it exceeded heartbeat's size limit, no view
+could be agreed.
+"""
 
 MAX_WAITING, MAX_WAITING_BYTES = 10_000, 32 * 1024 * 1024
-"""Messages that wait for a view or for the window; beyond that the newest is dropped, and the log says so."""
+"""Limits for messages that wait for a view or for the window. Further messages are dropped and logged."""
 
 MAX_STREAMS = 4_096
-"""In one view, where each start of a ccm begins one; beyond that the oldest is forgotten."""
+"""The most streams kept in one view; each start of a ccm adds one. Beyond it the oldest is forgotten."""
 
 
 class Stream(Struct):
-    """What one ccm has cast in this view: delivered up to `last`, and `kept` of that until it is stable."""
+    """The casts of one ccm run in this view: `last` is the last one delivered, and `kept` are the unstable ones."""
 
     last: int = 0
     kept: deque[Cast] = field(default_factory=deque)
@@ -57,7 +64,7 @@ class Stream(Struct):
         return self.kept[0].number - 1 if self.kept else self.last
 
     def stabilize(self, stable: int) -> None:
-        self.last = max(self.last, stable)  # more than we have: our predecessor took it
+        self.last = max(self.last, stable)  # may skip casts that our previous run delivered
         while self.kept and self.kept[0].number <= stable:
             self.kept.popleft()
 
@@ -74,7 +81,7 @@ class Multicaster:
         self._view = view
         self._streams: dict[str, Stream] = {}
         self._taken: dict[str, int] = {}
-        """By member that we have cast to: how much it has acknowledged."""
+        """By member, the number of our last cast that it has acknowledged."""
         self._repeat_ms = REPEAT_MS
 
     def _follow_view(self) -> None:
@@ -82,10 +89,12 @@ class Multicaster:
             self._begin(self.context.state.view)
 
     def _open_view(self) -> View | None:
-        """The view in which messages flow: the one in force, until another one is promised."""
+        """Return the view in which messages may be sent and delivered: the installed one, until another is promised."""
         self._follow_view()
         view, context = self._view, self.context
-        return view if view is not None and context.in_force and context.state.promised == view.id.instance else None
+        return (
+            view if view is not None and context.is_installed and context.state.promised == view.id.instance else None
+        )
 
     def _stream(self, incarnation: str) -> Stream:
         if incarnation not in self._streams and len(self._streams) >= MAX_STREAMS:
@@ -108,14 +117,14 @@ class Multicaster:
         self._is_dropping = is_full
 
     def advance(self) -> None:
-        """Cast what waits, as far as view and window allow."""
+        """Send waiting messages, as far as the view and the send window allow."""
         view = self._open_view() if self._waiting else None
         while view is not None and (casts := self._number_waiting()):
             for node in view.names():
                 if node != self.context.node:
                     self._cast_to(node, view, casts)
             self._stabilize_own()
-            self.context.arm(TIMER, self._repeat_ms, at_latest=True)  # one that has backed off may still run
+            self.context.arm(TIMER, self._repeat_ms, at_latest=True)  # it may still be armed with a longer delay
 
     def _number_waiting(self) -> list[Cast]:
         context, own = self.context, self._stream(self.context.incarnation)
@@ -135,7 +144,7 @@ class Multicaster:
         context, stable = self.context, self._stream(self.context.incarnation).stable
         peer = context.links.peers.get(node)
         if peer is not None and peer.report is not None and not peer.report.multicasts:
-            self._taken.pop(node, None)  # of an older release: its modules get it as they always did
+            self._taken.pop(node, None)  # an older release without multicast: send plain messages
             for cast in casts:
                 context.send(Local("heartbeat"), Transmit(to_node=node, to_module=cast.to_module, body=cast.body))
             return
@@ -149,15 +158,18 @@ class Multicaster:
         if not own.kept:
             self._repeat_ms = REPEAT_MS
 
-    def taken(self, node: str, message: CastsTaken) -> None:
+    def on_acknowledged(self, node: str, message: CastsTaken) -> None:
         view = self._open_view()
         if view is not None and (message.view, message.stream) == (view.id, self.context.incarnation):
             if node in self._taken:
-                self._taken[node] = message.last  # less than before, if its ccm has started anew
+                self._taken[node] = message.last  # may decrease, if its ccm has restarted
             self._stabilize_own()
 
-    def fired(self) -> None:
-        """Who lacks something is sent all that is not stable; when nobody does, all are told that they may forget."""
+    def on_timer(self) -> None:
+        """Resend the unstable casts to members that lack some.
+
+        If all are stable, notify the members so they drop them.
+        """
         view = self._open_view()
         if view is None:
             return
@@ -171,8 +183,11 @@ class Multicaster:
 
     # Receiving -------------------------------------------------------------------------------------------------------
 
-    def received(self, node: str, message: Casts) -> None:
-        """What is of another view, or comes after a gap, is passed over: it is sent again, or flushed, or nobody's."""
+    def on_casts(self, node: str, message: Casts) -> None:
+        """Deliver a member's casts in order, and acknowledge them.
+
+        Casts of another view or after a gap are skipped. They will be resent or flushed, or no survivor has them.
+        """
         view = self._open_view()
         if view is None or message.view != view.id:
             return
@@ -198,7 +213,7 @@ class Multicaster:
     # The end of a view -----------------------------------------------------------------------------------------------
 
     def delivered(self) -> Delivered | None:
-        """For our Accept; None when we come from no view."""
+        """Return what this node has delivered in the ending view, for its Accept. Return None if it had no view."""
         assert self._open_view() is None, "more may be delivered yet"
         if self._view is None:
             return None
@@ -206,7 +221,7 @@ class Multicaster:
         return Delivered(self._view.id, last, tuple(cast for stream in self._streams.values() for cast in stream.kept))
 
     def flush(self, casts: Iterable[Cast]) -> None:
-        """Deliver what the coordinator of the promised view found lacking here."""
+        """Deliver the casts that the coordinator of the promised view found missing on this node."""
         assert self._open_view() is None, "the view is not at its end"
         for cast in casts:
             if cast.number > self._stream(cast.stream).last:
@@ -214,7 +229,7 @@ class Multicaster:
 
 
 def lacking(accounts: Mapping[str, Delivered | None]) -> dict[str, tuple[Cast, ...]]:
-    """By member, in order: what others that come from the same view have delivered, and it has not."""
+    """Return, for each member, the casts that others from the same view have delivered and it has not, in order."""
     known = {node: account for node, account in accounts.items() if account is not None}
     kept = {(account.view, cast.stream, cast.number): cast for account in known.values() for cast in account.kept}
     ordered = sorted(kept)

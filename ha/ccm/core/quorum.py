@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which part of the cluster's nodes may act as the cluster. One plug-in decides, chosen by the number of nodes."""
+"""The quorum rules, which decide whether a set of nodes may act as the cluster.
+
+The votes determine which rule applies.
+"""
 
 from __future__ import annotations
 
@@ -10,21 +13,18 @@ from msgspec import Struct
 
 
 class Facts(Struct, frozen=True):
-    """What a quorum plug-in may know beside the members.
-
-    `complete`: all configured nodes were members together in this node's life, and this one has had the cluster's CIB
-    since. `last_man`: this node was the cluster alone and quorate, with all of the CIB on its disk, and no other has
-    been with it since. `others_ended`: every node that is not a member is known for certain to be down (fenced with
-    confirmation, or left after stopping its resources).
-    """
+    """What a quorum rule may use besides the set of members."""
 
     complete: bool
+    """All nodes were members together in this node's incarnation, and this node has had the cluster's CIB since."""
     last_man: bool
+    """This node had quorum alone, with the whole CIB on its disk, and no other node has joined it since."""
     others_ended: bool
+    """Every node that is not a member is certainly down: its fencing is confirmed, or it shut down cleanly."""
 
 
 class Quorum(Protocol):
-    """`quorate` must grant at most one of any two disjoint sets of members at the same time. `votes`: of each node."""
+    """A quorum rule. `quorate` must never be True for two disjoint sets of members at the same time."""
 
     name: str
     votes: dict[str, int]
@@ -32,21 +32,21 @@ class Quorum(Protocol):
     def quorate(self, members: Collection[str], facts: Facts) -> bool: ...
 
     def tied(self, members: Collection[str]) -> bool:
-        """Whether these are exactly half: the other half can be no majority, and a tie-breaker may decide."""
+        """Return True if the members have exactly half of the votes, so that a tie-breaker may decide."""
         ...
 
 
 class Majority:
-    """More than half of the weight of all nodes, which is their number where no weights are given.
+    """The rule that a set has quorum with more than half of all votes. A node has one vote unless it has a weight.
 
-    Weights count here and nowhere else: they choose no coordinator and keep nobody in a view. In ha.cf they must be the
-    same on all nodes, as the nodes themselves.
+    Weights affect only quorum, not the choice of the coordinator or the members. They must be the same in every node's
+    ha.cf.
     """
 
     name = "majority"
 
     def __init__(self, votes: Mapping[str, int]) -> None:
-        """Where nobody has any votes nobody has quorum: such is a node that waits to be taken in."""
+        """Accept votes that total zero, as on a node that waits to be added. No set has quorum then."""
         assert min(votes.values(), default=0) >= 0
         self.votes = dict(votes)
         self._total = sum(self.votes.values())
@@ -59,15 +59,15 @@ class Majority:
 
 
 class TwoNode:
-    """Both; or one that may be sure that the other is not, and cannot become, the cluster.
+    """The rule for two nodes: both have quorum together, and one alone only if the other cannot be or become the
+    cluster.
 
-    Wait-for-all: after its own start a node needs to have been together with the other, and to have its CIB, else the
-    other may be the last man, who comes back alone with what was acknowledged meanwhile. That also ends fencing duels:
-    of two halves that shoot each other only one that lived since both were together can be confirmed, since the other
-    was down at that moment.
+    Wait for all: after it starts, a node must once have been a member with its peer and have had its CIB. Otherwise the
+    peer may be the last man standing, and return alone with newer changes. This also ends fencing loops, because a
+    fenced node reboots without quorum.
 
-    With a tie-breaker its word is needed in the place of the fence: the node that was shot, or left, may have had that
-    word and have acknowledged changes alone.
+    With a tie-breaker, its grant is required instead of fencing. The peer that was fenced or left may have held the
+    grant, and acknowledged changes alone.
     """
 
     name = "two-node"
@@ -86,11 +86,13 @@ class TwoNode:
 
 
 def votes_of(nodes: Collection[str], weights: Mapping[str, int]) -> dict[str, int]:
-    """One vote for each node, but where ha.cf gives it another weight. Raises ValueError for weights of strangers, and
-    when nobody has any."""
-    strangers = sorted(set(weights) - set(nodes))
-    if strangers:
-        raise ValueError(f"weights are given for unknown nodes: {', '.join(strangers)}")
+    """Return each node's votes: its weight in ha.cf, or one.
+
+    Raises ValueError for a weight of an unknown node, a negative weight, or if no node has a vote.
+    """
+    unknown = sorted(set(weights) - set(nodes))
+    if unknown:
+        raise ValueError(f"weights are given for unknown nodes: {', '.join(unknown)}")
     votes = {node: weights.get(node, 1) for node in nodes}
     if votes and (min(votes.values()) < 0 or not any(votes.values())):
         raise ValueError("invalid weights: expected numbers from 0 up, at least one of them above 0")
@@ -98,9 +100,9 @@ def votes_of(nodes: Collection[str], weights: Mapping[str, int]) -> dict[str, in
 
 
 def choose(votes: Mapping[str, int], *, has_tie_breaker: bool = False) -> Quorum:
-    """The plug-in for a cluster of the nodes with these votes.
+    """Return the quorum rule for these votes: TwoNode for two nodes with one vote each, otherwise Majority.
 
-    Of two nodes one that weighs more than the other is the cluster also alone, and the other never is.
+    So of two nodes with different weights, the heavier one has quorum alone, and the other never does.
     """
     if len(votes) == 2 and set(votes.values()) == {1}:
         return TwoNode(votes, has_tie_breaker=has_tie_breaker)

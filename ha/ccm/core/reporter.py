@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What this node says of itself to the other ccms."""
+"""Publishing this node's report to the other ccms, and relaying theirs."""
 
 from __future__ import annotations
 
@@ -12,32 +12,34 @@ from ha.ccm.msg import Reach, Report
 from ha.machine import Everyone, Instant, Remote
 
 RELAY_PAUSE_MS, MAX_RELAY_PAUSE_MS = 20, 4_000
-"""Between two messages that only pass on what others say: twice as long each time, until there is a rest."""
+"""The first and the longest delay between messages that only relay reports. It doubles until relaying stops."""
 
-REST_MS = 2_000
+RELAY_RESET_MS = 2_000
+"""The least time without relaying that resets the relay delay."""
 
 FLOOD_LIMIT = 8
-"""Most reports of others in a message to everybody; where there are more, they take turns."""
+"""The most reports of other nodes in one broadcast. If there are more, they take turns."""
 
 
 class Reporter:
-    """`said` is the last broadcast; None when the others may have lost it, or nothing was said yet."""
+    """Keeps this node's report current, and sends it and relayed reports to the nodes that need them."""
 
     def __init__(self, context: Context) -> None:
         self.context = context
-        self.said: Reach | None = None
+        self.last_broadcast: Reach | None = None
+        """The last broadcast. None if there was none yet, or if it may have been lost."""
         self.relay_pause_ms = RELAY_PAUSE_MS
         self.relayed_at: Instant = -RELAY_PAUSE_MS
-        """When we had nothing new ourselves, and only passed on what others say."""
-        self._passed_on: dict[str, list[Report]] = {}
+        """When this node last sent messages only to relay other nodes' reports."""
+        self._relayed_reports: dict[str, list[Report]] = {}
         self._flooded = 0
 
     def forget_broadcast(self) -> None:
         """Make the next `publish` repeat the report and ask for everyone else's, because messages may be lost."""
-        self.said = None
+        self.last_broadcast = None
 
     def refresh(self) -> None:
-        """Bring our own report up to date."""
+        """Rebuild this node's report from the current state, with a new serial number if it has changed."""
         state = self.context.state
         view = state.view
         old = self.context.links.peers[self.context.node].report
@@ -63,7 +65,7 @@ class Reporter:
             multicasts=True,
         )
         if report != old:
-            self.context.links.take_own(replace(report, serial=report.serial + 1))
+            self.context.links.store_own_report(replace(report, serial=report.serial + 1))
 
     def _own(self) -> Reach:
         own = self.context.links.peers[self.context.node].report
@@ -72,93 +74,105 @@ class Reporter:
 
     def _send(self, node: str, others: Iterable[Report], *, ask: bool = False) -> None:
         own = self._own()
-        reach = replace(own, reports=(*own.reports, *map(_in_few_words, others)), ask=ask)
+        reach = replace(own, reports=(*own.reports, *map(_without_reasons, others)), ask=ask)
         self.context.send(Remote(node, "ccm"), reach)
 
-    def tell(self, node: str, *, ask: bool = False) -> None:
-        """Our report, and all that the node needs from us, whatever it was told before."""
-        self._passed_on[node] = self.context.links.relays([node]).get(node, [])
-        self._send(node, self._passed_on[node], ask=ask)
+    def send_report(self, node: str, *, ask: bool = False) -> None:
+        """Send a node our report and all reports that it needs relayed, even if they were sent before."""
+        self._relayed_reports[node] = self.context.links.relays([node]).get(node, [])
+        self._send(node, self._relayed_reports[node], ask=ask)
 
-    def ask_everyone(self, *, floods: bool = False) -> None:
-        """`floods`: with all reports that we have. Who can be heard by nobody who knows what it lacks needs that."""
-        self.said = self._own()
+    def request_reports(self, *, floods: bool = False) -> None:
+        """Broadcast this node's report and request everyone else's.
+
+        With `floods`, include other nodes' reports too, for a node that cannot make known which ones it lacks.
+        """
+        self.last_broadcast = self._own()
         reports = self.context.links.reports().values() if floods else ()
-        others = [_in_few_words(report) for report in reports if report.node != self.context.node]
+        others = [_without_reasons(report) for report in reports if report.node != self.context.node]
         if len(others) > FLOOD_LIMIT:
             self._flooded += FLOOD_LIMIT
             others = [others[(self._flooded + number) % len(others)] for number in range(FLOOD_LIMIT)]
-        reach = replace(self.said, reports=(*self.said.reports, *others), ask=True)
+        reach = replace(self.last_broadcast, reports=(*self.last_broadcast.reports, *others), ask=True)
         self.context.send(Everyone("ccm"), reach)
 
-    def publish(self, *, passes_on: bool = False) -> bool:
-        """Broadcast what this node has to say, when it has changed; else, if it `passes_on` what others say, give that
-        to the nodes that lack it. Whether there was anything."""
-        if self.said is None:
-            self._passed_on.clear()
-            self.ask_everyone()
-        elif self._has_own_news():
-            # Of nodes that die together nobody needs the reports once everybody has seen it: they wait.
-            self.said = self._own()
-            self.context.send(Everyone("ccm"), self.said)
-        elif passes_on and (news := self._news_of_others()):
-            for node, reports in news.items():
+    def publish(self, *, relays: bool = False) -> bool:
+        """Broadcast this node's report if it has changed. Otherwise, with `relays`, relay reports to nodes that lack
+        them.
+
+        Return True if anything was sent.
+        """
+        if self.last_broadcast is None:
+            self._relayed_reports.clear()
+            self.request_reports()
+        elif self._has_changed():
+            # Relaying waits: once all have detected a failure, nobody needs the reports of the failed nodes.
+            self.last_broadcast = self._own()
+            self.context.send(Everyone("ccm"), self.last_broadcast)
+        elif relays and (pending := self._pending_relays()):
+            for node, reports in pending.items():
                 self._send(node, reports)
-                self._passed_on[node] += reports
-            self._relayed()
+                self._relayed_reports[node] += reports
+            self._back_off_relaying()
         else:
             return False
         return True
 
-    def _has_own_news(self) -> bool:
-        return self.said is None or _own_words(self._own()) != _own_words(self.said)
+    def _has_changed(self) -> bool:
+        return self.last_broadcast is None or _significant_reach(self._own()) != _significant_reach(self.last_broadcast)
 
-    def _news_of_others(self) -> dict[str, list[Report]]:
-        """By listener: what it needs from us and has not had. What it needs no longer is forgotten."""
-        links, before = self.context.links, self._passed_on
-        self._passed_on, news = {}, {}
+    def _pending_relays(self) -> dict[str, list[Report]]:
+        """Return, for each node, the reports still to be relayed to it.
+
+        Forget relayed reports that it no longer needs.
+        """
+        links, before = self.context.links, self._relayed_reports
+        self._relayed_reports, pending = {}, {}
         for node, reports in links.relays(links.peers).items():
             had = {report.node: report for report in before.get(node, ())}
-            self._passed_on[node] = [report for report in reports if had.get(report.node) == report]
-            if len(self._passed_on[node]) < len(reports):
-                news[node] = [report for report in reports if had.get(report.node) != report]
-        return news
+            self._relayed_reports[node] = [report for report in reports if had.get(report.node) == report]
+            if len(self._relayed_reports[node]) < len(reports):
+                pending[node] = [report for report in reports if had.get(report.node) != report]
+        return pending
 
     def pause_ms(self) -> int:
-        """How long news that can wait has to, beyond being gathered: while a node comes and goes every other node
-        would pass on every word of every other."""
-        if self._has_own_news():
+        """Return the remaining relay delay, or 0 if this node's own report has changed.
+
+        Without the delay, a flapping node would make every node relay every report of every other.
+        """
+        if self._has_changed():
             return 0
         return max(self.relayed_at + self.relay_pause_ms - self.context.now, 0)
 
-    def _relayed(self) -> None:
-        rested = self.context.now - self.relayed_at > max(2 * self.relay_pause_ms, REST_MS)
-        self.relay_pause_ms = RELAY_PAUSE_MS if rested else min(2 * self.relay_pause_ms, MAX_RELAY_PAUSE_MS)
+    def _back_off_relaying(self) -> None:
+        was_idle = self.context.now - self.relayed_at > max(2 * self.relay_pause_ms, RELAY_RESET_MS)
+        self.relay_pause_ms = RELAY_PAUSE_MS if was_idle else min(2 * self.relay_pause_ms, MAX_RELAY_PAUSE_MS)
         self.relayed_at = self.context.now
 
     def can_wait(self) -> bool:
-        """Whether there is news, and all of it is that we hear more nodes, or what others say: it harms nobody to hear
-        of that somewhat later."""
-        if self.said is None:
+        """Return True if there is something to publish, but only newly found nodes or relayed reports."""
+        if self.last_broadcast is None:
             return False
-        if not self._has_own_news():
-            return bool(self._news_of_others())
-        own, before = self._own().reports[0], self.said.reports[0]
+        if not self._has_changed():
+            return bool(self._pending_relays())
+        own, before = self._own().reports[0], self.last_broadcast.reports[0]
         grown = set(own.hears) >= set(before.hears)
         same = replace(own, hears=before.hears, missed=before.missed)
-        return grown and _own_substance(same) == _own_substance(before)
+        return grown and _significant_report(same) == _significant_report(before)
 
 
-def _own_substance(report: Report) -> Report:
-    """A promise alone is told to the proposer, and to all when there is no rest. Whom the node misses counts, and not
-    in which words."""
-    return replace(_in_few_words(report), serial=0, promised=0, promise=None)
+def _significant_report(report: Report) -> Report:
+    """Return the report without the fields whose change alone needs no broadcast: serial, promise and reason texts.
+
+    A promise is sent to the proposer, and to all nodes only when requests are repeated.
+    """
+    return replace(_without_reasons(report), serial=0, promised=0, promise=None)
 
 
-def _own_words(reach: Reach) -> Reach:
-    return replace(reach, reports=(_own_substance(reach.reports[0]),))
+def _significant_reach(reach: Reach) -> Reach:
+    return replace(reach, reports=(_significant_report(reach.reports[0]),))
 
 
-def _in_few_words(report: Report) -> Report:
-    """As it is passed on: whom the node misses, without the grounds, which it tells its own listeners."""
+def _without_reasons(report: Report) -> Report:
+    """Return the report as it is relayed: with the names of the missed nodes, but without the reasons."""
     return replace(report, missed=dict.fromkeys(report.missed, ""))

@@ -23,25 +23,26 @@ class Responsiveness:
     def on_timeout(self, node: str) -> None:
         if self.context.links.hears(node) and self._receives_from_us(node):
             self.context.log("warning", f"excluding node {node}: it sends heartbeats, but its ccm does not respond")
-            self.context.links.silence(node, "its ccm did not respond")
+            self.context.links.set_unresponsive(node, "its ccm did not respond")
 
     def expect_response(self, node: str) -> None:
+        """Start the timeout for the node's ccm, unless the node cannot receive our messages anyway."""
         if self._receives_from_us(node):
             known = self.context.links.peers[node].report is not None
             self.context.arm(f"{RESPONSE_TIMER}/{node}", self._silence_ms if known else self._initdead_ms)
 
     def on_response(self, node: str) -> None:
-        """The node's ccm has spoken."""
+        """Cancel the node's timeout, and end its exclusion for not responding."""
         self.context.disarm(f"{RESPONSE_TIMER}/{node}")
         if self.context.links.peers[node].silent:
             self.context.log("notice", f"node {node}: its ccm responds again")
-            self.context.links.silence(node, "")
+            self.context.links.set_unresponsive(node, "")
 
     def unresponsive_nodes(self) -> list[str]:
-        """Nodes that are there, but whose ccm has not answered."""
+        """Return the nodes that send heartbeats but are excluded because their ccm did not respond."""
         return [node for node, peer in self.context.links.peers.items() if peer.active and peer.silent]
 
     def _receives_from_us(self, node: str) -> bool:
-        """Whether the node could answer us, as far as we know."""
+        """Return False if the node's report shows that it does not receive this node's messages."""
         report = self.context.links.peers[node].report
         return report is None or self.context.node in report.hears

@@ -6,31 +6,36 @@ from __future__ import annotations
 from ha.ccm.core.agreement import Agreement
 from ha.ccm.core.connectivity import SETTLED
 from ha.ccm.core.context import Context
-from ha.ccm.core.enrolment import Enrolment
 from ha.ccm.core.flapping import FlapDamping
 from ha.ccm.core.lifecycle import Lifecycle
+from ha.ccm.core.node_changes import NodeChanges
 from ha.ccm.core.reporter import Reporter
 from ha.ccm.core.responsiveness import Responsiveness
 from ha.ccm.core.view_status import ViewStatus
 from ha.machine import Instant
 
 REVIEW = "review"
-"""Timer: what follows from the news that came since the last review is worked out."""
+"""Timer: run a review that was delayed to cover several messages."""
 PUBLISH = "publish"
-"""Timer: news that could wait is told."""
+"""Timer: publish report changes that were not urgent."""
 REPEAT = "repeat"
 """Timer: repeat the requests that have not been answered."""
 
 REPEAT_LIMIT_MS = 1_000
-"""However long there is no progress, what was not answered is said again this often; less so in large clusters."""
+"""The longest delay between repeats of unanswered messages, except in large clusters."""
 STUCK_REPEATS = 4
-"""When the pause has grown by this factor, news is flooded: one-way links may keep from us who lacks what."""
-MIN_GATHERING_MS = 10
-"""So long, or 2 ms per configured node, news that costs nobody anything is gathered before it is told: when partitions
-meet, every node hears every other within a keepalive, and each would tell all of each."""
+"""When the repeat delay has grown by this factor, all reports are flooded, in case one-way links hide who lacks them.
+"""
+MIN_BATCH_MS = 10
+"""Report changes that are not urgent are batched for this long, or for 2 ms per node if that is longer.
+
+When partitions merge, every node finds every other within a keepalive, and would otherwise broadcast each discovery.
+"""
 NODES_PER_REVIEW_MS = 8
-"""A review is work by the square of the nodes, and each of them has news at the same moment: for so many nodes there is
-a millisecond between two reviews. Fewer do not wait."""
+"""Reviews are at least one millisecond apart for each multiple of this many nodes.
+
+A review's cost is quadratic in the nodes, and all of them report at the same moment.
+"""
 
 
 class Reviewer:
@@ -42,7 +47,7 @@ class Reviewer:
         lifecycle: Lifecycle,
         reporter: Reporter,
         agreement: Agreement,
-        enrolment: Enrolment,
+        node_changes: NodeChanges,
         view_status: ViewStatus,
         flap_damping: FlapDamping,
         responsiveness: Responsiveness,
@@ -53,14 +58,16 @@ class Reviewer:
         self.lifecycle = lifecycle
         self.reporter = reporter
         self.agreement = agreement
-        self.enrolment = enrolment
+        self.node_changes = node_changes
         self.view_status = view_status
         self.flap_damping = flap_damping
         self.responsiveness = responsiveness
         self._repeat_ms = repeat_ms
-        self._pace_ms = repeat_ms
-        self._unsaid = False
+        self._repeat_delay_ms = repeat_ms
+        self._has_unpublished = False
+        """Report changes were held back during start-up."""
         self._is_due = False
+        """The delay for held-back report changes has expired."""
         self._review_from: Instant = 0
 
     def review_soon(self) -> None:
@@ -75,7 +82,7 @@ class Reviewer:
         self._is_due = True
 
     def review(self) -> None:
-        """Everything that may follow from what is known."""
+        """Take all membership steps that the current knowledge allows, then publish this node's report if it is due."""
         self.context.disarm(REVIEW)
         if not self.lifecycle.is_participating():
             return
@@ -83,23 +90,23 @@ class Reviewer:
         before = self.agreement.proposal
         self.flap_damping.admit_needed_nodes()
         self.agreement.advance()
-        while self.enrolment.advance():  # each time something is decided that takes others to go on
+        while self.node_changes.advance():  # each step of a node list change may call for a new view
             self.agreement.advance()
-        self.agreement.doubt()
+        self.agreement.review_doubt()
         if self.context.state.view is not None:
             self.flap_damping.on_view(self.context.state.view)
         if self._is_discovering_nodes():
-            # Every node hears every other within moments of boot: that is told in few words, not node by node.
-            self._unsaid = True
+            # All nodes find each other just after boot. One report covers that, instead of one per node.
+            self._has_unpublished = True
         elif self._may_batch() and self.context.is_losing_more():
-            pass  # that timer or the last loss ends it
+            pass  # publish when LOSSES fires or the last of the nodes is declared dead
         elif self._may_batch() and self.reporter.can_wait():
             self._publish_later()
         else:
-            passes_on = self._unsaid or self._is_due or not self.context.in_force
-            self._unsaid = False
-            if self.reporter.publish(passes_on=passes_on) or self.agreement.progress:
-                self._pace_ms = self._repeat_ms
+            relays = self._has_unpublished or self._is_due or not self.context.is_installed
+            self._has_unpublished = False
+            if self.reporter.publish(relays=relays) or self.agreement.progress:
+                self._repeat_delay_ms = self._repeat_ms
             if self.reporter.can_wait():
                 self._publish_later()
         self._is_due = False
@@ -111,25 +118,28 @@ class Reviewer:
         self._save_two_node_facts(is_settled)
 
     def _publish_later(self) -> None:
-        gathering_ms = max(MIN_GATHERING_MS, 2 * len(self.context.nodes))
-        # What others say may have been put off for longer than our own news has to wait.
-        self.context.arm(PUBLISH, max(gathering_ms, self.reporter.pause_ms()), at_latest=True)
+        batch_ms = max(MIN_BATCH_MS, 2 * len(self.context.nodes))
+        # The timer may be armed for relaying, with a longer delay than this node's own changes may wait.
+        self.context.arm(PUBLISH, max(batch_ms, self.reporter.pause_ms()), at_latest=True)
 
     def repeat_requests(self) -> None:
-        """There is no rest yet: ask everybody, and repeat the proposal to who has not accepted."""
+        """Request reports again, and resend the proposal to members that have not accepted it.
+
+        The delay then doubles.
+        """
         self.reporter.refresh()
-        self.enrolment.put_again()
-        if self._unsaid:
-            self._unsaid = False
-            if self.reporter.publish(passes_on=True):
+        self.node_changes.send_proposal()
+        if self._has_unpublished:
+            self._has_unpublished = False
+            if self.reporter.publish(relays=True):
                 return
-        is_stuck = self._pace_ms >= STUCK_REPEATS * self._repeat_ms
-        self._pace_ms = min(2 * self._pace_ms, max(REPEAT_LIMIT_MS, STUCK_REPEATS * self._repeat_ms))
+        is_stuck = self._repeat_delay_ms >= STUCK_REPEATS * self._repeat_ms
+        self._repeat_delay_ms = min(2 * self._repeat_delay_ms, max(REPEAT_LIMIT_MS, STUCK_REPEATS * self._repeat_ms))
         if self.view_status.is_settled():
             for node in self.responsiveness.unresponsive_nodes():
-                self.reporter.tell(node, ask=True)
+                self.reporter.send_report(node, ask=True)
             return
-        self.reporter.ask_everyone(floods=is_stuck)
+        self.reporter.request_reports(floods=is_stuck)
         for node in self.context.links.heard():
             if node != self.context.node:
                 self.responsiveness.expect_response(node)
@@ -138,13 +148,14 @@ class Reviewer:
 
     def _schedule_repeat(self, settled: bool) -> None:
         if self.context.is_losing_more() or (
-            settled and not self.responsiveness.unresponsive_nodes() and not self.enrolment.awaited()
+            settled and not self.responsiveness.unresponsive_nodes() and not self.node_changes.awaited()
         ):
             self.context.disarm(REPEAT)
         else:
-            self.context.arm(REPEAT, self._pace_ms)
+            self.context.arm(REPEAT, self._repeat_delay_ms)
 
     def _save_two_node_facts(self, settled: bool) -> None:
+        """Save `complete` and `last_man`, on which the two-node quorum rule depends, once the CIB is synchronized."""
         state = self.context.state
         whole = state.view is not None and len(state.view.members) == len(self.context.nodes)
         synchronized = state.view is not None and state.view.id == self.context.synchronized
@@ -158,14 +169,16 @@ class Reviewer:
         return view is not None and view.quorate and len(view.members) == 1 and len(self.context.nodes) == 2
 
     def _is_discovering_nodes(self) -> bool:
-        """Whether we just started, have said that we are here, and will soon hear more."""
-        if self.reporter.said is None or not self.agreement.booting():
+        """Return True if this node has just started, has sent its first report, and expects to find more nodes soon."""
+        if self.reporter.last_broadcast is None or not self.agreement.is_booting():
             return False
         return any(peer.state not in SETTLED for peer in self.context.links.peers.values())
 
     def _may_batch(self) -> bool:
-        """Whether news may wait a little: in a view, and when nothing was put off before."""
-        return self.context.in_force and not (self._is_due or self._unsaid or self.agreement.progress)
+        """Return True if publishing may be delayed: a view is installed, nothing has progressed, and nothing is
+        overdue.
+        """
+        return self.context.is_installed and not (self._is_due or self._has_unpublished or self.agreement.progress)
 
     def _await_acceptance(self) -> None:
         for node in self.agreement.awaited():

@@ -1,29 +1,31 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""An even split: which half goes on, by the word of a third party.
+"""The tie-breaker: an outside arbiter that gives quorum to at most one half of an even split.
 
-The coordinator of a half asks; the members take its word. Only a half whose members all come out of one quorate view
-(`base`, the latest that any of them held) may ask, and only when one of them has had the CIB of that view: who has just
-come back and is left alone again has not what was acknowledged without him.
+Problem. Neither half has a majority. If both continued there would be split brain, and a half with an outdated CIB
+would lose acknowledged changes.
 
-register  (a shared folder, an object, an etcd key) holds the latest Grant and can be replaced by compare-and-swap. A
-          half reads it, and claims the instance of its next view if the grant there is no later than its base.
-          Who claims second finds a grant later than its base: it is refused, for ever, until it has been in a view
-          with the winners, because what was acknowledged meanwhile is with them alone. So a grant does not expire, and
-          no clock decides anything.
-ping      a host outside answers whom it can, perhaps both halves. So the half with the most senior member of the base
-          goes on, if it reaches the host, and the other one never.
+Rule. The coordinator of a half asks the arbiter, and the members trust its answer. A half may ask only if all its
+members come from one view with quorum, its *base* (the latest that any of them held), and one of them has had that
+view's CIB. There are two kinds of arbiter:
 
-Why at most one of two halves has quorum
+* A register (a shared folder, an object, an etcd key) holds the latest Grant and supports compare-and-swap. A half
+  reads it, and claims the instance of its next view unless the stored grant is later than its base. The half that comes
+  second is refused until it has shared a view with the winners, who alone have the changes made meanwhile. So grants
+  never expire, and no clock is involved.
+* A ping node may answer both halves. So only the half with the most senior member of the base can win, and only if it
+  reaches that host.
 
-* Register. Halves of one base: the swap decides. Bases V < V': V' had a majority, so it shares a member with the half
-  that comes from V, and that member has promised V'; the claimed instance is above all promises, so of the two claims
-  the later one finds a grant above its base. Or V' was itself granted: then the grant is above V. The view that is
-  proposed has the very instance that was claimed, so a member that has promised on meanwhile makes the claim void.
-* Ping. All members of the half hold the base, and have promised nothing that they do not hold or that the coordinator
-  did not ask for; each checks that again when it accepts. So no later view with quorum can exist that they are part
-  of, and without them there is none: the other half lacks the senior member.
+Why at most one half has quorum
 
-Sources: a grant without expiry is a fencing token (Kleppmann 2016, "How to do distributed locking"); the swap is that
+* Register. For halves of the same base, the swap decides. For bases V < V', either V' was itself granted, and the grant
+  is above V. Or V' had a majority, so the half from V has a member that promised V'. A claimed instance is above all
+  promises, so the later claim finds a grant above its base. The proposed view has exactly the claimed instance, so a
+  claim is void if a member has promised a later one meanwhile.
+* Ping. All members of the half hold the base, and have promised only what they hold or what this coordinator proposed.
+  Each checks that again when it accepts. So none of them is in a later view with quorum, and the other half cannot form
+  one, because it lacks the senior member.
+
+Sources: a grant without expiry is a fencing token (Kleppmann 2016, "How to do distributed locking"). The swap is that
 of object stores (RFC 9110, If-Match and If-None-Match).
 """
 
@@ -40,33 +42,36 @@ from ha.ccm.msg import Change, Propose, Report, View, ViewId, lives
 from ha.machine import Execute, Level
 
 DEADLINE = "tie-breaker-deadline"
-"""Timer: the half goes on without quorum when there is no answer by then."""
+"""Timer: the half forms a view without quorum if the tie-breaker has not answered by then."""
 RETRY = "tie-breaker-retry"
-"""Timer: ask again who did not answer."""
+"""Timer: read the register again after a failure."""
 RETRY_MS = 500
 MAX_RETRY_MS = 4_000
-"""The pause doubles with each failure, up to this."""
+"""The retry delay doubles with each failure, up to this limit."""
 
 Kind: TypeAlias = Literal["register", "ping"]
 Status: TypeAlias = Literal["asking", "won", "lost", "silent"]
 
 
-class Question(Struct):
-    """Put for these `lives` that come from `base`. `instance` is what was claimed, 0 when nothing needs to be.
-
-    `claim` is under way. "lost" is final for this question; "silent" is no answer yet, and time is up. `is_unbroken`:
-    won, because the half is the very view with quorum that is held. `is_ripe` (ping): who has lost the network would
-    know by now that the host is out of reach. `has_cib`: a member has had the CIB of `base`.
-    """
+class QuorumRequest(Struct):
+    """One half's request for quorum to the tie-breaker, and its progress."""
 
     base: ViewId | None
+    """The latest view with quorum that the coordinator has held."""
     lives: dict[str, str]
+    """The incarnation of each node of the half."""
     has_cib: bool
+    """A node of the half has had the CIB of `base`."""
     status: Status = "asking"
+    """"won" and "lost" are final. "silent" means that the deadline has passed without an answer."""
     instance: int = 0
+    """The view instance that was claimed in the register, or 0 if no claim was needed."""
     claim: Grant | None = None
+    """The grant that is being written to the register."""
     is_unbroken: bool = False
-    is_ripe: bool = False
+    """The half won without asking, because it is exactly the view with quorum that this node holds."""
+    is_ping_state_current: bool = False
+    """Enough time has passed for a node without network to have found the ping node dead."""
     retry_ms: int = RETRY_MS
     failure: str = ""
     """The cause of the last failure, which has been logged."""
@@ -77,8 +82,11 @@ class Question(Struct):
 
 
 class TieBreaker:
-    """`ping` is the ping node's name for that kind. `timeout_ms`: how long a half waits before it is without quorum;
-    for a ping node, until it counts on what it knows of it."""
+    """Asks the tie-breaker for quorum when this node coordinates exactly half of the votes.
+
+    `timeout_ms` is how long a half waits for a register's answer, or before it trusts the state of the ping node
+    `ping`.
+    """
 
     def __init__(self, context: Context, kind: Kind, *, timeout_ms: int, ping: str = "") -> None:
         self.context = context
@@ -86,23 +94,28 @@ class TieBreaker:
         self.timeout_ms = timeout_ms
         self.ping = ping
         self.ping_up = False
-        self.question: Question | None = None
+        self.question: QuorumRequest | None = None
         self._operations = 0
-        self._under_way = ""
+        self._operation_in_flight = ""
 
     # What the agreement asks -----------------------------------------------------------------------------------------
 
     def wins(self, group: tuple[str, ...]) -> bool:
-        """Whether we have the word of the tie-breaker for these, in the lives they live."""
+        """Return True if the tie-breaker has granted quorum to exactly these nodes, in their current incarnations."""
         question = self.question
-        return question is not None and question.status == "won" and question.lives == self.context.lives_of(group)
+        return (
+            question is not None and question.status == "won" and question.lives == self.context.incarnations_of(group)
+        )
 
-    def undecided(self, group: tuple[str, ...]) -> bool:
-        """Whether a proposal should wait."""
-        return self._concerns(group) and (self.question is None or self.question.status == "asking")
+    def is_pending(self, group: tuple[str, ...]) -> bool:
+        """Return True if a proposal for this group must wait for the tie-breaker's answer."""
+        return self._needs_tie_breaker(group) and (self.question is None or self.question.status == "asking")
 
     def instance(self, group: tuple[str, ...], least: int) -> int | None:
-        """The instance that a proposal for `group` must have, from `least` on; None when the claim is void by now."""
+        """Return the instance to propose for `group`: the one claimed in the register, or `least` without a claim.
+
+        If the claimed instance is below `least`, discard the claim and return None.
+        """
         question = self.question
         if question is None or not self.wins(group):
             return least
@@ -111,8 +124,8 @@ class TieBreaker:
             return None
         return question.instance or least
 
-    def acceptable(self, proposal: Propose) -> bool:
-        """Whether a member may take the coordinator's word that it has won."""
+    def is_acceptable(self, proposal: Propose) -> bool:
+        """Return True if this member may trust the coordinator's claim that the tie-breaker granted quorum."""
         own = self.context.state
         base = proposal.base
         if base is None or not self.context.quorum.tied([member.node for member in proposal.members]):
@@ -124,19 +137,19 @@ class TieBreaker:
         return (
             own.base is not None
             and own.base.id == base
-            and _is_settled(self._report(self.context.node), proposal.id.coordinator)
+            and _has_no_foreign_promise(self._report(self.context.node), proposal.id.coordinator)
         )
 
     # Steps -----------------------------------------------------------------------------------------------------------
 
     def review(self) -> bool:
-        """Put the question that is due; whether anything changed."""
+        """Start, replace or advance the request to the tie-breaker for the current group. Return True if it changed."""
         group = self.context.links.group()
-        if not self._concerns(group):
+        if not self._needs_tie_breaker(group):
             self.forget()
             return False
         base = self.context.state.base
-        present = self.context.lives_of(group)
+        present = self.context.incarnations_of(group)
         has_cib = base is not None and any(self._report(node).synchronized == base.id for node in group)
         question, asked = self.question, (None if base is None else base.id, present, has_cib)
         if question is not None and (question.base, question.lives, question.has_cib) == asked:
@@ -145,7 +158,7 @@ class TieBreaker:
                 return True
             return self.kind == "ping" and self._ask_ping(question, group)
         self.forget()
-        self.question = question = Question(*asked)
+        self.question = question = QuorumRequest(*asked)
         if self._is_unbroken(group):
             question.status, question.is_unbroken = "won", True
         elif base is None or not self._may_ask(base, group):
@@ -163,16 +176,16 @@ class TieBreaker:
         self.context.disarm(DEADLINE)
         self.context.disarm(RETRY)
 
-    def pinged(self, name: str, up: bool) -> None:
+    def on_ping_status(self, name: str, up: bool) -> None:
         if name == self.ping:
             self.ping_up = up
 
-    def fired(self, timer: str) -> None:
+    def on_timer(self, timer: str) -> None:
         question = self.question
         if question is None or question.status in ("won", "lost"):
             return
         if self.kind == "ping":
-            question.is_ripe = True
+            question.is_ping_state_current = True
         elif timer == DEADLINE:
             question.status = "silent"
             text = f"the tie-breaker has not replied within {self.timeout_ms} ms; no quorum until it does"
@@ -183,24 +196,24 @@ class TieBreaker:
     # The register ----------------------------------------------------------------------------------------------------
 
     def _read(self) -> None:
-        if not self._under_way:
+        if not self._operation_in_flight:
             self._execute(ReadRegister())
 
     def _execute(self, request: object) -> None:
-        """One at a time: a register that hangs must not gather threads."""
+        """Start a register operation. Only one runs at a time, so that a hung register cannot accumulate threads."""
         self._operations += 1
-        self._under_way = f"tie-breaker/{self._operations}"
-        self.context.emit(Execute(self._under_way, request))
+        self._operation_in_flight = f"tie-breaker/{self._operations}"
+        self.context.emit(Execute(self._operation_in_flight, request))
 
-    def finished(self, operation: str, outcome: object) -> None:
-        assert operation == self._under_way, operation
-        self._under_way = ""
+    def on_finished(self, operation: str, outcome: object) -> None:
+        assert operation == self._operation_in_flight, operation
+        self._operation_in_flight = ""
         question = self.question
         if question is None or question.status in ("won", "lost"):
             return
         base, group = self.context.state.base, self.context.links.group()
-        if base is None or base.id != question.base or question.lives != self.context.lives_of(group):
-            self.question = None  # overtaken: the next review asks for those that are left
+        if base is None or base.id != question.base or question.lives != self.context.incarnations_of(group):
+            self.question = None  # the group has changed: the next review asks again
             return
         match outcome:
             case Failed(reason):
@@ -213,22 +226,22 @@ class TieBreaker:
                 question.is_rejected = False
                 self._claim(question, base, version, data)
             case Written():
-                self._written(question)
+                self._on_written(question)
             case Outdated():
                 question.claim, question.is_rejected = None, True
                 self._read()
             case _:
                 raise AssertionError(f"no outcome of a register: {outcome!r}")
 
-    def _back_off(self, question: Question, level: Level, cause: str) -> None:
-        """Ask again after a growing pause. A cause is logged when it differs from the last one."""
+    def _back_off(self, question: QuorumRequest, level: Level, cause: str) -> None:
+        """Retry after a growing delay. The cause is logged only if it differs from the last one."""
         if cause != question.failure:
             self.context.log(level, f"tie-breaker: {cause}")
         self.context.arm(RETRY, question.retry_ms)
         question.failure, question.retry_ms = cause, min(2 * question.retry_ms, MAX_RETRY_MS)
 
-    def _claim(self, question: Question, base: View, version: str, data: bytes) -> None:
-        """The register is read: claim, unless a later grant stands there."""
+    def _claim(self, question: QuorumRequest, base: View, version: str, data: bytes) -> None:
+        """Given the register's contents, write this half's claim, or lose if a later grant is stored there."""
         try:
             granted = register.decode(data) if version else None
         except register.GrantError as error:
@@ -244,7 +257,7 @@ class TieBreaker:
             return
         reports = self.context.links.reports()
         highest = max(reports[node].promised for node in question.lives)
-        # A claim that is repeated keeps its number: else it outruns the views, and bars all halves of the next ones.
+        # A repeated claim keeps its instance. Otherwise it would get ahead of the views, and block all later halves.
         question.claim = Grant(
             nodes=self.context.nodes,
             node_list=self.context.node_list.version,
@@ -257,23 +270,25 @@ class TieBreaker:
         self._execute(WriteRegister(version, register.encode(question.claim)))
 
     def _is_ours(self, granted: Grant) -> bool:
-        """Also a grant from before nodes were added or deleted. One of a later node list is for others than us: whoever
-        has that list tells it to us when we meet."""
+        """Return True if the grant belongs to this cluster, under the current node list or an earlier one.
+
+        A grant under a later list is for other nodes, which will send that list when the partition heals.
+        """
         version = self.context.node_list.version
         if granted.node_list == version:
             return granted.nodes == self.context.nodes
         return granted.node_list < version and bool(set(granted.nodes) & set(self.context.nodes))
 
-    def _written(self, question: Question) -> None:
+    def _on_written(self, question: QuorumRequest) -> None:
         if question.claim is None:
-            self._read()  # claimed for a group that is no more: the register names it, and we are told so
+            self._read()  # the write was for an earlier group: read what the register holds now
             return
         question.instance = question.claim.instance
         self._win(question)
 
     # Answers ---------------------------------------------------------------------------------------------------------
 
-    def _win(self, question: Question) -> None:
+    def _win(self, question: QuorumRequest) -> None:
         question.status = "won"
         self.context.disarm(DEADLINE)
         self.context.disarm(RETRY)
@@ -285,15 +300,15 @@ class TieBreaker:
         self.context.disarm(DEADLINE)
         self.context.log("warning", f"the tie-breaker denies quorum to this partition: {reason}")
 
-    def _ask_ping(self, question: Question, group: tuple[str, ...]) -> bool:
-        """At once, and again whenever the ping node's state changes."""
+    def _ask_ping(self, question: QuorumRequest, group: tuple[str, ...]) -> bool:
+        """Decide the request from the ping node's current state, if possible. Return True if its status changed."""
         base = self.context.state.base
         if question.status in ("won", "lost") or base is None:
             return False
         senior = base.members[0]
         if question.lives.get(senior.node) != senior.life:
             self._lose(f"{senior.node}, the oldest member, is not in this partition")
-        elif not question.is_ripe:
+        elif not question.is_ping_state_current:
             return False
         elif self.ping_up and self._may_ask(base, group):
             self._win(question)
@@ -304,20 +319,20 @@ class TieBreaker:
             return False
         return True
 
-    # Small questions -------------------------------------------------------------------------------------------------
+    # Conditions ------------------------------------------------------------------------------------------------------
 
-    def _concerns(self, group: tuple[str, ...]) -> bool:
-        """Whether we are the coordinator of an exact half that has no other right to quorum."""
+    def _needs_tie_breaker(self, group: tuple[str, ...]) -> bool:
+        """Return True if this node coordinates an exact half that only the tie-breaker can give quorum."""
         return (
             group[0] == self.context.node
             and self.context.node in self.context.nodes
             and self.context.quorum.tied(group)
-            and all(self._leaves_the_tie(change, group) for change in self.context.undecided(group))
+            and all(self._preserves_tie(change, group) for change in self.context.pending_changes(group))
             and not self.context.quorate_alone(group)
         )
 
-    def _leaves_the_tie(self, change: Change, group: tuple[str, ...]) -> bool:
-        """By a list that another may have decided the others may be a majority, and ask nobody."""
+    def _preserves_tie(self, change: Change, group: tuple[str, ...]) -> bool:
+        """Return True if this pending node list change cannot give the other half a majority of its own."""
         is_harmless = change.proposer == self.context.node or self.context.quorate_by(change.nodes, group)
         return self.context.holds(change.view) and not change.forced and is_harmless
 
@@ -325,31 +340,35 @@ class TieBreaker:
         return self.context.links.reports()[node]
 
     def _may_ask(self, base: View, group: tuple[str, ...]) -> bool:
-        """Whether the half comes out of `base` and nobody of it has been in, or bound itself to, a later one."""
+        """Return True if the half comes from `base`, and none of its nodes has held or promised a conflicting later
+        view.
+        """
         before = lives(base.members)
-        present = self.context.lives_of(group)
+        present = self.context.incarnations_of(group)
         staying = [node for node in group if before.get(node) == present[node]]
         reports = [self._report(node) for node in group]
         latest = max((report.base.instance for report in reports if report.base is not None), default=0)
         if not self.context.quorum.tied(staying) or latest > base.id.instance:
             return False
         return self.kind == "register" or all(
-            report.base == base.id and _is_settled(report, self.context.incarnation) for report in reports
+            report.base == base.id and _has_no_foreign_promise(report, self.context.incarnation) for report in reports
         )
 
     def _is_unbroken(self, group: tuple[str, ...]) -> bool:
-        """Whether these are the quorate view that we hold, and nobody has bound himself elsewhere since. A host that is
-        pinged must be in reach all the time."""
+        """Return True if the group is exactly the held view with quorum, and no member has promised a later one.
+
+        A ping node must also be reachable.
+        """
         view = self.context.state.view
         return (
             view is not None
             and view.quorate
             and (self.kind == "register" or self.ping_up)
-            and lives(view.members) == self.context.lives_of(group)
+            and lives(view.members) == self.context.incarnations_of(group)
             and all(self._report(node).promised <= view.id.instance for node in group)
         )
 
 
-def _is_settled(report: Report, coordinator: str) -> bool:
-    """Whether the node has promised nothing but what it holds, or what this coordinator proposed."""
+def _has_no_foreign_promise(report: Report, coordinator: str) -> bool:
+    """Return True if the node has promised only the view that it holds, or one that this coordinator proposed."""
     return report.promise is None or report.promise == report.view or report.promise.coordinator == coordinator

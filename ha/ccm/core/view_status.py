@@ -14,22 +14,23 @@ class ViewStatus:
         self.tie_breaker = tie_breaker
 
     def has_quorum(self, group: tuple[str, ...]) -> bool:
-        """By the group's own right, or by the word of the tie-breaker to us."""
+        """Return True if the group has quorum by its own votes, or the tie-breaker has granted it to this node."""
         return self.context.quorate_alone(group) or (self.tie_breaker is not None and self.tie_breaker.wins(group))
 
     def is_settled(self) -> bool:
+        """Return True if a view is installed and no membership change is in progress."""
         return (
-            self.context.in_force
+            self.context.is_installed
             and self.context.state.view is not None
             and self.is_settled_on(self.context.state.view)
         )
 
     def is_settled_on(self, view: View) -> bool:
-        """Whether our group is `view` and all of it reports it as held, with nothing promised since."""
+        """Return True if `view` matches the current group, whose nodes all hold it and promised no later one."""
         group = self.context.links.group()
         reports = self.context.links.reports()
         return (
-            lives(view.members) == self.context.lives_of(group)
+            lives(view.members) == self.context.incarnations_of(group)
             and all(reports[node].view == view.id for node in group)
             and all(reports[node].promised == view.id.instance for node in group)
             and (group[0] != self.context.node or view.quorate == self.has_quorum(group))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What ccm touches: the register of a tie-breaker.
+"""ccm's I/O: access to the register of a tie-breaker.
 
 register                 the interface
 folder, http, s3, etcd   its implementations; `transport` and `credentials` serve the last three
@@ -23,7 +23,7 @@ from ha.shell import Adapter
 
 
 def register_of(config: TieBreakerConfig) -> Register | None:
-    """None for a ping node, which heartbeat watches."""
+    """Return the register that the configuration names, or None for a ping node, which heartbeat monitors."""
     tls = Tls(config.ca, config.cert, config.cert_key)
     match config.kind:
         case "ping":
@@ -41,7 +41,7 @@ def register_of(config: TieBreakerConfig) -> Register | None:
 
 
 def for_tie_breaker(root: Root, config: TieBreakerConfig) -> list[Adapter]:
-    """The adapter that serves ReadRegister and WriteRegister."""
+    """Return the adapter that executes ReadRegister and WriteRegister, or an empty list for a ping node."""
     register = register_of(config)
     return [] if register is None else [RegisterAdapter(register, config, root.tie_breaker_proof)]
 

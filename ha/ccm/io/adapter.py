@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Carries out ReadRegister and WriteRegister, each in a thread of its own, on a register that is proven.
+"""Executes ReadRegister and WriteRegister, each in its own thread, once the register has passed its safety test.
 
-The threads are daemons and no pool's: a file server that hangs in the kernel holds neither the loop, nor the durable
-record (which the shell's own threads write), nor the end of the worker. ccm asks one thing at a time.
+The threads are daemons outside any pool. So a file server that hangs in the kernel cannot block the loop, the shell's
+writes of the durable state, or the worker's exit. ccm sends one request at a time.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class RegisterAdapter:
         self._start_thread(self._prover.run)
 
     def close(self) -> None:
-        """Abandon what is in flight: the register itself shows what came of a write."""
+        """Stop the prover and abandon operations in flight. The next read shows whether a write succeeded."""
         self._prover.stop()
 
     def execute(self, operation: str, request: object) -> None:
@@ -54,7 +54,7 @@ class RegisterAdapter:
         self._loop.call_threadsafe(partial(self._loop.note, level, text))
 
     def _start_thread(self, work: Callable[[], None]) -> None:
-        """An exception in `work` is a broken invariant: it is raised on the loop, and ends the worker."""
+        """Run `work` in a daemon thread. An exception in it is raised on the loop, and ends the worker."""
 
         def run() -> None:
             try:

@@ -50,7 +50,9 @@ R = TypeVar("R", bound=_Reply)
 
 
 class EtcdRegister:
-    """`timeout_ms` is shared among the endpoints, so that a silent one leaves time for the others."""
+    """A register in an etcd key. `timeout_ms` is divided among the endpoints, so a silent one leaves time for the
+    others.
+    """
 
     def __init__(self, endpoints: list[str], key: str, timeout_ms: int, tls: Tls, credentials: str = "") -> None:
         self._endpoints = [endpoint.rstrip("/") for endpoint in endpoints]
@@ -75,7 +77,7 @@ class EtcdRegister:
         return Written() if self._call("kv/txn", request, _Transaction, ready).succeeded else Outdated()
 
     def trial_writers(self, suffix: str, count: int) -> list[Register]:
-        """Each endpoint gets a writer, which exposes endpoints that belong to different etcd clusters."""
+        """Return clients of a trial key, one or more per endpoint, to expose endpoints of different clusters."""
         timeout_ms = max(self._timeout_ms, TRIAL_TIMEOUT_MS)
         return [
             EtcdRegister(self._rotated(self._first + n), self._key + suffix, timeout_ms, self._tls, self._credentials)

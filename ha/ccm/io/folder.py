@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A register in a folder that all nodes see: a cluster file system, or NFS from version 3 on.
+"""A register in a folder that all nodes mount: a cluster file system, or NFS version 3 or later.
 
-Each grant is a file of its own, `grant.NUMBER`, and the greatest number counts. A hard link to a name that exists is
-refused by every such file system, for all but one of those who try at once: that is the compare-and-swap. (Advisory
-locks and O_EXCL are not so everywhere.) A writer looks again afterwards: one that slept for so long that its number had
-been swept away has not won.
+Each grant is a file `grant.NUMBER`, and the highest number is current. The compare-and-swap is a hard link, which all
+these file systems refuse for an existing name; advisory locks and O_EXCL are not reliable on all of them. A writer
+checks again afterwards, and has lost if it was delayed for so long that its number had already been cleaned up.
 
-An operator marks the folder once (MARK). Where the file system is not mounted there is an empty folder of the node's
-own disk, and a half that claimed there would be a second cluster.
+An operator creates the file MARK once. Without it, an unmounted share would look like an empty register on the local
+disk, and a claim there would cause split brain.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from ha.ccm.model.register import GRANT_LIMIT_BYTES, Contents, Failed, Outdated,
 
 MARK = "tie-breaker"
 KEPT = 16
-"""Grants that are kept, the latest; for people who want to know what happened, too."""
+"""How many of the latest grants are kept, which also serve as a history for operators."""
 
 _GRANT = re.compile(r"grant\.(\d{1,15})", re.ASCII)
 READ_ATTEMPTS = 10
@@ -45,7 +44,7 @@ class FolderRegister:
                 with self._path(numbers[-1]).open("rb") as file:
                     return Contents(str(numbers[-1]), file.read(GRANT_LIMIT_BYTES + 1))
             except FileNotFoundError:
-                continue  # swept away by writers who went on meanwhile
+                continue  # later writers have cleaned it up
         raise OSError("the grants change faster than they can be read")
 
     def write(self, version: str, data: bytes, ready: Ready = at_once) -> WriteOutcome:

@@ -28,7 +28,10 @@ WITHDRAWAL_POLL_S = 1.0
 
 
 class Prover:
-    """`run` is the thread's body. `log` is called from that thread."""
+    """Tests the tie-breaker periodically and stores the result.
+
+    `run` is the body of a thread, which also calls `log`.
+    """
 
     def __init__(
         self, register: Register, config: TieBreakerConfig, path: Path, log: Callable[[Level, str], None]

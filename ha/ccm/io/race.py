@@ -22,7 +22,7 @@ from ha.ccm.model.register import Contents, Failed, GrantError, Outdated, WriteO
 
 WRITERS = 4
 MIN_ROUNDS, MAX_ROUNDS = 8, 50
-"""For creating, and again for replacing."""
+"""The number of rounds that test creating the key, and again of those that test replacing it."""
 EXTRA_ROUNDS_S = 2.0
 """Rounds beyond MIN_ROUNDS are run for this long. A fast server has a short window for a race, and needs more."""
 MAX_VOID_ROUNDS = 3

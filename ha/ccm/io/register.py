@@ -18,11 +18,11 @@ T = TypeVar("T")
 
 
 def at_once() -> None:
-    """The `Ready` of a writer that waits for nobody."""
+    """Do nothing: the `Ready` callback of a write that is not part of a race."""
 
 
 class Register(Protocol):
-    """Blocking calls. They raise OSError for whatever the device or the network does."""
+    """A record with compare-and-swap. All calls block, and raise OSError for device and network failures."""
 
     name: str
     """Identifies the register in messages and in the stored proof. It contains no secret."""

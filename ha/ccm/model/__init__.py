@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a ccm knows: its durable record (`state`), and the register of a tie-breaker (`register`)."""
+"""ccm's data: its durable state (`state`), and a tie-breaker's record (`register`) and test result (`proof`)."""
 
 from ha.ccm.model.state import STATE_LIMIT_BYTES, STATE_NAME, State, StateError, decode, encode, load
 

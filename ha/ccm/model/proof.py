@@ -32,7 +32,9 @@ def untested(register: str) -> Proof:
 
 
 def updated(known: Proof, latest: Proof) -> Proof:
-    """Return what is known once the `latest` test has ended."""
+    """Return the stored proof updated with the latest test. "unsafe" is permanent, and an inconclusive test keeps the
+    verdict.
+    """
     assert known.register == latest.register
     if known.verdict == "unsafe":
         return known
@@ -42,7 +44,7 @@ def updated(known: Proof, latest: Proof) -> Proof:
 
 
 def problem(proof: Proof) -> str:
-    """Return the sentence for operators; empty if all is well."""
+    """Return a message for the operator on what is wrong with the tie-breaker, or "" if nothing is."""
     if proof.verdict == "unsafe":
         return f"the tie-breaker is unsafe and grants no quorum: {proof.trouble}"
     if proof.verdict == "unproven":

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The register of a tie-breaker: one record outside the cluster, read whole, and replaced only by who has read it.
+"""A tie-breaker's register: one record outside the cluster, which is read whole and replaced by compare-and-swap.
 
-A shared folder, an HTTP or S3 object and an etcd key serve as one; `ha.ccm.core.tie_breaker` says what is written.
+It can be a shared folder, an HTTP or S3 object, or an etcd key. `ha.ccm.core.tie_breaker` explains its use.
 """
 
 from __future__ import annotations
@@ -11,28 +11,28 @@ from typing import TypeAlias
 import msgspec
 
 GRANT_LIMIT_BYTES = 64 << 10
-"""A record over this was not written by us (256 members need 27 KB)."""
+"""A larger record is rejected as invalid. 256 members need 27 KB."""
 
 
 class Grant(msgspec.Struct, frozen=True, kw_only=True):
-    """Who was the cluster last by this tie-breaker.
-
-    The half of `members` (life by node) that is view `instance`, claimed from the view `base` by the coordinator
-    that lives `life`. `nodes` are all of the cluster, by version `node_list` of their list: a register serves one
-    cluster.
-    """
+    """The record in a tie-breaker's register: the half that was last granted quorum."""
 
     format: int = 1
     nodes: tuple[str, ...]
+    """All nodes of the cluster by version `node_list` of the node list. A register serves one cluster."""
     instance: int
+    """The instance of the view that was granted quorum."""
     base: int
+    """The instance of the view with quorum that the half came from."""
     life: str
+    """The incarnation of the coordinator that made the claim."""
     members: dict[str, str]
+    """The incarnation of each node of the half."""
     node_list: int = 0
 
 
 class GrantError(ValueError):
-    """The record cannot be read; says why."""
+    """The register's record is not a valid Grant. The text gives the cause."""
 
 
 _decoder = msgspec.json.Decoder(Grant)
@@ -43,7 +43,7 @@ def encode(grant: Grant) -> bytes:
 
 
 def decode(data: bytes) -> Grant:
-    """GrantError when it is too long, not of our schema, or of a format we do not know."""
+    """Parse a register's record. Raises GrantError if it is too long, malformed or of an unknown format version."""
     if len(data) > GRANT_LIMIT_BYTES:
         raise GrantError(f"over {GRANT_LIMIT_BYTES} bytes")
     try:
@@ -56,14 +56,14 @@ def decode(data: bytes) -> Grant:
 
 
 class ReadRegister(msgspec.Struct, frozen=True):
-    """Execute: finishes with Contents, or Failed."""
+    """A request to read the tie-breaker's register. It finishes with Contents or Failed."""
 
 
 class WriteRegister(msgspec.Struct, frozen=True):
-    """Execute: put `data` into the register if it is still as in the Contents of `version` ("" when it was empty).
+    """A request to write `data` to the register if it still has `version` ("" for an empty register).
 
-    Finishes with Written, Outdated (somebody else has written, nothing was done), or Failed: it is not known whether
-    the register was written, and it must be read again.
+    It finishes with Written, with Outdated if another node wrote first, or with Failed. After Failed the outcome is
+    unknown, and the register must be read again.
     """
 
     version: str
@@ -71,7 +71,7 @@ class WriteRegister(msgspec.Struct, frozen=True):
 
 
 class Contents(msgspec.Struct, frozen=True):
-    """`version` names this very content; "" with no data when nobody has ever written."""
+    """The register's data, and the version that identifies it. Both are empty if it was never written."""
 
     version: str
     data: bytes
@@ -86,7 +86,7 @@ class Outdated(msgspec.Struct, frozen=True):
 
 
 class Failed(msgspec.Struct, frozen=True):
-    """`reason` is for people: one line that names what was tried."""
+    """A register operation has failed. `reason` is one line for the operator that names the operation."""
 
     reason: str
 

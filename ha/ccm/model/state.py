@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a ccm keeps on stable storage, its schema and its limits."""
+"""The state that ccm keeps on disk, with its encoding and size limit."""
 
 from __future__ import annotations
 
@@ -11,51 +11,52 @@ from msgspec.structs import replace
 from ha.ccm.msg import Change, Ended, NodeList, Propose, View, ViewId
 
 STATE_NAME = "membership"
-"""Name of the one durable record."""
+"""The name under which the state is persisted."""
 
 STATE_LIMIT_BYTES = 1 << 20
-"""A record over this was not written by us (256 members with evidence need about 150 KB)."""
+"""A larger record is rejected as invalid. 256 members with evidence need about 150 KB."""
 
 
 class State(msgspec.Struct, frozen=True, kw_only=True):
-    """The durable record.
-
-    `starts` counts the starts of this worker. `life` and `boot` are this node's own. No instance up to `promised` may
-    be agreed to again; `promise` is the proposal that was agreed to last, until it is void. `view` is the view that is
-    held, as it was told; `evicted`: there is none because it was lost. `base` is the latest view with quorum that was
-    held in this life. `ended` are other nodes' lives known to be over. `synchronized` (with a tie-breaker only): the
-    latest view with quorum whose CIB this node has had. `returned_in`: `NodeStatus.returned_in` in this life.
-
-    `nodes` is the node list that was agreed last, None as long as ha.cf's is in force; `change` one that this node has
-    accepted and that may be decided.
-
-    Two-node clusters only: `complete` says that both nodes were members together in this life, and that this one has
-    had the other's CIB since, `last_man` that this node was the cluster alone and quorate, with all of the CIB on its
-    disk, so it may form it alone again, which the other may not. `complete_in`: this worker was ended while `complete`
-    was true, under a heartbeat of this generation.
-    """
+    """ccm's durable state. The field names are stored on disk."""
 
     format: int = 1
     starts: int = 0
+    """How many times this worker has started."""
     life: str = ""
+    """This node's incarnation, which began in the boot `boot`."""
     boot: str = ""
     returned_in: int = 0
+    """The value of `NodeStatus.returned_in` in this incarnation."""
     promised: int = 0
+    """No proposal with this instance or a lower one may be accepted."""
     promise: Propose | None = None
+    """The proposal that was accepted last, unless it has become void."""
     view: View | None = None
+    """The view that this node holds."""
     base: View | None = None
+    """The latest view with quorum that this node held in this incarnation."""
     evicted: bool = False
+    """There is no view because this node was evicted."""
     ended: dict[str, Ended] = {}
+    """The incarnations of other nodes that are known to have ended."""
     synchronized: ViewId | None = None
+    """Only with a tie-breaker: the latest view with quorum whose CIB this node has had."""
     complete: bool = False
+    """For two nodes: both were members together in this incarnation, and this one has had the peer's CIB since."""
     complete_in: int = 0
+    """For two nodes: the heartbeat generation under which this worker was stopped while `complete` was True."""
     last_man: bool = False
+    """For two nodes: this one had quorum alone with the whole CIB, so it may start alone again, and its peer may not.
+    """
     nodes: NodeList | None = None
+    """The node list that was agreed last. None while that of ha.cf applies."""
     change: Change | None = None
+    """A node list change that this node has accepted, and that may have been decided."""
 
 
 class StateError(ValueError):
-    """The durable record cannot be read; says why."""
+    """The saved state cannot be read. The text gives the cause."""
 
 
 _decoder = msgspec.json.Decoder(State)
@@ -66,7 +67,7 @@ def encode(state: State) -> bytes:
 
 
 def decode(data: bytes) -> State:
-    """The record in `data`. StateError when it is too long, not of our schema, or of a format we do not know."""
+    """Parse the saved state. Raises StateError if it is too long, malformed or of an unknown format version."""
     if len(data) > STATE_LIMIT_BYTES:
         raise StateError(f"{len(data)} bytes, limit {STATE_LIMIT_BYTES}")
     try:
@@ -79,11 +80,14 @@ def decode(data: bytes) -> State:
 
 
 def load(persisted: Mapping[str, bytes]) -> State:
-    """The record among what earlier incarnations kept; a new one when there is none. StateError as `decode`."""
+    """Return the state that an earlier run persisted, or a new one if there is none.
+
+    Raises StateError like `decode`.
+    """
     data = persisted.get(STATE_NAME)
     if data is None:
         return State()
     state = decode(data)
     if state.base is None and state.view is not None and state.view.quorate:
-        return replace(state, base=state.view)  # of a release that knew no tie-breakers
+        return replace(state, base=state.view)  # saved by a release without tie-breakers
     return state

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The largest fully connected set, against trying all sets."""
+"""The search for the largest fully connected set, compared with brute force."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Nodes that are added and deleted while the cluster runs: who counts whom, and who may not come back."""
+"""Adding and deleting nodes at run time: how votes are counted, and that a deleted node cannot rejoin."""
 
 from __future__ import annotations
 
@@ -210,7 +210,7 @@ def test_the_list_of_another_cluster_is_not_taken_over_and_named_once() -> None:
 
 
 def test_a_member_without_the_cib_holds_the_change_up() -> None:
-    """Else a majority of the new nodes could be of those that lack what was acknowledged (P3)."""
+    """Else a majority of the new nodes could be of those that lack what was acknowledged."""
     world = World("abcd", 1, delay_ms=(1, 1), listed="abc")
     world.cibs = False
     for name in "abc":

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Nodes that come and go: held out for a growing time, let in again, and never at the price of the quorum."""
+"""Flapping nodes are excluded for a growing time and admitted again, and that never costs quorum."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Nodes without quorum that go on by an operator's word, and what becomes of the others when they are back."""
+"""Quorum forced by an operator, and what happens when the missing nodes return."""
 
 from __future__ import annotations
 

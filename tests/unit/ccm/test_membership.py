@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Scenarios: what a cluster of ccms tells its modules, step by step."""
+"""The membership events that a cluster of ccms delivers to its workers, scenario by scenario."""
 
 from __future__ import annotations
 

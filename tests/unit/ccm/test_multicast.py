@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One sender whose peer says nothing: when it repeats, and how much it keeps. Whole groups are in tests/sim."""
+"""A multicast sender whose peer does not respond: retries and queue limits. Whole groups are in tests/sim."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def say(sender: Multicaster, size_bytes: int = 1) -> None:
 @pytest.fixture
 def sender() -> Multicaster:
     context = Context(node="a", node_list=NodeList({"a": 1, "b": 1}), has_tie_breaker=False)
-    context.incarnation, context.in_force = "ccm", True
+    context.incarnation, context.is_installed = "ccm", True
     sender = Multicaster(context)
     install(sender, 1)
     return sender
@@ -52,11 +52,11 @@ def test_backing_off_ends_with_its_cause(sender: Multicaster, end: str) -> None:
     say(sender)
     while context.armed[TIMER] - context.now < MAX_REPEAT_MS:
         context.now = context.armed.pop(TIMER)
-        sender.fired()
+        sender.on_timer()
     if end == "another view":
         install(sender, 2)
     else:
-        sender.taken("b", CastsTaken(view=ViewId(1, "ccm"), stream="ccm", last=1))
+        sender.on_acknowledged("b", CastsTaken(view=ViewId(1, "ccm"), stream="ccm", last=1))
     say(sender)
     assert context.armed[TIMER] - context.now == REPEAT_MS
 
@@ -79,7 +79,7 @@ def test_a_multicast_over_the_limit_is_dropped_and_holds_up_no_other(sender: Mul
 def test_what_does_not_fit_into_the_window_waits(sender: Multicaster) -> None:
     say(sender, WINDOW_BYTES - 1)
     say(sender, 2)
-    sender.taken("b", CastsTaken(view=ViewId(1, "ccm"), stream="ccm", last=1))
+    sender.on_acknowledged("b", CastsTaken(view=ViewId(1, "ccm"), stream="ccm", last=1))
     say(sender, MAX_MULTICAST_BYTES)
     assert [len(cast.body) for cast in kept(sender)] == [2]
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Even splits in the unit world: who is granted, who is refused, and what becomes of late and lost answers."""
+"""Even splits: which half the tie-breaker grants quorum, and the handling of late and lost answers."""
 
 from __future__ import annotations
 
@@ -229,13 +229,13 @@ def test_the_half_that_goes_on_replaces_the_lost_one(kind: str) -> None:
 def test_claims_whose_answers_were_lost_do_not_spoil_the_next_split(monkeypatch: pytest.MonkeyPatch) -> None:
     """A store that is read in time, and written too slowly for an answer."""
     world, cluster = split("register")
-    finished = TieBreaker.finished
+    finished = TieBreaker.on_finished
 
     def too_late(self: TieBreaker, operation: str, outcome: object) -> None:
         finished(self, operation, Failed("timed out") if isinstance(outcome, Written) else outcome)
 
     with monkeypatch.context() as patch:
-        patch.setattr(TieBreaker, "finished", too_late)
+        patch.setattr(TieBreaker, "on_finished", too_late)
         cut(cluster, "n1", "n2")
         world.run_for(5_000)
         cluster.heal()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""From one view to the next: ages that are kept, and what a node tells of the difference."""
+"""Building the next view: its members with their ages, and the nodes that joined or were lost."""
 
 from __future__ import annotations
 
@@ -9,10 +9,13 @@ from ha.ccm.core.connectivity import Connectivity
 from ha.ccm.msg import Ended, Member, Propose, Report, View, lives
 
 
-def seat(base: View | None, reports: Mapping[str, Report], group: Iterable[str], instance: int) -> tuple[Member, ...]:
-    """The members of a new view, oldest first.
+def build_members(
+    base: View | None, reports: Mapping[str, Report], group: Iterable[str], instance: int
+) -> tuple[Member, ...]:
+    """Return the members of a new view, oldest first.
 
-    Who was in `base` (the coordinator's view) and has been in no later one keeps its age; all others are born now.
+    A member of `base`, the coordinator's view, keeps its age unless it has been in a later view. All others join at
+    `instance`.
     """
     ages = {} if base is None else {(m.node, m.life): m.born_on for m in base.members}
     members = []
@@ -25,7 +28,7 @@ def seat(base: View | None, reports: Mapping[str, Report], group: Iterable[str],
 
 
 def evidence(base: View | None, links: Connectivity, members: Iterable[Member]) -> dict[str, str]:
-    """Per member of `base` that is not among `members` in the same life: who missed it and on what ground."""
+    """Return, for each member of `base` that is lost in the new view, a text on which nodes lost it and why."""
     if base is None:
         return {}
     staying = lives(members)
@@ -36,14 +39,16 @@ def evidence(base: View | None, links: Connectivity, members: Iterable[Member]) 
     }
 
 
-def succeed(previous: View | None, agreed: Propose, node: str, links: Connectivity, votes: Mapping[str, int]) -> View:
-    """The view `agreed`, with joined and lost as this node sees them against the view it held."""
+def build_view(
+    previous: View | None, agreed: Propose, node: str, links: Connectivity, votes: Mapping[str, int]
+) -> View:
+    """Return the View for an agreed proposal, with `joined` and `lost` relative to this node's previous view."""
     before = {} if previous is None else lives(previous.members)
     after = lives(agreed.members)
     gone = {name: life for name, life in before.items() if after.get(name) != life and name != node}
     away: dict[str, str] = {}
     if previous is not None and not previous.quorate and not agreed.quorate:
-        # Nobody may have acted on that loss yet, and a crmd that begins now hears of this view alone.
+        # Without quorum nobody has recovered the earlier losses, and a crmd that starts now receives only this view.
         open = set(previous.lost) - set(previous.left) - before.keys() - after.keys()
         away = {name: previous.evidence.get(name, "") for name in open}
     lost = tuple(sorted({*gone, *away}))
