@@ -31,13 +31,13 @@ from ha.shell.loop import boot_time_ms
 
 MIN_HANG_DEADLINE_MS = 50
 
-# The first use of each makes tables of 1.6 MB: here they are made once, for all that are forked from the image.
+# The first use of each cipher builds 1.6 MB of tables. Doing it here shares them among all forks of the image.
 for _method in (AESGCM, ChaCha20Poly1305):
     _method(bytes(32)).encrypt(bytes(12), b"", None)
 
 
 def main(root: Root) -> int:
-    """Runs until SIGTERM. Exit status 78 (EX_CONFIG) when the configuration cannot be used: the log says why."""
+    """Run the heartbeat worker until SIGTERM. If the configuration is unusable, log why and return 78 (EX_CONFIG)."""
     node = root.node_name()
     try:
         written = load_as_member(root)
@@ -75,7 +75,7 @@ def check(root: Root) -> None:
 
 
 def _record_cut_keys(root: Root) -> None:
-    """Raises AuthKeysError if the next start could read the keys differently for want of the record."""
+    """Record which keys stay truncated at `#`. Raises AuthKeysError if that fails and the next start could differ."""
     content = read_key_file(root)
     try:
         cut_keys.record(root, content)
@@ -99,7 +99,9 @@ def _of_this_node(written: HaCf, addresses: Mapping[host_names.Host, str]) -> Ha
 
 
 def _beat(ha_cf: HaCf) -> BeatTimes:
-    """Hung after a third of the shortest silence that means death: so the replacement is heard before the peers give us
-    up (design section 4)."""
+    """Return this worker's hang timeouts for apphbd: a third of the shortest deadtime.
+
+    The replacement of a hung worker then sends its first status before the peers declare this node dead.
+    """
     deadline_ms = max(ha_cf.times.shortest_ms // 3, MIN_HANG_DEADLINE_MS)
     return BeatTimes(interval_ms=deadline_ms * 2 // 5, warntime_ms=deadline_ms * 2 // 3, deadline_ms=deadline_ms)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What heartbeat says to the modules of its node: who is there, and what came for them."""
+"""heartbeat's messages: node states, the transport of workers' messages, and queries from clients."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"
 
 
 class Transmit(Message, frozen=True, kw_only=True):
-    """From a module's shell: carry `body` to `to_module` on `to_node`, or on every node when that is None.
+    """A worker's request to send the encoded message `body` to `to_module` on `to_node`, or on all nodes for None.
 
-    Delivery is reliable and in the sender's order while both heartbeat workers live. `body` is an encoded message.
+    Delivery is reliable and in the sender's order as long as both heartbeat workers keep running.
     """
 
     to_node: str | None
@@ -24,7 +24,7 @@ class Transmit(Message, frozen=True, kw_only=True):
 
 
 class Deliver(Message, frozen=True, kw_only=True):
-    """To a module's shell: `from_module` on `from_node` sent this. Authenticated by the cluster's keys."""
+    """An authenticated message from `from_module` on `from_node`, passed to the shell of the receiving worker."""
 
     from_node: str
     from_module: str
@@ -32,18 +32,14 @@ class Deliver(Message, frozen=True, kw_only=True):
 
 
 class NothingRuns(Message, frozen=True, kw_only=True):
-    """From the crmd (or the haresources worker) that has left: no resource is active here, so a goodbye would be true
-    (P1).
+    """The resource manager's report that all resources on this node are stopped, so heartbeat may send a leave message.
 
-    Void as soon as it signs on anew.
+    The crmd or the haresources worker sends it when it shuts down. It is void once that worker reconnects.
     """
 
 
 class PortClosed(Message, frozen=True, kw_only=True):
-    """From a medium: the machine at the other end says that nobody listens at heartbeat's port there.
-
-    Anybody on the network can say so: it is a hint, and shortens no deadtime.
-    """
+    """An ICMP port unreachable for a peer's heartbeat port. It can be forged, so it never shortens a fixed deadtime."""
 
 
 MAX_ANNOUNCED_FIELDS, MAX_ANNOUNCED_LENGTH = 20, 1000
@@ -51,23 +47,26 @@ MAX_ANNOUNCED_FIELDS, MAX_ANNOUNCED_LENGTH = 20, 1000
 
 
 class Announce(Message, frozen=True, kw_only=True):
-    """From the haresources worker: tell its namesake on the other node, whichever program runs there. The field `t` is
-    the type: starting, resource, ask_resources, hb_takeover, shutdone or stonith."""
+    """The haresources worker's request to send a resource message to the other node, which may run Heartbeat 3.0.6.
+
+    The field `t` is the type: starting, resource, ask_resources, hb_takeover, shutdone or stonith.
+    """
 
     fields: dict[str, str]
 
 
 class Announced(Message, frozen=True, kw_only=True):
-    """To the haresources worker: what `node` announces. From a Heartbeat 3.0.6 it is what its packet said, from the
-    worker's own node the wish of a program (ask_resources): that the node go standby with `rsc_hold`."""
+    """A resource message from `node` for the haresources worker.
+
+    If `node` is the worker's own, it is an API client's request (ask_resources) to give up the groups in `rsc_hold`.
+    """
 
     node: str
     fields: dict[str, str]
 
 
 class ResourcesHeld(Message, frozen=True, kw_only=True):
-    """From the haresources worker, for programs that ask (`cl_status rscstatus`): none, local, foreign, all or
-    transition."""
+    """The groups that haresources holds, for `cl_status rscstatus`: none, local, foreign, all or transition."""
 
     rsc_hold: str
 
@@ -76,43 +75,43 @@ NodeState = Literal["init", "up", "active", "dead", "left"]
 
 
 class NodeStatus(Message, frozen=True, kw_only=True):
-    """To ccm (and programs that ask): a node's state has changed, or is as follows after Connected.
-
-    `left` is a signed clean leave, `dead` is silence for deadtime. `generation` grows with each start of the node's
-    heartbeat; `boot_id` changes with each boot of its machine only. `evidence` says in words what was seen: which
-    link, the last packet, how late we were ourselves. `more_within_ms`: other nodes are silent as well, and within that
-    time each of them will be dead too or heard again; 0 when there are none. `returned_in`, of this node only: the
-    latest generation that began after a goodbye with no boot between.
-    """
+    """A node's state, sent to ccm or the haresources worker when it changes and when they connect."""
 
     node: str
     state: NodeState
+    """`left` follows an authenticated leave message. `dead` usually follows deadtime of silence."""
     generation: int = 0
+    """Grows with each start of the node's heartbeat."""
     boot_id: str = ""
+    """Changes only when the node's machine boots."""
     evidence: str = ""
+    """A text on what was observed: the link, the last packet, and any stall of this node."""
     more_within_ms: int = 0
+    """The time within which other silent nodes will either be declared dead too or respond. 0 if there are none."""
     returned_in: int = 0
+    """For this node only: the latest generation that began after a clean shutdown in the same boot."""
 
 
 class NodeFenced(Message, frozen=True, kw_only=True):
-    """From ccm: the power of `node` was cut, as an agent or a person confirmed, while it still counted as alive.
+    """ccm's report that the fencing of `node` was confirmed while heartbeat still considers it alive.
 
-    It is dead after a few keepalives of silence from here on, not after deadtime. Who is heard again, was started anew.
+    A few keepalives of silence then suffice to declare it dead. If it sends again, it has been restarted.
     """
 
     node: str
 
 
 class SetNodes(Message, frozen=True, kw_only=True):
-    """From ccm: the cluster has agreed on its nodes at run time; ha.cf's count no longer.
+    """The node list that the cluster has agreed on at run time, sent by ccm. It replaces the nodes of ha.cf.
 
-    Kept in hostcache and delhostcache. The `deleted` are not heard, whatever autojoin says; one that speaks is told
-    `farewell`, an encoded message for its ccm. Who is new is told by NodeStatus.
+    heartbeat saves it in hostcache and delhostcache, and replies with a NodeStatus for each listed peer.
     """
 
     nodes: dict[str, int]
     deleted: tuple[str, ...] = ()
+    """Nodes whose packets are ignored, even with autojoin."""
     farewell: bytes = b""
+    """An encoded message for the ccm of a deleted node, which is sent to it when it makes contact."""
 
 
 class LinkStatus(Message, frozen=True, kw_only=True):
@@ -124,16 +123,16 @@ class LinkStatus(Message, frozen=True, kw_only=True):
 
 
 class PingStatus(Message, frozen=True, kw_only=True):
-    """To ccm: a ping node answers, or does so no longer."""
+    """Notifies ccm that a ping node has started or stopped responding."""
 
     name: str
     up: bool
 
 
 class ModuleStatus(Message, frozen=True, kw_only=True):
-    """To the same module on every node: the module's worker on `node` signed on (after a restart too) or hung up.
+    """Notifies a worker that its peer daemon on `node` has connected to heartbeat there, or has disconnected.
 
-    Nothing said before a sign-on counts for the new worker.
+    After a connect, the peer may be a new process that knows nothing of earlier messages.
     """
 
     node: str
@@ -142,7 +141,7 @@ class ModuleStatus(Message, frozen=True, kw_only=True):
 
 
 class GetNodes(Message, frozen=True, kw_only=True):
-    """From a program: answer with Nodes."""
+    """A client's request for the state of all nodes and links. The reply is Nodes."""
 
 
 class LongSilence(ha.machine.Message, frozen=True, kw_only=True, tag="heartbeat.LongSilence"):
@@ -166,62 +165,62 @@ class Nodes(Message, frozen=True, kw_only=True):
 
 
 class GetAccusations(Message, frozen=True, kw_only=True):
-    """From a program: answer with Accusations about `node`, or about all when it is ""."""
+    """A client's request for the failure reports about `node`, or about all nodes for "". The reply is Accusations."""
 
     node: str = ""
 
 
 class AccusationLine(ha.machine.Message, frozen=True, kw_only=True, tag="heartbeat.AccusationLine"):
-    """`accuser` called `node` dead at `at_ms` (Unix time). `links`: what each of them had heard when. `late_ms`: how
-    late the accuser's own loop was at worst within the last deadtime, as far as it could know."""
+    """One failure report: `accuser` declared `node` dead at `at_ms` (Unix time)."""
 
     at_ms: int
     accuser: str
     node: str
     evidence: str
     links: list[str]
+    """For each link, its state and the last packet received on it."""
     late_ms: int
+    """The worst delay of the reporting node's own loop within the preceding deadtime."""
 
 
 class Accusations(Message, frozen=True, kw_only=True):
-    """The oldest first. `known` is every node that heartbeat knows, with its present state. `silent`: nodes that were
-    asked for their evidence and have not answered; of them it is only known whom they accused."""
+    """The failure reports of all reachable nodes, oldest first."""
 
     lines: list[AccusationLine]
     known: dict[str, NodeState]
+    """The current state of every node that heartbeat knows."""
     silent: list[str] = []
+    """Nodes that did not answer the request for their evidence. Their reports only name the dead node."""
 
 
 class GetStrangers(Message, frozen=True, kw_only=True):
-    """From a program: answer with Strangers."""
+    """A client's request for reasons why this node ignores other nodes' packets. The reply is Strangers."""
 
 
 class Strangers(Message, frozen=True, kw_only=True):
-    """Why nodes that speak are not heard. `unopened`: where packets came from lately that no key of ours opens.
-    `deleted`: the cluster has deleted this node."""
+    """Reasons why this node is not in contact with nodes that are running."""
 
     unopened: list[str]
+    """The addresses from which packets have recently failed authentication."""
     deleted: bool
+    """The cluster has deleted this node."""
 
 
 class Inquiry(Message, frozen=True, kw_only=True):
-    """From heartbeat to heartbeat: answer with what you have about `node`, or about all when it is ""."""
+    """One heartbeat's request to another for its failure reports about `node`, or about all nodes for ""."""
 
     serial: int
     node: str
 
 
 class InquiryAnswer(Message, frozen=True, kw_only=True):
-    """The accusations that the answering node made itself."""
+    """The reply to an Inquiry: the failure reports that the answering node made itself."""
 
     serial: int
     lines: list[AccusationLine]
 
 
 class ApiFrame(Message, frozen=True, kw_only=True):
-    """From and to a program at the classic register socket: one message of Heartbeat's client protocol, unsigned.
-
-    Its field names and values are in `ha.heartbeat.model.api`.
-    """
+    """One unsigned message of Heartbeat's client protocol, at the register socket; see `ha.heartbeat.model.api`."""
 
     data: bytes

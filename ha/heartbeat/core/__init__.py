@@ -1,18 +1,45 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What heartbeat decides: who is there, and what has arrived, in order.
+"""heartbeat's decisions: which nodes are alive, and reliable, ordered delivery of messages between them.
 
-heartbeat     the Machine: dispatches events, ties the parts below together
-nodes         states of nodes and links; who was heard when
-detector      when silence means death, and when it only means that we were late ourselves
-probes        a node that is late is asked for its status before it is given up
-arrivals      how regularly packets come over a link, and which silence is therefore long
-suspicion     the adaptive mode: who is given up before deadtime, once others miss it too
-association   with each peer: a session agreed by both ends, below which nothing counts
-outgoing      the sending half of an association: fragments, window, repeats
-incoming      the receiving half: order, gaps, reassembly
-sequence      Heartbeat's own numbering of broadcast packets, with its requests for repeats
-modules       the node's own workers: who has signed on, what waits for those that have not
-api           programs that speak Heartbeat's client protocol
+    heartbeat        the Machine: builds the parts below and dispatches events
+    context          the shared state and the outbox
+    run_records      the generation, the UUID and how the last run ended
+    own_node         this node's state and status packets
+    reload           applying a changed ha.cf
+
+Nodes and failure detection:
+
+    nodes, peers     the record of one other node, and the table of all
+    node_list        adding and deleting nodes at run time
+    liveness         the state changes of the other nodes
+    detector         when silence means death, and when this node was itself stalled
+    probes           asking a late node for its status
+    arrivals         the packet intervals of a link
+    suspicion        the adaptive mode: declaring a node dead before deadtime
+    pings            ping nodes
+    failure_reports  who declared which node dead and why; `inquiries` collects that from all nodes
+
+The path of a message:
+
+    workers          takes a local worker's message and chooses the recipient nodes
+    sender           queues it in each node's association
+    association      the session with one peer; `outgoing` and `incoming` are its halves
+    transmitter      signs or encrypts a packet and chooses the addresses
+    reception        authenticates a received packet and dispatches it by type
+    receiver         feeds it to the association and routes the completed frames
+    modules          delivers to a local worker, or holds the message until it connects
+
+Notifications and compatibility with Heartbeat 3.0.6:
+
+    notifier         state changes for local workers and API clients
+    api              the client protocol
+    announcements    resource messages of haresources clusters
+    legacy           retransmission and client messages for Heartbeat 3.0.6 peers
+    sequence         the sequence numbers of broadcast packets
+    throttle         rate limits for the log
+
+Terms. A *generation* is a number that grows with each start of a node's heartbeat. An *association* is the reliable
+connection to one peer. A *module* is a worker or a named API client. A *medium* is a network path from ha.cf.
 """
 
 from __future__ import annotations
@@ -25,12 +52,12 @@ from ha.machine import Machine
 def build(
     *, node: str, ha_cf: HaCf, keys: AuthKeys, boot_id: str, pair_id: str = "", watch_keys: bool = False
 ) -> Machine:
-    """The heartbeat machine of `node`. `boot_id` changes with each boot of the node and with nothing else.
+    """Create the heartbeat machine of `node`.
 
-    `pair_id` changes when rmd is started, but not when one of rmd and apphbd replaces the other: while it stays, this
-    node was never away for longer than a restart takes.
+    `boot_id` changes only when the machine boots. `pair_id` changes when rmd is started, but not when rmd and apphbd
+    replace each other. While it is unchanged, this node was never absent for longer than a worker's restart.
 
-    `watch_keys`: have an adapter tell when authkeys changes (Execute WatchKeys).
+    With `watch_keys`, the machine asks the shell to report changes of authkeys and ha.cf.
     """
     return Heartbeat(node, ha_cf, keys, boot_id, pair_id, watch_keys)
 

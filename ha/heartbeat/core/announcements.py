@@ -24,12 +24,12 @@ MAX_HELD = 50
 
 
 RESOURCES = ("starting", "resource", "ask_resources", "hb_takeover", "shutdone", "stonith")
-"""What the haresources workers say to each other."""
+"""The message types that haresources workers exchange."""
 ANNOUNCED_FIELDS = ("t", "rsc_hold", "rtype", "isstable", "info", "st", "node", "result")
 
 
 def is_announcement(fields: Mapping[str, str]) -> bool:
-    """Whether the haresources worker may have these fields sent."""
+    """Return True if the fields form a valid resource message that the haresources worker may send."""
     return (
         fields.get("t") in RESOURCES
         and len(fields) <= MAX_ANNOUNCED_FIELDS
@@ -52,8 +52,8 @@ class Announcements:
             self.context.send(Local(HARESOURCES), self._held.popleft())
 
     def deliver(self, node: str, fields: dict[str, str]) -> None:
-        """A Heartbeat 3.0.6, or a program of this node, says something about resources to the worker."""
-        # Bytes that were no UTF-8 are surrogates here, which no message can carry.
+        """Pass a resource message from a Heartbeat 3.0.6 or an API client to the haresources worker, or hold it."""
+        # Invalid UTF-8 was decoded to surrogates, which a message cannot carry.
         fields = {name: value.encode(errors="replace").decode() for name, value in fields.items()}
         message = Announced(node=node, fields=fields)
         if HARESOURCES in self.context.modules.up:
@@ -62,7 +62,7 @@ class Announcements:
             self._held.append(message)
 
     def send(self, message: Announce) -> None:
-        """By a numbered packet to a Heartbeat 3.0.6, by the association to one of ours."""
+        """Send the haresources worker's message to its peer: by broadcast to 3.0.6, else by association."""
         context = self.context
         if not is_announcement(message.fields):
             context.log("error", f"dropping an invalid announcement with the fields {sorted(message.fields)!a}"[:200])

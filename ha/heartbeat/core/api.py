@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Programs that speak Heartbeat's client protocol (see `ha.heartbeat.model.api`).
+"""The server side of Heartbeat's client protocol (see `ha.heartbeat.model.api`).
 
-A request type is a line of REQUESTS. A program's name is known on all nodes like a module's, with a prefix that no
-worker's name has; messages between clients of one name travel in the same associations.
+To add a request type, add a line to REQUESTS. A named client is announced to all nodes like a worker, under a prefix
+that no worker has. Messages between clients of the same name travel in the ordinary associations.
 """
 
 from __future__ import annotations
@@ -38,27 +38,27 @@ from ha.heartbeat.model.wire.packet import ALGORITHM, PAYLOAD
 from ha.heartbeat.msg import ModuleStatus
 from ha.machine import Client, Execute
 
-VERSION = "3.0.6"  # of the protocol that we speak
+VERSION = "3.0.6"  # the Heartbeat version that is reported to clients
 DEFAULT_WEIGHT = "100"
 _KEEP = 1  # in a filter: events that change something
 
 QUERY_OF_CLIENT, RESPONSE_OF_CLIENT = "query-cstatus", "respond-cstatus"
 MAX_LEGACY_MESSAGE_BYTES = 60_000  # before compression: so it is kept for repetitions
 SET_BY_US = ("src", "srcuuid", "from_id", "to_id", "seq", "hg", "ts", "ttl", "auth", ALGORITHM, PAYLOAD)
-"""Fields that no client may set: what it says in a compressed payload would be taken for a message of this node."""
+"""Fields that a client may not set. A compressed payload of its own would be taken for a packet from heartbeat."""
 
 OWN_TYPES = (
     *SERVICE, *RESOURCES, QUERY_OF_CLIENT, RESPONSE_OF_CLIENT, "ifstat", "ip-request", "ip-request-resp", "addnode",
     "delnode", "setweight", "setsite",
 )  # fmt: skip
 OWN_PREFIXES = ("ns_", "hbapi-")
-"""Types of heartbeat's own: from a client, signed by us, they would be orders to other nodes."""
+"""Packet types that are reserved for heartbeat. Signed on a client's behalf, they would be commands to other nodes."""
 
 Pairs = list[tuple[str, Value]]
 
 
 class Session(Struct):
-    """One connection. `name` is "" before sign-on, the pid for a casual client."""
+    """One API client's connection. `name` is empty before sign-on, and is the pid for a casual (unnamed) client."""
 
     client: Client
     name: str = ""
@@ -68,7 +68,7 @@ class Session(Struct):
 
 
 class BadRequest(Exception):
-    """The request cannot be answered; the text says why."""
+    """An API request is invalid or not permitted. The text is sent to the client as the reason."""
 
 
 class Api:
@@ -82,7 +82,7 @@ class Api:
         self.pings = pings
         self.sessions: dict[int, Session] = {}
         self.rsc_hold = "none"
-        """As the haresources worker says."""
+        """Which resource groups this node holds, as last reported by the haresources worker."""
         self.sent = 0
         self.signed_on = 0
 
@@ -91,7 +91,7 @@ class Api:
 
     # Connections -----------------------------------------------------------------------------------------------------
 
-    def received(self, client: Client, data: bytes) -> None:
+    def on_message(self, client: Client, data: bytes) -> None:
         session = self.sessions.get(client.serial)
         if session is None:
             if len(self.sessions) >= MAX_API_CLIENTS:
@@ -103,18 +103,18 @@ class Api:
             if fields.text("t") == REQUEST:
                 self._request(session, fields)
             else:
-                self._pass_on(session, fields)
+                self._forward_message(session, fields)
         except WireError as error:
             self._hang_up(client.serial, str(error))
-            self.gone(client)
+            self.on_disconnected(client)
 
-    def gone(self, client: Client) -> None:
+    def on_disconnected(self, client: Client) -> None:
         session = self.sessions.pop(client.serial, None)
         if session is not None and session.name and not session.casual:
             self._sign_off(session)
 
     def _hang_up(self, serial: int, why: str) -> None:
-        self.context.complain("api", "warning", f"closing the connection of an API client: {why}")
+        self.context.log_throttled("api", "warning", f"closing the connection of an API client: {why}")
         self._execute(ApiHangUp(serial))
 
     def _execute(self, request: ApiSend | ApiHangUp) -> None:
@@ -164,7 +164,7 @@ class Api:
             raise BadRequest(f"{name} is already signed on")
         if not casual:
             self.context.modules.programs[PREFIX + name] = None
-            self._program_here(PREFIX + name, up=True)
+            self._announce_client(PREFIX + name, up=True)
         session.name, session.casual = name or str(client.pid), casual
         times = self.context.times
         answer: Pairs = [
@@ -178,25 +178,25 @@ class Api:
         return [(OK, answer)]
 
     def _authorized(self, name: str, casual: bool, client: Client) -> bool:
-        """apiauth in numbers: names were resolved when the file was read. root always may."""
+        """Return True if apiauth lets the client's uid or gid sign on under this name. root always may."""
         rules = self.context.ha_cf.apiauth
-        is_listed = name in rules and name != CASUAL  # to call oneself so is to have a name
+        is_listed = name in rules and name != CASUAL  # a client named "anon" is not a casual one
         rule = rules.get(CASUAL if casual else name if is_listed else ANYBODY)
         if client.uid == 0:
             return True
         return rule is not None and (str(client.uid) in rule.uids or str(client.gid) in rule.gids)
 
     def _signoff(self, session: Session, _fields: Fields) -> list[tuple[str, Pairs]]:
-        self.gone(session.client)
+        self.on_disconnected(session.client)
         return []
 
     def _sign_off(self, session: Session) -> None:
         name = PREFIX + session.name
         self.context.modules.programs.pop(name, None)
-        self._program_here(name, up=False)
+        self._announce_client(name, up=False)
 
-    def _program_here(self, module: str, up: bool) -> None:
-        """A program of this node signed on or off: all nodes hear of it."""
+    def _announce_client(self, module: str, up: bool) -> None:
+        """Announce to all nodes and local clients that a named client of this node has signed on or off."""
         self.sender.submit_to_all(Frame("up" if up else "down", module))
         self.program_changed(self.context.node, module, up)
         if self.peers.legacy_alive():
@@ -212,7 +212,7 @@ class Api:
         return "ping" if name in self.pings else "normal"
 
     def _state(self, name: str) -> str:
-        """As Heartbeat names it: a node that has left is dead to its clients."""
+        """Return a node's state in Heartbeat's terms, in which a node that has left is `dead`."""
         if name in self.pings:
             return self.pings[name].state
         node = self.peers.nodes.get(name)
@@ -220,7 +220,10 @@ class Api:
         return "dead" if state == "left" else state
 
     def _weight(self, name: str) -> str:
-        """Its votes, of which a ping node has none. Where no node was given a weight, what a 3.0.6 says then."""
+        """Return a node's votes, 0 for a ping node.
+
+        If no node has a weight, return Heartbeat 3.0.6's default of 100.
+        """
         votes = self.peers.votes
         if all(count == 1 for count in votes.values()):
             return DEFAULT_WEIGHT
@@ -254,15 +257,19 @@ class Api:
         return [(OK, [("ifname", fields.text("ifname")), ("st", "up" if link else "dead")])]
 
     def _clientstatus(self, session: Session, fields: Fields) -> list[tuple[str, Pairs]]:
-        """The answer is a message of its own, as from a Heartbeat 3.0.6 about another node. Here also about this one:
-        libhbclient may take another node's late answer for it, and would then read a response that is left over as
-        that to its next request, and so on for ever."""
+        """Answer whether a client is signed on at a node, in a separate message instead of an API response.
+
+        Heartbeat 3.0.6 does that only for other nodes. Here it applies to this node too: libhbclient may mistake
+        another node's late answer for the response, and would then be one response behind for ever.
+        """
         if not self._client_of(session, self._node(fields), fields.text("cn")):
             raise BadRequest("invalid client name")
         return []
 
     def _client_of(self, session: Session, name: str, client: str) -> bool:
-        """Answers the session, or asks a Heartbeat 3.0.6 to. False when that cannot be asked."""
+        """Send the session a client's status on a node, or query that node if it runs 3.0.6. Return False if that
+        fails.
+        """
         node = self.peers.nodes.get(name)
         if node is not None and node.alive and not node.ours:
             query: Pairs = [("t", QUERY_OF_CLIENT), ("dest", name), ("cn", client), ("from_id", session.name)]
@@ -322,19 +329,19 @@ class Api:
         return [(OK, [])]
 
     def _accept(self, _session: Session, _fields: Fields) -> list[tuple[str, Pairs]]:
-        """Understood, and without effect here: our queues are bounded, and events come without a signal."""
+        """Accept a request without acting on it: queue lengths are fixed, and events need no signal."""
         return [(OK, [])]
 
     def _getrsc(self, _session: Session, _fields: Fields) -> list[tuple[str, Pairs]]:
-        """What the haresources worker says that it holds; a CRM places resources itself."""
+        """Answer which resource groups this node holds. Refuse the request if a CRM manages the resources."""
         if self.context.ha_cf.crm != "off":
             raise BadRequest("Resource is managed by crm. Use crm tool to query resource")  # cl_status knows the text
         return [(OK, [("rsc_hold", self.rsc_hold)])]
 
     # Between clients -------------------------------------------------------------------------------------------------
 
-    def _pass_on(self, session: Session, fields: Fields) -> None:
-        """A message of a signed-on client to its namesakes; or its wish that this node go standby, as ipfail has it."""
+    def _forward_message(self, session: Session, fields: Fields) -> None:
+        """Forward a client's message to the clients of the same name, or a standby request to haresources."""
         if not session.name or session.casual:
             raise WireError("the client sent a message without signing on by name")
         if any(field.startswith("(") or not field.isprintable() for field, _ in fields):
@@ -352,26 +359,30 @@ class Api:
         addressed: Pairs = [*items, ("from_id", session.name), ("to_id", session.name)]
         body = encode_unsigned(Fields([*addressed, ("src", self.context.node)]))
         if dest in ("", self.context.node):
-            self.arrived(Frame("message", name, name, body))
+            self.deliver(Frame("message", name, name, body))
         for node in self.peers.alive():
             if node.ours and dest in ("", node.name):
                 self.sender.submit(node, Frame("message", name, name, body))
         kind = fields.text("t")
         if not _is_type_of_clients(kind):
-            self.context.complain("own type", "warning", f"{session.name} may not send {kind[:40]!a} to other nodes")
+            self.context.log_throttled(
+                "own type", "warning", f"{session.name} may not send {kind[:40]!a} to other nodes"
+            )
             return
         addressee = self.peers.nodes.get(dest)
         if self.peers.legacy_alive() and (not dest or (addressee is not None and not addressee.ours)):
             self._to_legacy(session, addressed)
 
     def _queried(self, session: Session, client: str, dest: str) -> None:
-        """A client asks by a message, of one node or of all: we know the answer for nodes of our kind."""
+        """Answer a client status query that came as a plain message, for the node `dest` or for all live nodes."""
         for name in [self.context.node, *(node.name for node in self.peers.alive())]:
             if dest in ("", name):
                 self._client_of(session, name, client)
 
     def _to_legacy(self, session: Session, items: Pairs) -> bool:
-        """By a numbered packet, as a Heartbeat 3.0.6 sends it: one datagram, so of limited size. Whether it went."""
+        """Broadcast a client's message as one numbered packet for Heartbeat 3.0.6 peers. Return False if it is too
+        large.
+        """
         try:
             if len(encode_unsigned(Fields(items))) > MAX_LEGACY_MESSAGE_BYTES:
                 raise WireError(f"limit {MAX_LEGACY_MESSAGE_BYTES} bytes")
@@ -380,25 +391,25 @@ class Api:
             text = (
                 f"cannot send a message of {session.name} to nodes that run Heartbeat 3.0.6: it is too large ({error})"
             )
-            self.context.complain("legacy size", "error", text)
+            self.context.log_throttled("legacy size", "error", text)
             return False
         return True
 
-    def arrived(self, frame: Frame) -> None:
-        """A message for the client of that name on this node. Without one it is dropped, as in Heartbeat."""
+    def deliver(self, frame: Frame) -> None:
+        """Deliver a message to the local client that it names. Without such a client it is dropped, as in Heartbeat."""
         name = frame.to_module.removeprefix(PREFIX)
         for session in self.sessions.values():
             if session.name == name and not session.casual:
                 self._execute(ApiSend(session.client.serial, frame.body))
 
     def legacy_message(self, client: str, fields: Fields) -> None:
-        """The same, from a Heartbeat 3.0.6."""
+        """Deliver a message from a client on a Heartbeat 3.0.6 node to the local client of that name."""
         for session in self.sessions.values():
             if session.name == client and not session.casual:
                 self._send(session, list(fields))
 
     def legacy_response(self, client: str, fields: Fields) -> None:
-        """A Heartbeat 3.0.6 answers what `clientstatus` asked it; casual clients go by their pid."""
+        """Deliver a Heartbeat 3.0.6's answer to a `clientstatus` request. A casual client is identified by its pid."""
         for session in self.sessions.values():
             if session.name == client:
                 self._send(session, list(fields))
@@ -414,7 +425,10 @@ class Api:
         self._event([("t", "status"), ("src", node), ("st", self._state(node))])
 
     def ping_changed(self, name: str, state: str) -> None:
-        """Two events, as from Heartbeat 3.0.6: ipfail goes by the link that a ping node has to itself."""
+        """Send clients a link event and a status event for a ping node, as Heartbeat 3.0.6 does.
+
+        ipfail uses the first.
+        """
         lives = state == "ping"
         self._event([("t", "ifstat"), ("node", name), ("ifname", name), ("st", "up" if lives else "dead")])
         self._event([("t", "NS_st" if lives else "status"), ("src", name), ("st", state), ("info", "ping")])
@@ -431,8 +445,11 @@ class Api:
 
 
 def _is_type_of_clients(kind: str) -> bool:
-    """As a Heartbeat 3.0.6 reads it: a string ends at a NUL, some types are compared without case, and a packet without
-    a type is dropped, which leaves a gap in our numbers."""
+    """Return True if a client may send this packet type to Heartbeat 3.0.6 peers.
+
+    They end a string at a NUL, compare some types without case, and drop a packet without a type, which would leave a
+    gap in our sequence numbers.
+    """
     lower = kind.lower()
     return bool(kind) and kind.isprintable() and lower not in OWN_TYPES and not lower.startswith(OWN_PREFIXES)
 
@@ -451,7 +468,7 @@ Handler = Callable[[Api, Session, Fields], list[tuple[str, Pairs]]]
 
 
 def _about_node(field: str, value: Callable[[Api, str], str]) -> Handler:
-    """The handler of a request about one node with one answer."""
+    """Return a handler that answers a request about one node with `value` in the named field."""
 
     def handle(api: Api, _session: Session, fields: Fields) -> list[tuple[str, Pairs]]:
         name = api._node(fields)

@@ -1,17 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How regularly packets come over one link, and which silence is therefore long.
+"""The packet intervals of one link, from which the adaptive detector derives how long a silence is suspicious.
 
-Nothing is assumed of the distribution but its tail. Of N silences the longest is exceeded by the next one with a
-probability of 1 / (N + 1), whatever their distribution. Where long silences are lost packets or a busy host, their tail
-falls at least exponentially beyond the keepalive, and then a silence twice as much longer than the keepalive has the
-square of that probability: with 10,000 silences one in a hundred million.
+Only the distribution's tail is modelled. Whatever the distribution, the next interval exceeds the longest of N with a
+probability of 1 / (N + 1). If long intervals come from lost packets or a busy host, the tail beyond the keepalive falls
+at least exponentially. Twice the excess over the keepalive then has the square of that probability: with 10,000
+intervals, one in a hundred million.
 
-So a network that loses packets, or a host that pauses now and then, gets more time by itself, and one that is regular
-needs little. Silences beyond deadtime teach nothing: no wait that is allowed would have outlasted them.
+So a lossy network or a host that pauses gets more time automatically, and a regular link needs little. Intervals beyond
+deadtime are ignored, since no permitted wait would have covered them.
 
-Prior art: the accrual of suspicion from observed arrivals (Hayashibara et al., "The phi accrual failure detector",
-SRDS 2004), and from their histogram where they are not normally distributed (Satzger et al., "A new adaptive accrual
-failure detector for dependable distributed systems", SAC 2007). A normal distribution has no room for rare long pauses.
+Prior art: Hayashibara et al., "The phi accrual failure detector" (SRDS 2004), and for intervals that are not normally
+distributed, Satzger et al., "A new adaptive accrual failure detector for dependable distributed systems" (SAC 2007). A
+normal distribution does not fit rare long pauses.
 """
 
 from __future__ import annotations
@@ -22,20 +22,20 @@ from ha.heartbeat.model import Times
 
 BLOCK = 100
 MAX_BLOCKS = 100  # 10,000 silences: half an hour at a keepalive of 200 ms
-LEAST_KNOWN = 100  # silences; who is known for less has deadtime
+LEAST_KNOWN = 100  # with fewer recorded intervals, the full deadtime applies
 LAST = 5
 
 
 class Arrivals:
     def __init__(self) -> None:
         self.last: deque[int] = deque(maxlen=LAST)
-        """The latest silences between packets, in ms, for the evidence."""
+        """The latest intervals between packets in ms, shown as evidence when the node is declared dead."""
         self.longest: deque[int] = deque(maxlen=MAX_BLOCKS)
-        """The longest silence of each BLOCK, the latest block last."""
+        """The longest interval in each block of BLOCK intervals, the latest block last."""
         self.count = 0
 
     def heard(self, silent_ms: int, deadtime_ms: int) -> None:
-        """A packet has ended a silence."""
+        """Record the interval since the previous packet."""
         self.last.append(silent_ms)
         if silent_ms >= deadtime_ms:
             return
@@ -46,7 +46,7 @@ class Arrivals:
         self.count += 1
 
     def limit_ms(self, times: Times) -> int:
-        """The silence after which the link's other end is suspected: between the least deadtime and deadtime."""
+        """Return the silence after which the peer is suspected, between the least deadtime and deadtime."""
         if self.count < LEAST_KNOWN:
             return times.deadtime_ms
         limit_ms = 2 * max(self.longest) - times.keepalive_ms

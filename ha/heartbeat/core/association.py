@@ -1,24 +1,26 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""An association with one peer: two numbered streams, between sessions that both ends have agreed on.
+"""An association: the reliable connection to one peer, with one numbered stream in each direction.
 
-Each end names its session by a number that it never uses twice (its generation and a count) and says in every packet
-which session of the other it is attached to. Rules:
+Problem. Either end may restart or give up at any time, and old packets may arrive late or be replayed.
 
-1. An end attaches only to sessions it was never attached to. While it is attached to nothing, the packet must also
-   say "attached to nothing" or "attached to yours": else the peer's session began with somebody before us.
-2. An end attached to a session leaves it for a newer one. Unless that one is attached to the end's present session,
-   the peer has lost or given up what was under way, so the end breaks off too: its own session gets a new number and
-   its queue is dropped.
-3. Data and acknowledgements count only when both ends are attached to each other's present session. A packet that
-   says otherwise is answered by a hello.
-4. An end whose session is over for the peer, though nothing was ever exchanged in it, gives it a new number.
-5. Each session begins with the news which modules are signed on. So a module learns of every break: its counterpart
-   signs on anew.
+Rule. Each end gives its session a number that it never reuses (its generation and a count). Every packet also names the
+peer's session that the sender is *attached* to.
 
-Together: whatever is handed over was sent in the peer's present session, in its module's order, each message once.
+1. An end never attaches to the same session twice. While unattached, it accepts only a packet that is attached to
+   nothing or to its own session. Any other belongs to a session that began with one of its predecessors.
+2. An attached end switches to a newer session of the peer. Unless that session is attached to its own, the peer has
+   lost the data in flight. The end then resets too: it takes a new session number and drops its queue.
+3. Data and acknowledgements count only when both ends are attached to each other's current session. Any other packet is
+   answered with a hello.
+4. If the peer considers a session over before anything was exchanged in it, the session gets a new number.
+5. Each session begins with the list of connected modules. So a module learns of every reset, because its peer appears
+   to reconnect.
 
-Prior art: SCTP's verification tags (RFC 9260), TCP's handshake; the numbers here are ordered, so old packets are
-known for what they are.
+Together, these ensure that every delivered message was sent in the peer's current session, and arrives once and in its
+module's order.
+
+Prior art: SCTP's verification tags (RFC 9260) and TCP's handshake. Session numbers here are ordered, so old packets can
+be recognized.
 """
 
 from __future__ import annotations
@@ -32,32 +34,32 @@ from ha.machine import Instant
 
 FIRST_HELLO_MS = 20  # repeated after this, then twice as long, up to MAX_HELLO_MS
 MAX_HELLO_MS = 250
-MAX_QUESTION_MS = 2_000  # the same for what is asked in an association that stands, for as long as nobody answers
+MAX_ESTABLISHED_HELLO_MS = 2_000  # the longest interval of unanswered hellos in an established association
 MIN_HELLO_INTERVAL_MS = 5  # hellos in answer to packets
-DOUBTFUL_REPEATS = 2  # of one chunk: a single one is what any lost packet leads to
-DOUBT_MS = 10_000  # so long after them a broadcast medium carries our packets to all
+DOUBTFUL_REPEATS = 2  # retransmissions of one chunk; a single one is normal packet loss
+DOUBT_MS = 10_000  # for this long after them, a broadcast medium broadcasts our packets
 
 
 class Outbound(Struct, frozen=True):
-    """A packet to send. `bulk` may take one link only; the rest goes by all of them."""
+    """A packet to send. A `bulk` packet is sent on one link only, any other on all links."""
 
     packet: StreamPacket
     bulk: bool = False
 
 
 class Began(Struct, frozen=True):
-    """The peer's stream begins anew: nothing it said before counts."""
+    """Marks the start of a new session of the peer. Its earlier state, such as its connected modules, is void."""
 
 
 class Association:
-    """`first_session` is greater than any session number of this node before."""
+    """The connection to one peer. `first_session` must be greater than any session number that this node has used."""
 
     def __init__(self, first_session: int, fragment_bytes: int, max_repeat_ms: int) -> None:
         assert first_session > 0
         self.session = first_session
         self.attached = 0
         self.over = 0
-        """Sessions of the peer up to this one are over."""
+        """The peer's sessions up to this number have ended."""
         self.established = False
         self.breaks = 0
         self.fragment_bytes = fragment_bytes
@@ -68,22 +70,26 @@ class Association:
         self.hello_wait_ms = FIRST_HELLO_MS
         self.last_hello_at: Instant | None = None
         self.doubt_until: Instant = 0
-        """Either end had to repeat itself more than once: what we send may not reach the peer."""
+        """Until then our unicast packets may not be reaching the peer, because either end had to retransmit repeatedly.
+        """
 
     @property
     def newest_seen(self) -> int:
-        """The peer's newest session that we have been attached to."""
+        """Return the peer's newest session that this end has been attached to."""
         return max(self.attached, self.over)
 
     def begin(self, now: Instant, up_modules: list[str]) -> None:
-        """The peer is there: say hello, and which of our modules are."""
+        """Start the handshake, and queue the list of this node's connected modules as the first frames."""
         self.hello_at = now
         self.hello_wait_ms = FIRST_HELLO_MS
         for module in up_modules:
             self.outgoing.submit(Frame("up", module))
 
     def break_off(self, now: Instant, up_modules: list[str] | None = None) -> None:
-        """Give up what is under way in both directions. With `up_modules`, begin anew at once."""
+        """End the session and drop the data in flight in both directions.
+
+        With `up_modules`, begin a new one at once.
+        """
         self.session += 1
         self.over = max(self.over, self.attached)
         self.attached = 0
@@ -97,11 +103,11 @@ class Association:
             self.begin(now, up_modules)
 
     def submit(self, frame: Frame) -> None:
-        """Raises QueueFull: then only breaking off is left."""
+        """Queue a frame. Raises QueueFull, after which the association must be reset."""
         self.outgoing.submit(frame)
 
     def receive(self, packet: StreamPacket, now: Instant, up_modules: list[str]) -> list[Began | Frame]:
-        """What the packet brings, in order. Raises incoming.Violation."""
+        """Process a packet, and return the resulting session starts and frames in order. Raises Violation."""
         arrivals: list[Began | Frame] = []
         if isinstance(packet, Hello) and not self.established and packet.over >= self.session:
             self.session = packet.over + 1
@@ -124,7 +130,7 @@ class Association:
         return arrivals
 
     def _attach(self, packet: StreamPacket, now: Instant, up_modules: list[str], arrivals: list[Began | Frame]) -> bool:
-        """Rules 1 and 2. False when the packet is of a session that is over."""
+        """Attach to the packet's session if rules 1 and 2 allow it. Return False if the packet must be ignored."""
         if packet.session == self.attached:
             return True
         if packet.session < self.attached:
@@ -142,7 +148,7 @@ class Association:
         return True
 
     def ask_again(self, now: Instant) -> None:
-        """The peer has yet to say something that only hellos do."""
+        """Schedule another hello, because the peer has not yet reported which of our addresses reaches it."""
         if self.hello_at is None:
             self.hello_at = now + self.hello_wait_ms
 
@@ -151,14 +157,16 @@ class Association:
             self.hello_at = now
 
     def due(self, now: Instant) -> list[Outbound]:
-        """The packets to send now."""
+        """Return the hellos, data and acknowledgements that must be sent now."""
         packets: list[Outbound] = []
         if self.hello_at is not None and now >= self.hello_at:
             self.last_hello_at = now
             packets.append(Outbound(Hello(self.session, self.attached, self.over)))
             self.hello_at = None if self.established else now + self.hello_wait_ms
-            self.hello_wait_ms = min(self.hello_wait_ms * 2, MAX_QUESTION_MS if self.established else MAX_HELLO_MS)
-        if not self.established:  # nor is it known at which address the peer is: data would go to all of them
+            self.hello_wait_ms = min(
+                self.hello_wait_ms * 2, MAX_ESTABLISHED_HELLO_MS if self.established else MAX_HELLO_MS
+            )
+        if not self.established:  # the peer's address is unknown too, so data would go to all addresses
             return packets
         packets += self._data(now)
         if self.incoming.ack_at is not None and now >= self.incoming.ack_at:
@@ -192,7 +200,7 @@ class Association:
         return packets
 
     def deadline(self) -> Instant | None:
-        """When `due` must be asked again though nothing has arrived."""
+        """Return when `due` must next be called even if no packet arrives, or None if nothing is pending."""
         moments = [self.hello_at]
         if self.established:
             moments += [self.incoming.ack_at, self.outgoing.deadline()]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What all parts of the machine share during a step: the moment, the effects so far, and this node itself."""
+"""The state that all parts of heartbeat share, and the outbox through which they act."""
 
 from __future__ import annotations
 
@@ -16,6 +16,8 @@ from ha.machine import Instant, Level, Outbox
 
 
 class Context(Outbox):
+    """heartbeat's outbox, with this node's identity, its configuration and the means to send packets."""
+
     def __init__(self, node: str, ha_cf: HaCf, keys: AuthKeys, boot_id: str) -> None:
         super().__init__()
         self.node = node
@@ -39,12 +41,14 @@ class Context(Outbox):
     def generation(self) -> int:
         return self.transmitter.generation
 
-    def complain(self, subject: str, level: Level, text: str) -> None:
-        """A note about what may come in floods."""
+    def log_throttled(self, subject: str, level: Level, text: str) -> None:
+        """Log a message that may recur rapidly, at most once per `subject` and interval."""
         self.throttle.log(subject, level, text)
 
     def wake_by(self, timer: str, deadline: Instant | None) -> None:
-        """Have `timer` fire at `deadline` or earlier. Who is woken early looks at the clock and asks again."""
+        """Make `timer` fire at `deadline` or earlier. A handler that is woken early must check the time and arm it
+        again.
+        """
         if deadline is None:
             return
         deadline = max(deadline, self.now)
@@ -54,8 +58,10 @@ class Context(Outbox):
             self.arm_at(timer, deadline)
 
     def wake_at(self, timer: str, deadline: Instant | None) -> None:
-        """Have `timer` fire at `deadline` and not before; None: not at all. For what is put off again and again: waking
-        up for nothing costs more than arming anew."""
+        """Make `timer` fire exactly at `deadline`, or disarm it for None.
+
+        Use this for deadlines that are often postponed, where waking early costs more than arming again.
+        """
         if deadline is None:
             if self.armed.pop(timer, None) is not None:
                 self.disarm(timer)
@@ -64,18 +70,20 @@ class Context(Outbox):
             self.arm_at(timer, deadline)
 
     def fired(self, timer: str) -> None:
+        """Record that `timer` has fired and is no longer armed."""
         self.armed.pop(timer, None)
 
     def broadcast(
         self, items: list[tuple[str, Value]], times: int = 1, compact: bool = False
     ) -> list[tuple[str, Value]]:
-        """A numbered packet to all nodes, kept for those that ask for it again. Returns its fields.
+        """Send a numbered packet to all nodes, keep it for retransmission, and return its fields.
 
-        Raises WireError when they make no packet that can be sent. No number is taken then: a Heartbeat 3.0.6 would ask
-        for it again and again."""
+        Raises WireError if the fields do not fit a packet. No sequence number is used up then, because a Heartbeat
+        3.0.6 would request the missing packet for ever.
+        """
         numbered: list[tuple[str, Value]] = [*items, ("seq", f"{self.seq + 1:x}")]
-        said = [*numbered, ("srcuuid", self.transmitter.uuid)]
-        self.transmitter.to_all(said, compact, times)
+        fields = [*numbered, ("srcuuid", self.transmitter.uuid)]
+        self.transmitter.to_all(fields, compact, times)
         self.seq += 1
         self.history.keep(self.seq, numbered)
-        return said
+        return fields

@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """When silence means death.
 
-Intuition: a peer is dead when nothing came from it for `deadtime` while we were listening. The second half matters. A
-node that was itself stopped (a frozen virtual machine, SIGSTOP, a starved processor) finds on waking that everybody
-has been silent for long, and would accuse the whole cluster. So time in which our own loop did not run does not count
-as the peer's silence, and after such a pause each peer has at least `warntime` left to be heard.
+Problem. A node that was itself stopped (a frozen virtual machine, SIGSTOP, a starved processor) finds on waking that
+all peers have been silent for long, and would declare the whole cluster dead.
 
-How we know that we were late: the keepalive timer fires at a known moment. When a step comes later than that by more
-than a tolerance, we were away for the difference.
+Rule. A peer is dead when nothing came from it for `deadtime` while we were listening. Time in which our own loop did
+not run does not count as the peer's silence, and after such a stall each peer has at least `warntime` left.
+
+A stall is detected with the keepalive timer, which fires at a known moment. When a step comes later than that by more
+than a tolerance, the loop was stalled for the difference.
 
 Prior art: Lifeguard's local health (Dadgar et al. 2018, memberlist's awareness.go).
 """
@@ -24,7 +25,7 @@ from ha.machine import Instant
 
 MAX_LATENESSES = 100
 FENCED_KEEPALIVES = 2
-"""So long a node must be silent after its fencing was confirmed."""
+"""How many keepalives a node must stay silent after its confirmed fencing to be declared dead."""
 MAX_LONG_SILENCES = 32
 LONG_SILENCE_KEPT_MS = 3_600_000
 """For how long a silence that came close to the deadtime is reported."""
@@ -36,18 +37,18 @@ def is_close_to_deadtime(silent_ms: int, times: Times) -> bool:
 
 
 class Silence(Struct):
-    """What we know of one peer's silence."""
+    """The failure detector's state for one peer: when it last sent a status, and its deadline."""
 
     last_heard: Instant
     deadline: Instant
-    """The peer is dead if it was not heard by then."""
+    """The peer is declared dead if no status arrives by then."""
     last_link: str = ""
     excused_ms: int = 0
-    """How much of the time since `last_heard` we were away ourselves."""
+    """How much of the time since `last_heard` this node was itself stalled."""
     longest_ms: int = 0
     """The longest silence so far between two packets."""
     fenced: bool = False
-    """Its power was cut since it was last heard."""
+    """The peer's fencing was confirmed after its last status."""
     restarted: bool = False
     """Its heartbeat worker has restarted since it was last heard."""
     long_silences: deque[tuple[Instant, int]] = field(default_factory=lambda: deque(maxlen=MAX_LONG_SILENCES))
@@ -75,7 +76,7 @@ class Silence(Struct):
         return LongSilence(silent_ms=silent_ms, age_ms=now - ended, deadtime_ms=times.deadtime_ms)
 
     def heard(self, now: Instant, times: Times, link: str) -> int:
-        """Note a sign of life. Returns the silence that it ended, less what was our own absence."""
+        """Record a status and extend the deadline. Return the silence that it ended, less this node's own stalls."""
         silent_ms = max(now - self.last_heard - self.excused_ms, 0)
         self.longest_ms = max(self.longest_ms, silent_ms)
         self.last_heard = now
@@ -86,15 +87,15 @@ class Silence(Struct):
         return silent_ms
 
     def confirm_fenced(self, now: Instant, times: Times) -> None:
-        """Stronger evidence than silence. What was sent before the cut may still arrive: a few keepalives for that."""
+        """Shorten the deadline to a few keepalives, in which packets sent before the fencing may still arrive."""
         self.fenced = True
         self.deadline = min(self.deadline, now + FENCED_KEEPALIVES * times.keepalive_ms)
 
-    def excuse(self, absence_ms: int, now: Instant, times: Times) -> None:
-        """We were away for `absence_ms` until now."""
-        assert absence_ms > 0
-        self.excused_ms += absence_ms
-        self.deadline = max(self.deadline + absence_ms, now + times.warntime_ms)
+    def excuse(self, stall_ms: int, now: Instant, times: Times) -> None:
+        """Extend the deadline by a stall of this node that has just ended, leaving the peer at least warntime."""
+        assert stall_ms > 0
+        self.excused_ms += stall_ms
+        self.deadline = max(self.deadline + stall_ms, now + times.warntime_ms)
 
     def evidence(self, now: Instant, times: Times) -> str:
         silent = f"silent for {now - self.last_heard} ms (deadtime {times.deadtime_ms} ms)"
@@ -105,33 +106,33 @@ class Silence(Struct):
 
 
 class Punctuality:
-    """Whether our own loop runs when it should."""
+    """Detects stalls of heartbeat's own loop, by comparing each step's time with the next keepalive's."""
 
     def __init__(self, times: Times) -> None:
         self.configure(times)
         self.expected_by: Instant | None = None
-        """Some step must come by then: the next keepalive is due."""
+        """When the next keepalive is due, so that some step must run by then."""
         self.worst: deque[tuple[Instant, int]] = deque(maxlen=MAX_LATENESSES)
-        """When our own loop was late, and by how much."""
+        """The recent delays of the loop: when each was noticed, and its length in ms."""
 
     def configure(self, times: Times) -> None:
         self.tolerance_ms = max(times.deadtime_ms // 8, 10)
         self.deadtime_ms = times.deadtime_ms
 
     def worst_ms(self, now: Instant) -> int:
-        """How late our own loop was at worst within the last deadtime."""
+        """Return the loop's longest delay within the last deadtime."""
         return max((late_ms for moment, late_ms in self.worst if moment > now - self.deadtime_ms), default=0)
 
     def expect(self, deadline: Instant) -> None:
         self.expected_by = deadline
 
-    def absence_ms(self, now: Instant) -> int:
-        """How long we were away until now: 0 when the loop is on time, within the tolerance."""
+    def stall_ms(self, now: Instant) -> int:
+        """Return how long the loop was stalled until now, or 0 if its delay is within the tolerance."""
         if self.expected_by is None or now <= self.expected_by:
             return 0
         late_ms = now - self.expected_by
         if self.worst and self.worst[-1][0] - self.worst[-1][1] == self.expected_by:
-            self.worst.pop()  # of one delay, the last word counts
+            self.worst.pop()  # replace the earlier measurement of the same delay
         self.worst.append((now, late_ms))
         if late_ms <= self.tolerance_ms:
             return 0

@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The Machine of heartbeat: events in, effects out."""
+"""heartbeat's Machine: builds the parts, and passes each event to the one that handles it."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from typing import Any
 
-from ha.heartbeat.core.accusations import FailureReports
 from ha.heartbeat.core.announcements import Announcements
 from ha.heartbeat.core.api import Api
 from ha.heartbeat.core.context import Context
 from ha.heartbeat.core.detector import Punctuality
+from ha.heartbeat.core.failure_reports import FailureReports
 from ha.heartbeat.core.inquiries import TIMER as INQUIRY
 from ha.heartbeat.core.inquiries import Inquiries
 from ha.heartbeat.core.legacy import Legacy
@@ -18,7 +18,7 @@ from ha.heartbeat.core.liveness import Liveness
 from ha.heartbeat.core.modules import CCM, HARESOURCES
 from ha.heartbeat.core.node_list import NodeList
 from ha.heartbeat.core.notifier import Notifier
-from ha.heartbeat.core.own_node import NEWS, OwnNode
+from ha.heartbeat.core.own_node import CHANGE_TIMER, OwnNode
 from ha.heartbeat.core.peers import Peers
 from ha.heartbeat.core.pings import Ping, Pings
 from ha.heartbeat.core.probes import TIMER as PROBE_TIMER
@@ -73,7 +73,7 @@ HA_CF_OPERATION = "ha.cf"
 
 
 class Heartbeat:
-    """See `ha.heartbeat.core.build`."""
+    """The failure detector and message transport of one node. `ha.heartbeat.core.build` explains the arguments."""
 
     def __init__(self, node: str, ha_cf: HaCf, keys: AuthKeys, boot_id: str, pair_id: str, watch_keys: bool) -> None:
         assert node == node.lower()
@@ -112,10 +112,10 @@ class Heartbeat:
         context.begin(now)
         if self.stopping:
             return []
-        absence_ms = self.punctuality.absence_ms(now)
-        if absence_ms:
-            self.liveness.on_stall(absence_ms)
-            self.pings.absence(absence_ms)
+        stall_ms = self.punctuality.stall_ms(now)
+        if stall_ms:
+            self.liveness.on_stall(stall_ms)
+            self.pings.on_stall(stall_ms)
         _EVENTS[type(event)](self, event)
         if self.began and not self.stopping:
             self.own_node.announce_changes()
@@ -140,20 +140,20 @@ class Heartbeat:
             self._begin(self.started)
 
     def _begin(self, started: Started) -> None:
-        """The clock is known: choose our generation, make it durable, and only then be heard."""
+        """Save a new generation and send the first status. This waits for the wall clock, which the generation uses."""
         context = self.context
         restarted = self.run_records.is_restart(started)
         if self.run_records.was_running(started):
             self.workers.assume_resources_run()
         self.run_records.start_generation(started)
         self.began = True
-        # Restarted at once, our peers are where they were. Started by hand after a while, they may be starting too.
+        # After a worker's restart the peers are already running. After a start of the node they may be booting too.
         wait_ms = context.times.deadtime_ms if restarted else context.times.initdead_ms
         context.log(
             "notice",
             f"node {context.node} starting: generation {context.generation}, keepalive "
-            f"{context.times.keepalive_ms} ms, deadtime {context.times.deadtime_ms} ms{self._adaptive()}; nodes that "
-            f"stay silent for {wait_ms} ms will be declared dead",
+            f"{context.times.keepalive_ms} ms, deadtime {context.times.deadtime_ms} ms"
+            f"{self._describe_adaptive_mode()}; nodes that stay silent for {wait_ms} ms will be declared dead",
         )
         self.node_list.load(started, context.now + wait_ms)
         self.pings.begin()
@@ -162,7 +162,7 @@ class Heartbeat:
             self.notifier.send_node_status(node.status("no packet received yet"))
         self._on_keepalive()
 
-    def _adaptive(self) -> str:
+    def _describe_adaptive_mode(self) -> str:
         least_ms = self.context.times.least_deadtime_ms
         return f" ({least_ms} ms for nodes whose packets arrive regularly)" if least_ms else ""
 
@@ -188,18 +188,18 @@ class Heartbeat:
         if kind == KEEPALIVE:
             self._on_keepalive()
             return
-        if kind == NEWS:
-            self.context.fired(NEWS)  # `step` announces the changes
+        if kind == CHANGE_TIMER:
+            self.context.fired(CHANGE_TIMER)  # `step` announces the changes
             return
         if kind == PROBE_TIMER:
-            self.probes.fired()
+            self.probes.on_timer()
             return
         if kind == INQUIRY:
-            self.inquiries.fired(int(name))
+            self.inquiries.finish(int(name))
             return
         node = self.peers.nodes.get(name)
         if node is None:
-            return  # deleted just now: what disarms the timer has not left yet
+            return  # the node was deleted just before its timer could be disarmed
         if kind == "dead":
             self.liveness.on_deadline(node)
         else:
@@ -213,7 +213,7 @@ class Heartbeat:
         self.own_node.send_keepalive()
         self.liveness.check_links()
         self.probes.watch()
-        self.pings.ask()
+        self.pings.send_requests()
         for node in self.peers.nodes.values():
             self.legacy.request_missing(node)
         next_at = context.now + context.times.keepalive_ms
@@ -229,7 +229,7 @@ class Heartbeat:
         if isinstance(event.peer, Local) and event.peer.module in self.context.modules.up:
             self.workers.on_disconnected(event.peer.module)
         elif isinstance(event.peer, Client):
-            self.api.gone(event.peer)
+            self.api.on_disconnected(event.peer)
 
     # Messages --------------------------------------------------------------------------------------------------------
 
@@ -240,9 +240,9 @@ class Heartbeat:
         elif isinstance(sender, Wire):
             assert isinstance(message, Packet)
             if self.began and sender.medium.startswith(PING):
-                self.pings.heard(sender, message.data)
+                self.pings.on_echo(sender, message.data)
             elif self.began:
-                self.reception.packet(sender, message.data)
+                self.reception.on_packet(sender, message.data)
         elif isinstance(sender, Local):
             if isinstance(message, Transmit):
                 self.workers.transmit(sender.module, message)
@@ -251,7 +251,7 @@ class Heartbeat:
             elif isinstance(message, NodeFenced) and sender.module == CCM:
                 self.liveness.on_fenced(message.node)
             elif isinstance(message, SetNodes) and sender.module == CCM:
-                if self.began:  # else ccm says it again when we have
+                if self.began:  # otherwise ccm sends it again later
                     self.node_list.on_set_nodes(message)
             elif isinstance(message, Announce) and sender.module == HARESOURCES:
                 self.announcements.send(message)
@@ -260,21 +260,21 @@ class Heartbeat:
             else:
                 self.context.log("error", f"ignoring unexpected message {type(message).__name__} from {sender.module}")
         elif isinstance(sender, Client):
-            self._asked(sender, message)
+            self._on_client_request(sender, message)
 
-    def _asked(self, client: Client, message: object) -> None:
+    def _on_client_request(self, client: Client, message: object) -> None:
         if isinstance(message, GetNodes):
             self.context.reply(client, Nodes(nodes=self._node_lines()))
         elif isinstance(message, GetStrangers):
             deleted = self.context.node in self.peers.deleted
-            strangers = Strangers(unopened=self.reception.unopened_lately(), deleted=deleted)
+            strangers = Strangers(unopened=self.reception.recent_auth_failures(), deleted=deleted)
             self.context.reply(client, strangers)
         elif isinstance(message, GetAccusations):
             self.inquiries.ask(client, message.node, {line.node: line.state for line in self._node_lines()})
         elif isinstance(message, ApiFrame) and self.began:
-            self.api.received(client, message.data)
+            self.api.on_message(client, message.data)
         else:
-            self.context.complain(
+            self.context.log_throttled(
                 "asked", "warning", f"ignoring unexpected message {type(message).__name__} from {client.program}"
             )
 
@@ -297,7 +297,7 @@ class Heartbeat:
         return sorted([own, *others, *pings], key=lambda line: line.node)
 
     def _on_finished(self, event: Finished) -> None:
-        """New keys or a new ha.cf. What adapters were told to do for programs ends here too: nobody waits for it."""
+        """Apply new keys or a new ha.cf. Completed sends to API clients also arrive here, and are ignored."""
         if event.operation == HA_CF_OPERATION:
             self._reload(event.outcome)
             return

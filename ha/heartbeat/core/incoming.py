@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The receiving half of an association: chunks in any order become frames, each once, in each module's order.
+"""The receiving half of an association: reassembles chunks into frames, each delivered once and in its module's order.
 
-Every module of the peer has a lane of its own, so that a loss in one module's large message does not hold up the
-others (as the streams of SCTP, RFC 9260).
+Each sending module has its own lane, so a loss in one module's large message does not delay the others (like the
+streams of SCTP, RFC 9260).
 """
 
 from __future__ import annotations
@@ -12,24 +12,24 @@ from msgspec import Struct
 from ha.heartbeat.model.stream import MAX_MISSING_RANGES, Chunk, Frame
 from ha.machine import Instant
 
-MAX_CHUNKS_AHEAD = 4096  # beyond a gap; more than any sender of ours has under way
+MAX_CHUNKS_AHEAD = 4096  # beyond a gap; more than a correct sender has in flight
 MAX_FRAME_BYTES = 79 * 1024 * 1024  # a CIB of the greatest size (64 MB) and more; with its envelope it fits ha.ipc
 MAX_WAITING_BYTES = 3 * MAX_FRAME_BYTES  # of unfinished frames, all modules together
 MAX_LANES = 1024
-"""Modules of the peer whose messages are under way at a time."""
+"""The most modules of one peer that may have incomplete messages at a time."""
 MAX_NAMES = 32_768
-"""Names that modules and programs have had; a program may take a new one at each start."""
+"""The most module names in one session. An API client may use a new name at each start."""
 ACK_DELAY_MS = 10
 ACK_EVERY_CHUNKS = 8
 GAP_EVERY_CHUNKS = 3  # while something is missing; fewer may only have overtaken each other
 
 
 class Violation(Exception):
-    """The peer does what the protocol forbids though its packets are authentic. The text says what."""
+    """The peer has broken the protocol with an authentic packet. The text says how."""
 
 
 class Lane(Struct):
-    """What has come from one module of the peer and is not handed over yet."""
+    """The chunks from one module of the peer that have not yet been delivered as a frame."""
 
     next_order: int = 1
     waiting: dict[int, Chunk] = {}
@@ -42,21 +42,21 @@ class Incoming:
         self.acknowledged = 0
         """All chunks up to this number have arrived."""
         self.ahead: dict[int, None] = {}
-        """Numbers beyond it that have arrived too."""
+        """The numbers of chunks that have arrived beyond a gap."""
         self.lanes: dict[str, Lane] = {}
         self.waiting_bytes = 0
         self.unacknowledged = 0
         self.ack_at: Instant | None = None
         self.repeats = 0
-        """How often, since the last new chunk, the peer has begun to repeat what we have."""
+        """How many rounds of duplicate chunks the peer has sent since its last new chunk."""
         self._repeated = 0
         self._repeated_at: Instant = 0
 
     def receive(self, chunk: Chunk, now: Instant) -> list[Frame]:
-        """The frames that are complete with this chunk. Raises Violation."""
+        """Store a chunk and return the frames that it completes. Raises Violation."""
         number = chunk.number
         if number <= self.acknowledged or number in self.ahead:
-            self._ack_by(now)  # the peer repeats itself: it does not know that we have it
+            self._ack_by(now)  # a retransmission: the peer has missed our acknowledgement
             if not self.repeats or (number <= self._repeated and now >= self._repeated_at + ACK_DELAY_MS):
                 self.repeats += 1  # not for the copies that other media bring at the same time
             self._repeated, self._repeated_at = number, now
@@ -101,7 +101,7 @@ class Incoming:
             raise Violation(f"too many sending modules: {busy} at once, {len(self.lanes)} in total")
 
     def _join(self, lane: Lane, chunk: Chunk) -> Frame | None:
-        """A frame's last chunk completes it."""
+        """Append the next chunk to the lane's partial frame, and return the frame if that completes it."""
         if lane.partial:
             first, last = lane.partial[0], lane.partial[-1]
             if (chunk.remaining, chunk.to_module, chunk.kind) != (last.remaining - 1, first.to_module, first.kind):
@@ -123,7 +123,7 @@ class Incoming:
         self.ack_at = deadline if self.ack_at is None else min(self.ack_at, deadline)
 
     def gaps(self) -> tuple[int, tuple[tuple[int, int], ...]]:
-        """(a number, all gaps below it): the highest chunk that has arrived, or less if that would be too many gaps."""
+        """Return the highest chunk number received and the missing ranges below it, truncated to MAX_MISSING_RANGES."""
         ranges: list[tuple[int, int]] = []
         seen = self.acknowledged
         for number in sorted(self.ahead):

@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the other nodes' heartbeats know, asked for when a program wants it: whom they called dead, on what evidence.
+"""Collecting the failure reports of all nodes on a client's request.
 
-Each keeps its own (`accusations`), so nothing has to be sent while nodes die, and a node that was away itself learns
-afterwards why it was given up.
+Each node keeps its own (`failure_reports`). So no evidence has to be sent while nodes fail, and a node that was absent
+can learn afterwards why it was declared dead.
 """
 
 from __future__ import annotations
 
 from msgspec import Struct
 
-from ha.heartbeat.core.accusations import FailureReports
 from ha.heartbeat.core.context import Context
+from ha.heartbeat.core.failure_reports import FailureReports
 from ha.heartbeat.core.modules import HEARTBEAT
 from ha.heartbeat.core.nodes import Node
 from ha.heartbeat.core.peers import Peers
@@ -21,12 +21,14 @@ from ha.ipc.codec import CodecError, decode, encode
 from ha.machine import Client
 
 TIMER = "inquiry"
-WAIT_MS = 1_000
-MAX_INQUIRIES = 32  # under way
+ANSWER_TIMEOUT_MS = 1_000
+MAX_INQUIRIES = 32  # pending at a time
 MAX_LINES = 50  # of one node, the latest
 
 
-class Open(Struct):
+class PendingInquiry(Struct):
+    """A client's request that still waits for the answers of the nodes in `awaited`."""
+
     client: Client
     node: str
     awaited: set[str]
@@ -40,29 +42,31 @@ class Inquiries:
         self.peers = peers
         self.sender = sender
         self.failure_reports = failure_reports
-        self.open: dict[int, Open] = {}
+        self.open: dict[int, PendingInquiry] = {}
         self.serial = 0
 
     def ask(self, client: Client, node: str, known: dict[str, NodeState]) -> None:
-        """Answer `client` with Accusations, once all who are there have told theirs, or after WAIT_MS."""
+        """Request the peers' failure reports about `node`. The client gets its reply when all have answered or time is
+        up.
+        """
         lines = self.failure_reports.about(node, self.context.transmitter.wall_offset_ms)
         others = [peer for peer in self.peers.nodes.values() if peer.alive and peer.ours]
         self.serial += 1
-        self.open[self.serial] = Open(client, node, {peer.name for peer in others}, lines, known)
+        self.open[self.serial] = PendingInquiry(client, node, {peer.name for peer in others}, lines, known)
         body = encode(Inquiry(serial=self.serial, node=node))
         for peer in others:
             self.sender.submit(peer, Frame("message", HEARTBEAT, HEARTBEAT, body))
-        self.context.wake_by(f"{TIMER}:{self.serial}", self.context.now + WAIT_MS)
+        self.context.wake_by(f"{TIMER}:{self.serial}", self.context.now + ANSWER_TIMEOUT_MS)
         self._conclude(self.serial)
         while len(self.open) > MAX_INQUIRIES:
-            self.fired(next(iter(self.open)))
+            self.finish(next(iter(self.open)))
 
-    def received(self, node: Node, frame: Frame) -> None:
-        """Another node's heartbeat speaks to ours."""
+    def on_frame(self, node: Node, frame: Frame) -> None:
+        """Handle a peer heartbeat's request for failure reports, or its answer to ours."""
         try:
             message = decode(frame.body)
         except CodecError as error:
-            self.context.complain(
+            self.context.log_throttled(
                 f"inquiry {node.name}", "warning", f"heartbeat of {node.name} sends nonsense: {error}"
             )
             return
@@ -71,27 +75,27 @@ class Inquiries:
             body = encode(InquiryAnswer(serial=message.serial, lines=lines))
             self.sender.submit(node, Frame("message", HEARTBEAT, HEARTBEAT, body))
         elif isinstance(message, InquiryAnswer) and message.serial in self.open:
-            self._take(node.name, message)
+            self._on_answer(node.name, message)
 
     def _own_about(self, node: str) -> list[AccusationLine]:
         lines = self.failure_reports.about(node, self.context.transmitter.wall_offset_ms)
         return [line for line in lines if line.accuser == self.context.node][-MAX_LINES:]
 
-    def _take(self, accuser: str, answer: InquiryAnswer) -> None:
-        """Its own words replace what we knew by its statuses."""
+    def _on_answer(self, accuser: str, answer: InquiryAnswer) -> None:
+        """Add a peer's detailed reports to the pending request, replacing those derived from its status packets."""
         inquiry = self.open[answer.serial]
         if accuser in inquiry.awaited:
             inquiry.awaited.remove(accuser)
-            told = [line for line in answer.lines[-MAX_LINES:] if line.accuser == accuser]
-            inquiry.lines = [line for line in inquiry.lines if line.accuser != accuser] + told
+            reported = [line for line in answer.lines[-MAX_LINES:] if line.accuser == accuser]
+            inquiry.lines = [line for line in inquiry.lines if line.accuser != accuser] + reported
             self._conclude(answer.serial)
 
     def _conclude(self, serial: int) -> None:
         if not self.open[serial].awaited:
-            self.fired(serial)
+            self.finish(serial)
 
-    def fired(self, serial: int) -> None:
-        """Who has not answered by now is named."""
+    def finish(self, serial: int) -> None:
+        """Reply to the client with the reports collected so far, and name the nodes that have not answered."""
         inquiry = self.open.pop(serial, None)
         self.context.fired(f"{TIMER}:{serial}")
         if inquiry is not None:

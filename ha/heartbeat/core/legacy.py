@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Beside a Heartbeat 3.0.6: what such a node must hear from us, and what its programs and ours say to each other.
+"""Interoperation with peers that run Heartbeat 3.0.6: retransmission, and messages between API clients.
 
-It numbers every broadcast packet and expects that gaps are asked for (NS_rexmit), answered or refused
-(NS_nak_rexmit), and that every tenth packet is acknowledged (NS_ackmsg). Messages of its clients come as numbered
-packets too; they are handed over in order, so one that follows a gap waits until the gap is closed or given up.
+Such a peer numbers every broadcast packet. It expects gaps to be requested (NS_rexmit), requests to be answered or
+refused (NS_nak_rexmit), and every tenth packet to be acknowledged (NS_ackmsg). Its clients' messages are numbered
+packets too. They are delivered in order, so one that follows a gap waits until the gap is filled or abandoned.
 
 Source: Heartbeat 3.0.6 as observed on the wire.
 """
@@ -36,8 +36,8 @@ class Legacy:
 
     # Repeats ---------------------------------------------------------------------------------------------------------
 
-    def received(self, node: Node, seq: int, kind: str, fields: Fields) -> None:
-        """A numbered packet of the node that is no duplicate."""
+    def on_packet(self, node: Node, seq: int, kind: str, fields: Fields) -> None:
+        """Handle a Heartbeat 3.0.6's new packet: acknowledge it, request gaps, and deliver messages in order."""
         assert not node.ours
         self._acknowledge(node)
         self.request_missing(node)
@@ -59,8 +59,8 @@ class Legacy:
         transmitter = self.context.transmitter
         transmitter.to_node([*items, ("dest", node.name)], node)
 
-    def repeat(self, node: Node, fields: Fields) -> None:
-        """NS_rexmit: the node misses packets of ours."""
+    def on_rexmit(self, node: Node, fields: Fields) -> None:
+        """Answer NS_rexmit: resend the requested packets, or refuse if they are no longer in the history."""
         first, last = fields.decimal("firstseq"), fields.decimal("lastseq")
         if first is None or last is None or first > last:
             raise WireError("invalid retransmission request: expected firstseq <= lastseq")
@@ -71,8 +71,8 @@ class Legacy:
         for number in gone[:1]:
             self._answer(node, [("t", "NS_nak_rexmit"), ("firstseq", f"{number:x}"), ("info", "unknown or too old")])
 
-    def give_up(self, node: Node, fields: Fields) -> None:
-        """NS_nak_rexmit: what we asked for is gone."""
+    def on_nak_rexmit(self, node: Node, fields: Fields) -> None:
+        """Handle NS_nak_rexmit: stop waiting for a packet that the peer no longer has."""
         number = fields.hexadecimal("firstseq")
         if number is None:
             raise WireError("invalid retransmission refusal: firstseq is missing")
@@ -83,12 +83,12 @@ class Legacy:
     # Messages of clients ---------------------------------------------------------------------------------------------
 
     def _release(self, node: Node) -> None:
-        """Hand over what no gap precedes any more."""
+        """Deliver the held messages that no gap precedes any more."""
         gap = min(node.sequence.missing, default=node.sequence.last + 1)
         for seq in sorted(number for number in node.held if number < gap):
             fields = node.held.pop(seq, None)
             if fields is None:
-                break  # the node has left by the message before
+                break  # the previous message made the node leave
             if fields.text("dest") in ("", self.context.node):
                 self._handle(node, fields)
         assert len(node.held) <= node.sequence.last - gap + 1, (gap, node.sequence.last, list(node.held))
@@ -105,7 +105,7 @@ class Legacy:
         elif fields.text("to_id") and kind not in RESOURCES:
             self.api.legacy_message(fields.text("to_id"), fields)
 
-    def _client_status(self, node: Node, fields: Fields) -> None:
+    def _on_client_status(self, node: Node, fields: Fields) -> None:
         name, state = fields.text("from_id"), fields.text("st")
         if not is_module_name(f"api-{name}") or state not in ("join", "leave"):
             raise WireError("invalid client status: expected a client name and join or leave")
@@ -115,7 +115,7 @@ class Legacy:
             node.modules.pop(f"api-{name}", None)
         self.api.program_changed(node.name, f"api-{name}", state == "join")
 
-    def _query(self, node: Node, fields: Fields) -> None:
+    def _on_query(self, node: Node, fields: Fields) -> None:
         client, asker = fields.text("cn"), fields.text("from_id")
         there = self.context.modules.names()
         online = client in there or f"api-{client}" in there
@@ -130,20 +130,23 @@ class Legacy:
             ]
         )
 
-    def _shut_down(self, node: Node, fields: Fields) -> None:
-        """Said in haresources mode once its resources are released. With a CRM it stops without a word."""
+    def _on_shutdone(self, node: Node, fields: Fields) -> None:
+        """Treat `shutdone` as a leave message.
+
+        A Heartbeat 3.0.6 sends it only with haresources, after releasing them.
+        """
         if fields.text("st") == "dead":
             self.liveness.on_leave(node)
 
-    def _response(self, _node: Node, fields: Fields) -> None:
+    def _on_response(self, _node: Node, fields: Fields) -> None:
         self.api.legacy_response(fields.text("to_id"), fields)
 
 
 Handler = Callable[[Legacy, Node, Fields], None]
 
 HANDLERS: dict[str, Handler] = {
-    CLIENT_STATUS: Legacy._client_status,
-    QUERY: Legacy._query,
-    RESPONSE: Legacy._response,
-    SHUT_DOWN: Legacy._shut_down,
+    CLIENT_STATUS: Legacy._on_client_status,
+    QUERY: Legacy._on_query,
+    RESPONSE: Legacy._on_response,
+    SHUT_DOWN: Legacy._on_shutdone,
 }

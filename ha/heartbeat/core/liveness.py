@@ -1,25 +1,26 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The other nodes: who lives, by what evidence, and the associations with them.
+"""The state changes of the other nodes: when each counts as alive, dead or cleanly shut down.
 
-Life and death of a peer that speaks our association
+Problem. An authentic packet may be a replay, and a link may work in one direction only. So receiving from a node does
+not prove that it is alive and reachable.
 
-    heard        an authentic status with a new number: it refreshes node and link, and begins an association
-    proved       the association is established: the peer has answered a number of this very run, so it is no replay.
-                 Now it is `up` or `active`, as it says of itself
-    dead         silent for deadtime; or its machine was booted anew; or it says that it has lost us, for a link that
-                 works in one direction only is no link. While most of its packets are lost it stays dead, unless it is
-                 needed for a majority: it would come and go every few seconds
-    left         it said goodbye
+Rule. A status packet with a new sequence number refreshes the node's deadline and begins an association. The node is
+alive only once the association is established, which needs its answer to a number from this run. It then takes the
+state that it announces, `up` or `active`.
 
-A peer whose heartbeat alone restarts (greater generation, same boot) within deadtime keeps its state; its association
-begins anew. A Heartbeat 3.0.6 is believed without an association.
+* It is `dead` after deadtime of silence, after a reboot, or when it reports this node as dead.
+* It stays dead while most of its packets are lost, unless it is needed for a majority. Otherwise it would flap.
+* It has `left` when it sends a leave message.
+
+A node whose heartbeat worker alone restarts within deadtime keeps its state, and gets a new association. A Heartbeat
+3.0.6 has no associations, so its status is trusted as it is.
 """
 
 from __future__ import annotations
 
-from ha.heartbeat.core.accusations import FailureReports
 from ha.heartbeat.core.context import Context
 from ha.heartbeat.core.detector import Punctuality
+from ha.heartbeat.core.failure_reports import FailureReports
 from ha.heartbeat.core.nodes import ALIVE, Link, Node
 from ha.heartbeat.core.notifier import Notifier
 from ha.heartbeat.core.peers import Peers
@@ -35,6 +36,8 @@ from ha.machine import Level, Wire
 
 
 class Liveness:
+    """Changes the state of the other nodes in response to their packets and their silence."""
+
     def __init__(
         self,
         context: Context,
@@ -57,14 +60,14 @@ class Liveness:
     # Signs of life ----------------------------------------------------------------------------------------------------
 
     def on_status(self, node: Node, wire: Wire) -> None:
-        """A fresh status of the node came on this medium."""
+        """Handle a new status packet from the node: extend its deadline, learn its address and end any suspicion."""
         context = self.context
         link_name = context.transmitter.links.get(wire.medium, wire.medium)
         init_deadline = node.silence.deadline
         silent_ms = node.silence.heard(context.now, context.times, link_name)
         node.silence.record(silent_ms, context.now, context.times, is_alive=node.alive)
         if node.state == "init":
-            node.silence.deadline = init_deadline  # it must prove itself by then, however often it is heard
+            node.silence.deadline = init_deadline  # status packets do not extend initdead
         elif node.alive and silent_ms > context.times.warntime_ms:
             context.log("warning", f"Late heartbeat: node {node.name} was silent for {silent_ms} ms")
         if not node.ours:
@@ -79,11 +82,11 @@ class Liveness:
         node.closed_ports.clear()
         if node.suspected:
             node.suspected = False
-            self.peers.mark_changed()  # the others should not count on us any more
-        context.wake_by(f"dead:{node.name}", self.suspicion.look_at(node))
+            self.peers.mark_changed()  # withdraw the suspicion that our status reported
+        context.wake_by(f"dead:{node.name}", self.suspicion.earliest_deadline(node))
 
     def on_link_status(self, node: Node, wire: Wire, seq: int) -> None:
-        """A status of the node came on this link, whether or not it came on another one before."""
+        """Mark a link as up when a status arrives on it, even if the same packet has arrived on another link."""
         self.context.transmitter.heard_from(node, wire)
         name = self.context.transmitter.links.get(wire.medium, wire.medium)
         link = node.links.get(name)
@@ -93,7 +96,7 @@ class Liveness:
             return
         if seq <= link.last_seq:
             return
-        if link.last_seq:  # else it was started anew: that silence says nothing of the network, nor of a busy host
+        if link.last_seq:  # 0 after the peer's restart, when the silence is not a sample of the link
             link.arrivals.heard(max(self.context.now - link.last_heard, 0), self.context.times.deadtime_ms)
         link.last_seq, link.last_heard = seq, self.context.now
         if not link.up:
@@ -102,11 +105,11 @@ class Liveness:
             self.notifier.link_changed(node, name, up=True)
 
     def on_announced_state(self, node: Node, announced: NodeState) -> None:
-        """The node says of itself that it is in this state."""
+        """Apply the state that a node announces in its status, after establishing an association if there is none."""
         node.announced = announced
         if node.state == "dead" and node.ours and node.sequence.is_lossy and self._has_majority():
             text = f"node {node.name} stays dead: most of its packets are lost; check the network"
-            self.context.complain(f"lossy {node.name}", "warning", text)
+            self.context.log_throttled(f"lossy {node.name}", "warning", text)
             if node.greeting:
                 self._drop_association(node)
             return
@@ -118,7 +121,7 @@ class Liveness:
             self.promote(node)
 
     def _has_majority(self) -> bool:
-        """Whether we can do without the dead: more than half of all votes are here."""
+        """Return True if this node and its live peers have more than half of all votes."""
         votes = {name: self.peers.votes.get(name, 1) for name in (self.context.node, *self.peers.nodes)}
         return 2 * (votes[self.context.node] + sum(votes[node.name] for node in self.peers.alive())) > sum(
             votes.values()
@@ -132,7 +135,10 @@ class Liveness:
         self.sender.flush(node)
 
     def promote(self, node: Node) -> None:
-        """A node that is proved alive takes the state that it announces; alive, it never goes back."""
+        """Set a node that has proved to be alive to the state that it announces.
+
+        It never goes from active back to up.
+        """
         context = self.context
         state: NodeState = "active" if node.announced == "active" else "up"
         if node.state == state or node.state == "active":
@@ -149,9 +155,11 @@ class Liveness:
             self._shorten_initdead(node)
 
     def _shorten_initdead(self, active: Node) -> None:
-        """An active node has waited for the absent ones already: deadtime is enough from here. But where it has no
-        majority without us, the cluster begins only now. Whom it has not heard either may be starting as we do, and
-        would be fenced."""
+        """Wait only deadtime for absent nodes, because the peer `active` has already waited initdead for them.
+
+        If that peer has no majority without this node, the cluster is only forming now. Nodes that it has never heard
+        then keep the full initdead, because they may be booting too and would be fenced.
+        """
         begins = 2 * len(active.misses | {self.context.node}) > len(self.peers.nodes)
         awaited = active.unheard if begins else frozenset()
         deadline = self.context.now + self.context.times.deadtime_ms
@@ -170,14 +178,21 @@ class Liveness:
         self.notifier.node_changed(node.status(evidence, self._more_within_ms() if state == "dead" else 0))
 
     def _more_within_ms(self) -> int:
-        """Nodes that crash together fall silent within a keepalive, and so are given up within one."""
+        """Return the time within which further silent nodes will reach their deadline, or 0 if none is that close.
+
+        Nodes that crash together fall silent within one keepalive, so only that span is considered.
+        """
         now, keepalive_ms = self.context.now, self.context.times.keepalive_ms
-        left_ms = (max(self.suspicion.look_at(node) - now, 0) for node in self.peers.nodes.values() if node.alive)
+        left_ms = (
+            max(self.suspicion.earliest_deadline(node) - now, 0) for node in self.peers.nodes.values() if node.alive
+        )
         return max((ms + 1 for ms in left_ms if ms <= keepalive_ms), default=0)
 
     def on_new_generation(self, node: Node, generation: int, boot_id: str, protocol: int) -> None:
-        """A status with a greater generation than known: the node's heartbeat was started anew, maybe in another
-        version. `protocol` is that of our associations, 0 for a Heartbeat 3.0.6."""
+        """Handle the restart of a node's heartbeat. The node is dead if it has rebooted or runs Heartbeat 3.0.6.
+
+        `protocol` is its association protocol version, or 0 for Heartbeat 3.0.6.
+        """
         assert generation > node.generation
         ours, node.packs = protocol > 0, protocol >= PACKING_PROTOCOL
         known = (other for other in self.peers.nodes.values() if other.generation or other is node)
@@ -208,7 +223,7 @@ class Liveness:
     # Failure and shutdown ---------------------------------------------------------------------------------------------
 
     def on_deadline(self, node: Node) -> None:
-        """The node's timer has run out: dead, unless it was heard meanwhile."""
+        """Handle the node's timer: declare it dead, unless it has sent a status since the timer was armed."""
         context = self.context
         context.fired(f"dead:{node.name}")
         if context.now < node.silence.deadline:
@@ -221,7 +236,7 @@ class Liveness:
             self._drop_association(node)
 
     def _check_suspicion(self, node: Node) -> None:
-        """Before its deadline: suspected, or given up already, where the detector is adaptive."""
+        """Before the node's deadline, suspect it if it is unusually silent, and declare it dead once confirmed."""
         suspect_at = self.suspicion.suspect_at(node)
         if not node.alive or self.context.now < suspect_at:
             self.context.wake_by(f"dead:{node.name}", suspect_at if node.alive else node.silence.deadline)
@@ -229,14 +244,16 @@ class Liveness:
         if not node.suspected:
             self.suspicion.suspect(node)
             self.peers.mark_changed()
-        grounds = self.suspicion.confirmed(node)
-        if grounds:
-            self._declare_timed_out(node, f"; {grounds}")
+        confirmation = self.suspicion.confirmed(node)
+        if confirmation:
+            self._declare_timed_out(node, f"; {confirmation}")
         else:
             self.context.wake_by(f"dead:{node.name}", node.silence.deadline)
 
     def on_observation(self, observer: Node, misses: frozenset[str], unheard: frozenset[str]) -> None:
-        """The observer's status says whom it does not hear, and of them whom it has not heard since it started."""
+        """Record which nodes a peer has lost or suspects (`misses`) or never heard, and check the suspected nodes
+        again.
+        """
         observer.unheard = unheard
         if misses == observer.misses:
             return
@@ -246,26 +263,29 @@ class Liveness:
                 self.on_deadline(node)
 
     def on_port_closed(self, wire: Wire) -> None:
-        """A dead process on a live kernel, or somebody who says so: a hint. It is kept as evidence, the node is asked
-        at once, and suspected as soon as it may be; with a fixed deadtime that is no sooner."""
+        """Handle an ICMP port unreachable for a peer, which hints that its heartbeat has exited but may be forged.
+
+        The node is probed at once, and the adaptive detector suspects it as early as allowed. A fixed deadtime is
+        unaffected.
+        """
         context = self.context
         for node in self.peers.nodes.values():
             if node.alive and wire.medium not in node.closed_ports and node.targets.get(wire.medium) == wire.peer:
                 node.closed_ports[wire.medium] = context.now
                 text = f"node {node.name}: port unreachable at {wire.peer}; its heartbeat may have exited"
-                context.complain(f"closed {node.name}", "info", text)
+                context.log_throttled(f"closed {node.name}", "info", text)
                 if context.transmitter.is_refused(node):
                     self.probes.hurry()
                     context.wake_by(f"dead:{node.name}", self.suspicion.suspect_at(node))
 
-    def _declare_timed_out(self, node: Node, grounds: str = "") -> None:
+    def _declare_timed_out(self, node: Node, confirmation: str = "") -> None:
         context, worst_ms = self.context, node.silence.longest_ms
         closed = " and ".join(f"{context.now - at} ms ago on {medium}" for medium, at in node.closed_ports.items())
         self._declare_dead(
             node,
             f"{node.silence.evidence(context.now, context.times)}, packet {node.sequence.last} of generation "
             f"{node.generation}, longest earlier silence {worst_ms} "
-            f"ms{', port unreachable since ' + closed if closed else ''}{grounds}",
+            f"ms{', port unreachable since ' + closed if closed else ''}{confirmation}",
         )
 
     def _describe_no_contact(self, node: Node) -> str:
@@ -279,23 +299,27 @@ class Liveness:
     def _declare_dead(self, node: Node, evidence: str) -> None:
         context = self.context
         late_ms = self.punctuality.worst_ms(context.now)
-        self.failure_reports.ours(context.node, node, evidence, late_ms, context.now)
+        self.failure_reports.record_own(context.node, node, evidence, late_ms, context.now)
         self.mark_gone(node, "dead", evidence)
 
     def on_leave(self, node: Node) -> None:
-        """The node says goodbye. That counts only from a node that has proved in this run of ours that it lives: an old
-        goodbye, recorded and said again, would make a live node one that needs no fencing."""
+        """Mark a node as cleanly shut down on its leave message, but only if it is currently alive or runs Heartbeat
+        3.0.6.
+
+        Otherwise the replay of an old leave message could exempt a running node from fencing.
+        """
         if node.alive or (not node.ours and node.state != "left"):
             node.ends = not node.ours
             self.mark_gone(node, "left", "it shut down cleanly")
         elif node.state != "left":
-            self.context.complain(
+            self.context.log_throttled(
                 f"goodbye {node.name}",
                 "info",
                 f"ignoring a leave message from node {node.name}: its state is {node.state}",
             )
 
     def mark_gone(self, node: Node, state: NodeState, evidence: str) -> None:
+        """Set a node to `dead` or `left`, drop its association and report its modules as down."""
         lost = node.association.outgoing.waiting()
         self._drop_association(node)
         self._become(node, state, evidence)
@@ -311,7 +335,7 @@ class Liveness:
         node.association.break_off(self.context.now)
 
     def on_fenced(self, name: str) -> None:
-        """Its power was cut: from here on it needs no deadtime to count as dead."""
+        """Shorten the deadline of a node whose fencing is confirmed to a few keepalives."""
         node = self.peers.nodes.get(name)
         if node is None or not node.alive:
             return
@@ -319,24 +343,24 @@ class Liveness:
         self.context.wake_by(f"dead:{name}", node.silence.deadline)
 
     def on_declared_dead(self, node: Node, session: int) -> None:
-        """The node's status says that it lost us and would begin `session` next."""
+        """Declare a peer dead because it has declared this node dead. `session` is the next one that it would begin."""
         if node.alive and node.ours and session > node.association.newest_seen:
             self._declare_dead(
                 node, "it has declared this node dead; the link works in one direction only, or this node was stalled"
             )
 
-    def on_stall(self, absence_ms: int) -> None:
-        """We were away: what was not heard meanwhile is no evidence."""
+    def on_stall(self, stall_ms: int) -> None:
+        """Extend all deadlines after this process was stalled, because silence during that time proves nothing."""
         context = self.context
-        text = f"heartbeat was stalled for {absence_ms} ms; extending the deadlines of the other nodes"
-        context.complain("absence", "warning", text)
+        text = f"heartbeat was stalled for {stall_ms} ms; extending the deadlines of the other nodes"
+        context.log_throttled("absence", "warning", text)
         for node in self.peers.nodes.values():
-            node.silence.excuse(absence_ms, context.now, context.times)
+            node.silence.excuse(stall_ms, context.now, context.times)
             for link in node.links.values():
-                link.last_heard += absence_ms
+                link.last_heard += stall_ms
 
     def check_links(self) -> None:
-        """With every keepalive: links that are silent for deadtime are dead."""
+        """Mark links that have been silent for deadtime as dead. This runs with every keepalive."""
         for node in self.peers.nodes.values():
             for link in node.links.values():
                 silent_ms = self.context.now - link.last_heard

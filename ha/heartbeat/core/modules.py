@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The workers of this node that have signed on, and what waits for those that have not."""
+"""The connected workers of this node, and the messages that are held for those that are not connected."""
 
 from __future__ import annotations
 
@@ -22,16 +22,16 @@ class Modules:
     def __init__(self, outbox: Outbox) -> None:
         self.outbox = outbox
         self.up: dict[str, None] = {}
-        """In the order of signing on."""
+        """The connected workers, in the order in which they connected."""
         self.programs: dict[str, None] = {}
-        """Names of programs of the client protocol, see `api`."""
+        """The names of the signed-on API clients, with their prefix; see `api`."""
         self.held: dict[str, deque[Deliver]] = {}
         self.held_messages = 0
         self.held_bytes = 0
         self.dropped: dict[str, int] = {}
 
     def names(self) -> list[str]:
-        """All who can be reached here, as our peers are told."""
+        """Return the connected workers and named API clients, as they are announced to the peers."""
         return [*self.up, *self.programs]
 
     def on_connected(self, module: str) -> None:
@@ -53,7 +53,10 @@ class Modules:
         self.up.pop(module, None)
 
     def deliver(self, module: str, message: Deliver) -> None:
-        """To the worker, or held until it signs on; beyond the limits the newest is dropped, with a Note."""
+        """Send a message to a worker, or hold it until the worker connects.
+
+        If the queue is full, drop it and log that.
+        """
         if module in self.up:
             self.outbox.send(Local(module), message)
             return

@@ -21,8 +21,8 @@ from ha.heartbeat.msg import (
 )
 from ha.machine import Instant, Keep, Started
 
-FAREWELL = "NS_deleted"  # unnumbered: its reader has no association with us
-FAREWELL_INTERVAL_MS = 1_000
+DELETION_NOTICE = "NS_deleted"  # unnumbered, because the recipient has no association with us
+DELETION_NOTICE_INTERVAL_MS = 1_000
 
 
 class NodeList:
@@ -33,9 +33,9 @@ class NodeList:
         self.notifier = notifier
         self.agreed: frozenset[str] = frozenset()
         """The nodes that the cluster agreed on at run time. Empty while the nodes of ha.cf apply."""
-        self.farewell = b""
+        self._notice = b""
         """The message that is sent to the ccm of a deleted node that still sends packets."""
-        self.farewells: dict[str, Instant] = {}
+        self._next_notice_at: dict[str, Instant] = {}
         """By deleted node, the earliest time at which that message is sent again."""
 
     def load(self, started: Started, init_deadline: Instant) -> None:
@@ -46,14 +46,16 @@ class NodeList:
     def _read_saved_names(self, started: Started, name: str) -> list[str]:
         try:
             return decode_hostcache(started.persisted.get(name, b""))
-        except ValueError as error:  # ccm, which has the list too, will tell it again
+        except ValueError as error:  # ccm has the list too, and will send it again
             self.context.log("error", f"cannot read {name}: {error}")
             return []
 
     def on_set_nodes(self, message: SetNodes) -> None:
-        """Written only when it says something new: ccm tells it at each of its starts. Nobody hears less of us while a
-        slow disk writes it."""
-        self.farewell = message.farewell
+        """Apply the node list from ccm, and save it if it has changed. ccm sends it at each of its starts.
+
+        The files are written in the background, so a slow disk delays no keepalive.
+        """
+        self._notice = message.farewell
         self.peers.set_votes(message.nodes)
         names = frozenset(message.nodes)
         if (names, frozenset(message.deleted)) == (self.agreed, self.peers.deleted):
@@ -67,7 +69,7 @@ class NodeList:
         self.context.emit(Keep(DELHOSTCACHE, encode_hostcache(deleted, uuids)))
 
     def revert_to_ha_cf(self) -> None:
-        """The node has moved from a CRM to haresources: there ha.cf alone says who the two nodes are."""
+        """Discard the node list that was agreed at run time. With haresources, ha.cf alone names the nodes."""
         if not self.agreed and not self.peers.deleted:
             return
         listed = self.context.ha_cf.nodes
@@ -78,7 +80,7 @@ class NodeList:
             self.context.emit(Keep(name, b""))
 
     def _apply(self, nodes: Iterable[str], deleted: Iterable[str]) -> None:
-        """The cluster has agreed on its nodes: take in who is new, forget who is deleted."""
+        """Add the nodes that are new in the list, and remove the deleted ones."""
         self.peers.set_deleted(deleted)
         for name in sorted(self.peers.nodes.keys() & self.peers.deleted):
             self._forget(self.peers.nodes[name])
@@ -99,16 +101,16 @@ class NodeList:
         self.context.log("notice", f"node {node.name} was deleted from the cluster; ignoring its packets")
 
     def send_deletion_notice(self, name: str) -> None:
-        """A deleted node speaks: it does not know, or did not believe it."""
+        """Notify a deleted node that still sends packets of its deletion, at a limited rate."""
         context = self.context
-        if name not in self.peers.deleted or not self.farewell:
+        if name not in self.peers.deleted or not self._notice:
             return
-        if context.now >= self.farewells.get(name, context.now):
-            self.farewells[name] = context.now + FAREWELL_INTERVAL_MS
-            items: list[tuple[str, Value]] = [("t", FAREWELL), ("dest", name), ("body", self.farewell)]
+        if context.now >= self._next_notice_at.get(name, context.now):
+            self._next_notice_at[name] = context.now + DELETION_NOTICE_INTERVAL_MS
+            items: list[tuple[str, Value]] = [("t", DELETION_NOTICE), ("dest", name), ("body", self._notice)]
             context.transmitter.to_all(items)
 
     def on_deletion_notice(self, node: str, body: bytes) -> None:
-        """We are the deleted one, as far as that node knows. Our ccm judges it by the number of the list."""
+        """Pass another node's notice that this node is deleted to ccm, which checks the version of its list."""
         message = Deliver(from_node=node, from_module=CCM, body=body)
         self.context.modules.deliver(CCM, message)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What we hold of each node: its state, its links, who it is in this generation."""
+"""heartbeat's record of one other node: its state, links, addresses and current generation."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from ha.heartbeat.msg import NodeState, NodeStatus
 from ha.machine import Instant
 
 TRANSITIONS: dict[NodeState, tuple[NodeState, ...]] = {
-    # init: never heard in a way that proves it is alive now.
+    # init: not yet proved to be alive, nor declared dead.
     "init": ("up", "active", "dead", "left"),
-    # up: alive, but it has not yet heard of all nodes.
+    # up: alive, but it is still waiting for some nodes.
     "up": ("active", "dead", "left"),
     "active": ("dead", "left"),
-    # dead: silent for deadtime, or it does not hear us, or its machine was booted anew.
+    # dead: silent for deadtime, or it does not receive our packets, or it has rebooted.
     "dead": ("up", "active", "left"),
-    # left: said goodbye.
+    # left: shut down cleanly.
     "left": ("up", "active", "dead"),
 }
 
@@ -29,12 +29,12 @@ ALIVE: tuple[NodeState, ...] = ("up", "active")
 
 
 class Link(Struct):
-    """One way to a node."""
+    """The state of one network path from a peer to this node."""
 
     name: str
     last_heard: Instant
     last_seq: int
-    """Numbers up to this one prove nothing on this link: a replay could bring them."""
+    """The highest status number received on this link. One up to this may be a replay, and does not refresh it."""
     up: bool = True
     arrivals: Arrivals = field(default_factory=Arrivals)
 
@@ -48,49 +48,49 @@ class Node(Struct):
     association: Association
     state: NodeState = "init"
     announced: NodeState = "init"
-    """What it says of itself."""
+    """The state that it reports for itself."""
     ours: bool = True
-    """It speaks our association; else it is a Heartbeat 3.0.6."""
+    """It runs this product and supports associations. False for Heartbeat 3.0.6."""
     packs: bool = False
-    """It understands packed packets, see `stream`."""
+    """It understands the compact packet format; see `ha.heartbeat.model.stream`."""
     generation: int = 0
     boot_id: str = ""
     uuid: bytes = b""
     links: dict[str, Link] = {}
     targets: dict[str, str] = {}
-    """Per medium, which of our addresses is this node's."""
+    """By medium, the address at which our packets reach it."""
     via: dict[str, str] = {}
-    """Per medium, by which of its own addresses this node has reached us."""
+    """By medium, the address to which it sent the hello that reached us."""
     sources: dict[str, str] = {}
-    """Per medium, from where its latest status came. That may be a relay, so it is no more than a first guess."""
+    """By medium, the source address of its latest status. That may be a relay, so it is only a first guess."""
     greeted_at: Instant | None = None
-    """When it was first told where we think it is."""
+    """When the first hello of the current handshake was sent to it."""
     greeted: dict[str, int] = {}
-    """By medium: how many hellos went to our addresses in turn."""
+    """By medium, how many hellos were sent to the candidate addresses in turn."""
     modules: dict[str, None] = {}
-    """Its modules that are signed on."""
+    """Its connected modules."""
     held: dict[int, Fields] = {}
-    """By number, messages of a Heartbeat 3.0.6's clients that wait for earlier packets."""
+    """By sequence number, client messages from a Heartbeat 3.0.6 that wait for earlier packets."""
     misses: frozenset[str] = frozenset()
-    """Whom it does not hear, as its latest status says: those that it has lost, and those that it suspects."""
+    """The nodes that its latest status reports as dead or suspected."""
     unheard: frozenset[str] = frozenset()
-    """Whom it has not heard since it started."""
+    """The nodes from which it has received nothing since it started."""
     complaints: tuple[str, str, str] | None = None
-    """The same, as the status had it: lost, suspected, unheard. None: the next one is read anew."""
+    """The raw fields lost, suspects and unheard of its latest status. None forces the next status to be parsed."""
     lost_session: int = 0
-    """Its latest status says that it has lost us, and would begin this session next; 0: it does not say so."""
+    """The session that it would begin next, if its latest status reports this node as dead. Otherwise 0."""
     hears_everywhere: bool = False
-    """Its latest status says that all its ucast links to all living nodes are up."""
+    """Its latest status reports that its ucast links to all live nodes are up."""
     answer_from: Instant = 0
-    """No probe of it is answered before then."""
+    """Its probes are not answered before this time."""
     suspected: bool = False
-    """Silent for longer than usual, see `suspicion`."""
+    """It has been silent for longer than usual; see `suspicion`."""
     closed_ports: dict[str, Instant] = {}
-    """By medium: when, since it was last heard, its machine first said that nobody listens at heartbeat's port."""
+    """By medium, when ICMP first reported its port as closed since its last status."""
     ends: bool = False
-    """A Heartbeat 3.0.6 that has said goodbye: its packets go on for seconds, and say nothing until it starts anew."""
+    """It runs Heartbeat 3.0.6 and has left. It keeps sending for seconds, which is ignored until it restarts."""
     greeting: bool = False
-    """Heard, but not yet proved alive by an association."""
+    """Its status has arrived, but the association that proves it alive is not established yet."""
 
     @property
     def alive(self) -> bool:
@@ -113,7 +113,7 @@ class Node(Struct):
         self.greeted.clear()
 
     def become(self, state: NodeState) -> NodeState:
-        """Change state; returns the old one. What TRANSITIONS does not list is a broken invariant."""
+        """Change the state and return the old one. A change that TRANSITIONS does not list is a broken invariant."""
         assert state in TRANSITIONS[self.state], f"{self.name}: {self.state} => {state}"
         old, self.state = self.state, state
         return old

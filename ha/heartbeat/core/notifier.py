@@ -16,8 +16,8 @@ from ha.heartbeat.msg import (
 )
 from ha.machine import Local
 
-MEMBERS_TOLD = (CCM, HARESOURCES)
-"""The modules that are told of nodes."""
+STATUS_SUBSCRIBERS = (CCM, HARESOURCES)
+"""The workers that receive NodeStatus."""
 
 
 class Notifier:
@@ -26,7 +26,7 @@ class Notifier:
         self.api = api
 
     def send_node_status(self, status: NodeStatus) -> None:
-        for module in MEMBERS_TOLD:
+        for module in STATUS_SUBSCRIBERS:
             if module in self.context.modules.up:
                 self.context.send(Local(module), status)
 
@@ -36,6 +36,7 @@ class Notifier:
             self.context.send(Local(CCM), LinkStatus(node=node.name, link=link, up=up))
 
     def mark_modules_down(self, node: Node) -> None:
+        """Forget the modules that were connected on a remote node, and report each of them as down."""
         modules, node.modules = node.modules, {}
         for module in modules:
             self.module_changed(node, module, up=False)

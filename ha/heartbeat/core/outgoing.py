@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The sending half of an association: frames become numbered chunks, kept until the peer has them.
+"""The sending half of an association: splits frames into numbered chunks, and keeps them until they are acknowledged.
 
-A window in bytes limits what is under way. It opens with every acknowledgement and halves once per loss, as in TCP
-(RFC 5681), because the receiver's socket buffer may hold only a few datagrams. A chunk is repeated when the peer
-names it as missing (and it was not repeated within a round trip), and the oldest ones when the peer is silent for the
-repeat time, which doubles up to `max_rexmit_delay`; each time half as many. Only an answer to a chunk that was sent
-once ends that (Karn; RFC 6298): a peer that is merely slow would be buried under repetitions else.
+A window limits the bytes in flight, because the receiver's socket buffer may hold only a few datagrams. As in TCP (RFC
+5681), it grows with every acknowledgement and halves once per loss.
+
+A chunk is retransmitted when the peer reports it missing, at most once per round trip. If the peer is silent, the
+oldest chunks are retransmitted after a timeout. Each time the timeout doubles, up to `max_rexmit_delay`, and half as
+many chunks are sent. Only the acknowledgement of a chunk that was sent once resets that (Karn; RFC 6298). Otherwise a
+slow peer would be flooded with retransmissions.
 
 Frames of different modules take turns chunk by chunk, so a membership message does not wait for a copy of the CIB.
 """
@@ -24,7 +26,7 @@ MAX_QUEUED_BYTES = 192 * 1024 * 1024  # three CIBs of the greatest size; beyond 
 FRAME_COST_BYTES = 200  # what a frame costs beside its body, so that empty frames are limited too
 INITIAL_WINDOW_BYTES = 64 * 1024
 MAX_WINDOW_BYTES = 4 * 1024 * 1024
-MAX_CHUNKS_UNDER_WAY = 2048  # less than incoming.MAX_CHUNKS_AHEAD
+MAX_CHUNKS_IN_FLIGHT = 2048  # less than incoming.MAX_CHUNKS_AHEAD
 MIN_WINDOW_CHUNKS = 2
 MIN_WINDOW_BYTES = 48 * 1024  # what any receiver's socket buffer takes; a lossy wire gets no slower than this
 RESERVE_BYTES = 16 * 1024  # above the window, for messages of one chunk
@@ -35,11 +37,11 @@ ACK_DELAY_MARGIN_MS = 10  # the peer may wait incoming.ACK_DELAY_MS before it ac
 
 
 class QueueFull(Exception):
-    """The peer takes less than it is sent, MAX_QUEUED_BYTES wait for it."""
+    """The peer receives too slowly: MAX_QUEUED_BYTES are already queued for it."""
 
 
 class Piece(Struct):
-    """A chunk as the sender keeps it."""
+    """A sent chunk, kept for retransmission as a slice of its frame."""
 
     number: int
     order: int
@@ -61,12 +63,12 @@ class Outgoing:
         self.fragment_bytes = fragment_bytes
         self.max_repeat_ms = max(max_repeat_ms, MIN_REPEAT_MS)
         self.queues: dict[str, deque[tuple[Frame, int]]] = {}
-        """Per sending module, in turn order: frames with the offset from which they still wait."""
+        """By sending module, in turn order: the queued frames, each with the offset of its first unsent byte."""
         self.queued_bytes = 0
         self.pieces: dict[int, Piece] = {}
         """Sent and not acknowledged, by number, the oldest first."""
         self.missing: dict[int, None] = {}
-        """Numbers that the peer has named as missing, in its order, to be repeated."""
+        """The chunk numbers that the peer has reported missing, to be retransmitted."""
         self.flight_bytes = 0
         self.next_number = 1
         self.orders: dict[str, int] = {}
@@ -74,12 +76,12 @@ class Outgoing:
         self.window_bytes = INITIAL_WINDOW_BYTES
         self.threshold_bytes = MAX_WINDOW_BYTES
         self.recover_below = 0
-        """A loss of a chunk below this number was answered by halving the window already."""
+        """The window has already been halved for losses of chunks below this number."""
         self.round_trip_ms = 5.0
         self.variation_ms = 0.0
         self.repeat_ms = self._repeat_base_ms()
         self.silences = 0
-        """How often in a row the repeat time has run out."""
+        """How many retransmission timeouts have expired in a row."""
 
     def submit(self, frame: Frame) -> None:
         """Queue a frame. Raises QueueFull at MAX_QUEUED_BYTES."""
@@ -92,7 +94,9 @@ class Outgoing:
     # Acknowledgements ------------------------------------------------------------------------------------------------
 
     def acknowledge(self, acknowledged: int, seen: int, missing: tuple[tuple[int, int], ...], now: Instant) -> bool:
-        """Drop what the peer has, mark what it misses (see stream.Ack). False when it claims what was never sent."""
+        """Drop the acknowledged chunks and mark the missing ones. Return False if `seen` names a chunk that was never
+        sent.
+        """
         if seen >= self.next_number:
             return False
         if self.pieces:
@@ -125,7 +129,7 @@ class Outgoing:
         assert self.flight_bytes >= 0
 
     def _measure(self, sample_ms: int) -> None:
-        """Of a chunk that was sent once: of another one nobody knows which copy was answered (Karn)."""
+        """Update the round-trip estimate. Only chunks that were sent once give a valid sample (Karn)."""
         self.variation_ms += (abs(sample_ms - self.round_trip_ms) - self.variation_ms) / 4
         self.round_trip_ms += (sample_ms - self.round_trip_ms) / 8
 
@@ -145,7 +149,7 @@ class Outgoing:
         self.recover_below = self.next_number
 
     def _mark_missing(self, missing: tuple[tuple[int, int], ...], now: Instant) -> None:
-        oldest = next(iter(self.pieces), self.next_number)  # at most MAX_CHUNKS_UNDER_WAY back, whatever the peer says
+        oldest = next(iter(self.pieces), self.next_number)  # bounds the loop, whatever ranges the peer sends
         for first, last in missing:
             for number in range(max(first, oldest), min(last, self.next_number - 1) + 1):
                 piece = self.pieces.get(number)
@@ -158,31 +162,31 @@ class Outgoing:
     # Sending ---------------------------------------------------------------------------------------------------------
 
     def due(self, now: Instant) -> list[tuple[Piece, bool]]:
-        """The chunks to send now, each with whether the peer should acknowledge at once."""
+        """Return the chunks to send now, each with a flag that requests an immediate acknowledgement."""
         pieces = self._repeats(now)
-        while self.queues and self._room(0):
+        while self.queues and self._window_has_room(0):
             pieces.append(self._next_piece(next(iter(self.queues)), now))
-        pieces += self._small_ones(now)
+        pieces += self._small_frames(now)
         blocked = bool(self.queues)
         return [(piece, (blocked and piece is pieces[-1]) or piece.repeats > 0) for piece in pieces]
 
-    def _small_ones(self, now: Instant) -> list[Piece]:
-        """Frames of one chunk need not wait until the window opens for the large ones of other modules."""
+    def _small_frames(self, now: Instant) -> list[Piece]:
+        """Return chunks for single-chunk frames, which may use a reserve beyond the window to overtake large frames."""
         pieces = []
         for module in list(self.queues):
-            while (queue := self.queues.get(module)) and self._room(RESERVE_BYTES):
+            while (queue := self.queues.get(module)) and self._window_has_room(RESERVE_BYTES):
                 frame, start = queue[0]
                 if start or len(frame.body) > self.fragment_bytes:
                     break
                 pieces.append(self._next_piece(module, now))
         return pieces
 
-    def _room(self, reserve_bytes: int) -> bool:
+    def _window_has_room(self, reserve_bytes: int) -> bool:
         if not self.pieces:
             return True
         ahead = self.next_number - next(iter(self.pieces))
         limit = self.window_bytes + reserve_bytes
-        return self.flight_bytes + FRAME_COST_BYTES < limit and ahead < MAX_CHUNKS_UNDER_WAY
+        return self.flight_bytes + FRAME_COST_BYTES < limit and ahead < MAX_CHUNKS_IN_FLIGHT
 
     def _repeats(self, now: Instant) -> list[Piece]:
         repeated = [self.pieces[number] for number in self.missing]
@@ -195,12 +199,12 @@ class Outgoing:
         return repeated
 
     def _overdue(self, now: Instant) -> list[Piece]:
-        """The peer is silent: the oldest chunks that have waited for the repeat time."""
+        """Return the oldest chunks whose retransmission timeout has expired, and back off if there are any."""
         oldest = itertools.islice(self.pieces.values(), max(1, MAX_OVERDUE_CHUNKS >> self.silences))
         overdue = list(itertools.takewhile(lambda piece: now >= piece.sent_at + self.repeat_ms, oldest))
         if overdue:
             self.silences += 1
-            # A peer that is slower than max_rexmit_delay is given its time all the same.
+            # The timeout may exceed max_rexmit_delay if the peer's round trips are longer.
             self.repeat_ms = min(self.repeat_ms * 2, max(self.max_repeat_ms, 2 * self._repeat_base_ms()))
             if overdue[0].number >= self.recover_below:
                 self._close_window()
@@ -225,11 +229,11 @@ class Outgoing:
         return piece
 
     def deadline(self) -> Instant | None:
-        """When `due` should be asked again though nothing has arrived."""
+        """Return when the oldest unacknowledged chunk times out, or None if there is none."""
         if not self.pieces:
             return None
         return next(iter(self.pieces.values())).sent_at + self.repeat_ms
 
     def waiting(self) -> int:
-        """Chunks and frames that the peer does not have yet."""
+        """Return the number of unacknowledged chunks plus queued frames."""
         return len(self.pieces) + sum(len(queue) for queue in self.queues.values())

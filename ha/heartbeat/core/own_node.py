@@ -16,13 +16,15 @@ from ha.heartbeat.msg import (
 )
 from ha.machine import Instant
 
-PROTOCOL = f"{PACKING_PROTOCOL:x}"  # of our associations: the field `ha` of a status
-NEWS = "news"
-"""Timer: a change that came soon after the last status is told."""
-NEWS_PER_MS = 6
-"""So many statuses that tell of changes a node hears in a millisecond at most, however many nodes there are. When all
-boot together each finds n others: told one by one that would be n³ packets, and nobody would hear the keepalives."""
-GOODBYES = 3  # the last words of a node that leaves are said so often
+PROTOCOL = f"{PACKING_PROTOCOL:x}"  # the association protocol's version, sent in the status field `ha`
+CHANGE_TIMER = "news"
+"""Timer: send a status for a change that came too soon after the previous status."""
+CHANGE_STATUSES_PER_MS = 6
+"""The most change-triggered statuses that a node should receive per millisecond, whatever the cluster's size.
+
+When n nodes boot together, one status per discovery would make n³ packets and crowd out the keepalives.
+"""
+LEAVE_REPEATS = 3  # how often the leave message is sent
 
 
 class OwnNode:
@@ -51,19 +53,18 @@ class OwnNode:
         # Heartbeat 3.0.6 with haresources waits for `shutdone`. If it receives `dead` while it starts, it never takes
         # its resource groups.
         if not has_haresources or not self.peers.legacy_alive():
-            context.broadcast([*self._status_items("dead"), ("leave", "1")], times=GOODBYES)
+            context.broadcast([*self._status_items("dead"), ("leave", "1")], times=LEAVE_REPEATS)
         self.run_records.record_clean_shutdown()
         context.log("notice", f"node {context.node} is leaving the cluster")
 
     def announce_changes(self) -> None:
-        """After every event: what has changed is told at once, not with the next keepalive; in a large cluster what
-        changes in the same moment is told together."""
+        """Send a status at once if any node's state has changed. In a large cluster, batch simultaneous changes."""
         self._consider_active()
         if not self.peers.changed:
             return
-        next_at = self.last_status_at + len(self.peers.nodes) // NEWS_PER_MS
+        next_at = self.last_status_at + len(self.peers.nodes) // CHANGE_STATUSES_PER_MS
         if self.context.now < next_at:
-            self.context.wake_by(NEWS, next_at)
+            self.context.wake_by(CHANGE_TIMER, next_at)
         else:
             self.peers.clear_changed()
             self._send_status()
@@ -88,7 +89,7 @@ class OwnNode:
         )
 
     def _consider_active(self) -> None:
-        """Every node has been heard or given up: we are a full member."""
+        """Become active once every other node has either proved to be alive or been declared dead."""
         if self.context.state == "up" and all(node.state != "init" for node in self.peers.nodes.values()):
             self._become("active")
 

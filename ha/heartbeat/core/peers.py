@@ -18,22 +18,26 @@ SESSIONS_PER_GENERATION_BITS = 24
 
 
 class Peers:
+    """The other nodes that heartbeat knows, by name."""
+
     def __init__(self, context: Context) -> None:
         self.context = context
         self.nodes: dict[str, Node] = {}
         self.fragment_bytes = fragment_bytes(context.ha_cf)
         self.deleted: frozenset[str] = frozenset()
-        """They are not heard, whatever ha.cf and autojoin say, until they are added again."""
+        """Nodes whose packets are ignored until they are added again, regardless of ha.cf and autojoin."""
         self.votes: Mapping[str, int] = context.ha_cf.weights
-        """By node; who is not named has one."""
+        """The votes of each node. A node that is not listed has one."""
         self.forgotten_session = 0
-        """Our greatest session with any node that was deleted: what was said in it must not fit a later one."""
+        """The highest session number used with a deleted node. New sessions start above it, so old packets match none.
+        """
         self.changed = False
-        """A node's state or generation changed in this step: others should hear from us at once."""
+        """A node's state or generation has changed, so a status packet should be sent without waiting for the
+        keepalive.
+        """
 
     def begin(self, init_deadline: Instant, agreed: Iterable[str], deleted: Iterable[str]) -> None:
-        """Our generation is known: from now on nodes can be heard. Those of ha.cf are awaited until the deadline, and
-        those that the cluster `agreed` on beside them."""
+        """Add the nodes of ha.cf and the `agreed` ones, except the `deleted`. Each must respond by `init_deadline`."""
         self.deleted = frozenset(deleted)
         for name in dict.fromkeys((*self.context.ha_cf.nodes, *agreed)):
             if name != self.context.node and name not in self.deleted:
@@ -55,7 +59,7 @@ class Peers:
         )
         self.nodes[name] = node
         for other in self.nodes.values():
-            other.complaints = None  # what they say of this one was passed over
+            other.complaints = None  # parse their next status again: entries about this node were skipped
         context.wake_by(f"dead:{name}", init_deadline)
         return node
 
@@ -76,7 +80,10 @@ class Peers:
         self.changed = False
 
     def known(self, name: str) -> Node | None:
-        """The node of that name, taken in if autojoin allows it."""
+        """Return the named node, adding it first if autojoin allows that.
+
+        Return None if its packets must be ignored.
+        """
         node = self.nodes.get(name)
         if node is not None or self.context.ha_cf.autojoin == "none" or len(self.nodes) >= MAX_NODES:
             return node
@@ -88,5 +95,5 @@ class Peers:
         return [node for node in self.nodes.values() if node.alive]
 
     def legacy_alive(self) -> bool:
-        """Whether a Heartbeat 3.0.6 is there, which needs to hear of clients and their messages its own way."""
+        """Return True if a live peer runs Heartbeat 3.0.6, and needs client messages in the old format."""
         return any(node.alive and not node.ours for node in self.nodes.values())

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Ping nodes: addresses outside the cluster (routers, usually) that tell a node whether its own network works.
+"""Ping nodes: hosts outside the cluster, usually routers, that show whether this node's network works.
 
-With each keepalive every address gets an echo request. A ping node is up when any of its addresses answers, and dead
-when none did for deadping. It is no member, has no vote, and runs nothing.
+Every address gets an echo request with each keepalive. A ping node is up when any of its addresses replies, and dead
+when none has for deadping. It is not a member, has no vote and runs nothing.
 
-A request carries our name, generation and a count, so that nobody else's answer counts. Who can forge packets on the
-network can forge these too: an echo is not authenticated.
+A request carries our name, generation and a count, so replies to other programs are ignored. Echoes are not
+authenticated, and can be forged by anyone who can inject packets.
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ class Ping(Struct):
     state: PingState = "init"
     last_heard: Instant | None = None
     oldest_valid: int = 1
-    """Answers to earlier requests are too old."""
+    """Replies to requests with a lower count are too old, and are ignored."""
 
 
 class Pings:
-    """`changed` is told of every change of state."""
+    """Monitors the ping nodes, and calls `changed` whenever one changes its state."""
 
     def __init__(self, context: Context, pings: dict[str, Ping], changed: Callable[[str, PingState], None]) -> None:
         self.context = context
@@ -48,8 +48,11 @@ class Pings:
     def _token(self, count: int) -> bytes:
         return f"ha {self.context.node} {self.context.generation:x} {count:x}".encode()
 
-    def ask(self) -> None:
-        """With every keepalive: ask all, and see who has been silent for too long."""
+    def send_requests(self) -> None:
+        """Send an echo request to every address, and mark overdue ping nodes as dead.
+
+        This runs with every keepalive.
+        """
         context = self.context
         if not self.pings:
             return
@@ -63,8 +66,8 @@ class Pings:
             for address in ping.node.addresses:
                 context.send(Wire(ping.node.medium, address), packet)
 
-    def heard(self, wire: Wire, data: bytes) -> None:
-        """An echo on one of our media. What is no answer to us is passed by: other programs ping too."""
+    def on_echo(self, wire: Wire, data: bytes) -> None:
+        """Handle an echo reply. Replies to other programs' requests and outdated ones are ignored."""
         ping = self.pings.get(wire.medium.removeprefix(f"{PING} "))
         prefix = f"ha {self.context.node} {self.context.generation:x} ".encode()
         if ping is None or wire.peer not in ping.node.addresses or not data.startswith(prefix):
@@ -80,10 +83,10 @@ class Pings:
         if ping.state != "ping":
             self._become(ping, "ping", f"{wire.peer} answers")
 
-    def absence(self, absence_ms: int) -> None:
-        """We were away: what was not heard meanwhile is no evidence."""
+    def on_stall(self, stall_ms: int) -> None:
+        """Extend all deadlines after this process was stalled, because silence during that time proves nothing."""
         for ping in self.pings.values():
-            ping.deadline = max(ping.deadline + absence_ms, self.context.now + self.context.times.warntime_ms)
+            ping.deadline = max(ping.deadline + stall_ms, self.context.now + self.context.times.warntime_ms)
 
     def _become(self, ping: Ping, state: PingState, evidence: str) -> None:
         old, ping.state = ping.state, state

@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A node that is late is asked for its status, again and again, before it is given up.
+"""Probes: a late node is repeatedly asked for its status before it is declared dead.
 
-Keepalives alone give a node four chances in a deadtime: where a fifth of the packets is lost, one link of five nodes
-misses them all every few seconds. From warntime on PROBES questions are as many more chances, and cost nothing at rest.
-No deadline moves: who answers none is dead when it would have been. A node whose port is said to be closed is late from
-that moment on.
+Problem. Keepalives give a node four chances per deadtime. With 20% packet loss, some link among five nodes misses them
+all every few seconds.
 
-One packet names all who are late, so a switch that fails causes no storm. The answer is the latest status once more,
-with the number it had: it is news only to whom it did not reach, so neither question nor answer is worth replaying.
+Rule. From warntime on, or as soon as its port is reported closed, a node gets PROBES more chances. No deadline moves,
+and an idle cluster sends no probes.
+
+One packet names all late nodes, so a failed switch causes no storm. The answer is the latest status again, with its
+original number. It is new only to nodes that missed it, so replaying a probe or an answer achieves nothing.
 
 Prior art: the probes of SWIM (Das et al. 2002), and of TCP's keepalive (RFC 1122, 4.2.3.6).
 """
@@ -24,7 +25,7 @@ from ha.machine import Instant
 PROBE = "NS_ha_probe"
 TIMER = "probe"
 PROBES = 10
-"""Between the first one and the earliest moment at which the node may be given up."""
+"""How many probes are sent before the earliest time at which a late node may be declared dead."""
 MIN_INTERVAL_MS = 10
 
 
@@ -33,7 +34,7 @@ class Probes:
         self.context = context
         self.nodes = nodes
         self.status: list[tuple[str, Value]] = []
-        """Our latest one, as it was sent."""
+        """The fields of this node's latest status packet, which answer a probe."""
         self.next_at: Instant = 0
         """No probe is sent before then."""
 
@@ -41,7 +42,7 @@ class Probes:
         self.status = status
 
     def watch(self) -> None:
-        """With every keepalive: wake up for whoever will be late before the next one. At rest nobody will."""
+        """Arm the probe timer if some node will be late before the next keepalive."""
         context = self.context
         heard_at = min((node.silence.last_heard for node in self._answering()), default=None)
         if heard_at is None or TIMER in context.armed:
@@ -51,10 +52,11 @@ class Probes:
             context.wake_by(TIMER, late_at)
 
     def hurry(self) -> None:
-        """Somebody has become late before its time: ask now, or with the next probe where they have begun."""
+        """Probe as soon as the probe interval allows, because a node's port was reported closed."""
         self.context.wake_by(TIMER, self.next_at)
 
-    def fired(self) -> None:
+    def on_timer(self) -> None:
+        """Send one probe that names all late nodes, and schedule the next."""
         context, late_ms = self.context, self._late_ms()
         context.fired(TIMER)
         late = [
@@ -70,8 +72,8 @@ class Probes:
         self.next_at = context.now + max((context.times.shortest_ms - late_ms) // PROBES, MIN_INTERVAL_MS)
         context.wake_by(TIMER, self.next_at)
 
-    def asked(self, asker: Node, late: str) -> None:
-        """A probe has come. Its copies, by other media or from somebody who recorded it, are not answered."""
+    def on_probe(self, asker: Node, late: str) -> None:
+        """Answer a probe that names this node. Copies of it, from other media or from a replay, are rate-limited."""
         context = self.context
         if context.now >= asker.answer_from and f" {context.node} " in f" {late} ":
             asker.answer_from = context.now + MIN_INTERVAL_MS // 2
@@ -81,7 +83,9 @@ class Probes:
         return [node for node in self.nodes.values() if node.alive and node.ours]
 
     def _late_ms(self) -> int:
-        """Warntime; sooner where an adaptive detector may be done by then. Never before a keepalive is overdue."""
+        """Return the silence after which a node is probed: warntime, less in adaptive mode, but at least 1.5
+        keepalives.
+        """
         times = self.context.times
         late_ms = min(times.warntime_ms, times.least_deadtime_ms // 2 or times.warntime_ms)
         return max(late_ms, times.keepalive_ms * 3 // 2)

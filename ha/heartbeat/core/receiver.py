@@ -31,7 +31,10 @@ class Receiver:
         self.inquiries = inquiries
 
     def on_stream_packet(self, node: Node, packet: StreamPacket) -> None:
-        """A packet of the association. Before a status was heard, and after a death, there is none."""
+        """Pass a packet to the node's association, and deliver the frames that it completes.
+
+        The packet is ignored before the node's first status and while it is dead, when there is no association.
+        """
         if not node.alive and not node.greeting:
             return
         try:
@@ -49,15 +52,18 @@ class Receiver:
         self.sender.flush(node)
 
     def on_hello(self, node: Node, medium: str, via: str, reached: str, met: str, asks: bool) -> None:
-        """A hello says by which address it was sent, which of our addresses reach the node, and whom it has met; and
-        whether it asks for the same, because our answer was lost."""
+        """Learn from a peer's hello which addresses reach which node.
+
+        `via` is the address to which the peer sent it, `reached` lists the addresses at which our hellos reached the
+        peer, and `met` has those of nodes that joined later. With `asks`, the peer requests our hello again.
+        """
         self.context.transmitter.reached(node, reached)
-        # While we ask too, our next question is the answer: else each would call forth the other for ever.
-        if asks and node.association.established and not self.context.transmitter.seeks(node):
+        # If we are asking too, our next hello is the answer. Otherwise the two nodes would answer each other for ever.
+        if asks and node.association.established and not self.context.transmitter.is_address_unknown(node):
             node.association.answer_hello(self.context.now)
         if met:
-            self.context.transmitter.told_met(medium, met)
-        # The first address is kept: of two that lead here, hellos by turns would be answered for ever.
+            self.context.transmitter.adopt_addresses(medium, met)
+        # Keep the first address. If two lead here, alternating hellos would be answered for ever.
         if medium not in node.via and (node.alive or node.greeting):
             node.via[medium] = via
             node.association.hello_at = self.context.now  # so that the node learns it too
@@ -66,10 +72,10 @@ class Receiver:
         context = self.context
         assert node.alive, node.state
         if frame.kind == "message" and frame.to_module.startswith(PREFIX):
-            self.api.arrived(frame)  # never held: unlike a worker, a program may never come
+            self.api.deliver(frame)  # never held: unlike a worker, a program may never come
         elif frame.kind == "message" and frame.to_module == HEARTBEAT:
-            if frame.from_module == HEARTBEAT:  # its workers have nothing to say to us
-                self.inquiries.received(node, frame)
+            if frame.from_module == HEARTBEAT:  # remote workers may not address heartbeat itself
+                self.inquiries.on_frame(node, frame)
         elif frame.kind == "message":
             message = Deliver(from_node=node.name, from_module=frame.from_module, body=frame.body)
             context.modules.deliver(frame.to_module, message)

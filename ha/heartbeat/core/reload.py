@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A changed ha.cf (SIGHUP): what can change while heartbeat runs is applied, what cannot is named."""
+"""Reloading ha.cf on SIGHUP: which changes take effect at run time, and which need a restart."""
 
 from __future__ import annotations
 
@@ -13,26 +13,28 @@ APPLIED = (
     "times", "profile", "deadping_ms", "framing", "max_rexmit_delay_ms", "log_badpack", "apiauth", "compression",
     "compression_threshold_kib", "traditional_compression", "logfacility", "cluster", "crm",
 )  # fmt: skip
-"""Fields of HaCf. The others are built into sockets, associations or the process, and need a restart."""
+"""The fields of HaCf that can change at run time. The others are built into sockets, associations or the process."""
 
 FOLLOW = ("parameters", "warnings")
-"""What the file says, whatever came of it."""
+"""The fields of HaCf that always mirror the file, even if a change was not applied."""
 
 
 def merge(running: HaCf, read: HaCf) -> tuple[HaCf, list[str], list[str]]:
-    """(what holds from now on, in words what was applied, in words what needs a restart)."""
+    """Return the configuration to use from now on, and descriptions of the applied changes and of those needing a
+    restart.
+    """
     applied, refused = [], []
     changes: dict[str, Any] = {name: getattr(read, name) for name in FOLLOW}
     for name in HaCf.__struct_fields__:
         if name in FOLLOW or getattr(running, name) == getattr(read, name):
             continue
         if name == "times" and _deadtimes(read) != _deadtimes(running):
-            # How soon this process is replaced when it hangs, and how long the crmd waits for a lost node's resources,
-            # follow from the deadtime they were started with.
+            # This worker's hang timeout and the crmd's takeover grace are both derived from the deadtime
+            # at their start.
             refused.append("deadtime")
         elif name in APPLIED:
             changes[name] = getattr(read, name)
-            applied.append(_words(name, read))
+            applied.append(_describe_change(name, read))
         else:
             refused.append(name.removesuffix("_ms"))
     return replace(running, **changes), applied, refused
@@ -42,7 +44,7 @@ def _deadtimes(ha_cf: HaCf) -> tuple[int, int]:
     return ha_cf.times.deadtime_ms, ha_cf.times.shortest_ms
 
 
-def _words(name: str, read: HaCf) -> str:
+def _describe_change(name: str, read: HaCf) -> str:
     times = read.times
     if name == "times":
         return (

@@ -12,8 +12,8 @@ from ha.machine import Persist, Started
 
 GENERATION_FILE = "hb_generation"  # decimal, right-aligned in 15 characters, and a newline, as in Heartbeat 3.0.6
 UUID_FILE = "hb_uuid"  # 16 bytes, as in Heartbeat 3.0.6
-RUN_FILE = "hb_run"  # the boot in which we ran, under which pair of supervisors, and whether we stopped cleanly
-RETURN_FILE = "hb_return"  # the latest generation that began after a goodbye in the same boot
+RUN_FILE = "hb_run"  # the last run's boot id and rmd pair id, and whether it stopped cleanly
+RETURN_FILE = "hb_return"  # the latest generation that began after a clean shutdown in the same boot
 
 
 class RunRecords:
@@ -64,15 +64,15 @@ class RunRecords:
         return f"{self.context.boot_id} {self.pair_id} {'clean' if clean else 'running'}\n".encode()
 
     def _last_run(self, started: Started) -> bytes:
-        """If we ran in this very boot, a moment or days ago: "clean" after a goodbye, else "running"."""
+        """Return how the previous run in this boot ended: b"clean", b"running", or b"" if there was none."""
         words = started.persisted.get(RUN_FILE, b"").split()
         return words[-1] if len(words) > 1 and words[0] == self.context.boot_id.encode() else b""
 
     def _next_generation(self, started: Started) -> int:
-        """More than ever before: the time, as with Heartbeat, or one more than the record where the clock went back.
+        """Return a generation above all earlier ones: the Unix time, or the saved one plus one if that is greater.
 
-        The record may be an old one, of a machine that was restored from a snapshot: its peers would take all that it
-        says for a replay.
+        The saved value alone is not enough. After restoring a snapshot it is old, and peers would reject all packets as
+        replays.
         """
         by_clock = (self.context.now + self.context.transmitter.wall_offset_ms) // 1000 + 1
         record = started.persisted.get(GENERATION_FILE, b"").strip()

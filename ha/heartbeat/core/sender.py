@@ -16,7 +16,7 @@ class Sender:
         self.peers = peers
 
     def submit(self, node: Node, frame: Frame) -> None:
-        """Queue a frame for a node of our kind that is there."""
+        """Queue a frame for a peer that has an association, and send what the window allows. A full queue resets it."""
         assert node.ours
         assert node.alive or node.greeting
         try:
@@ -27,18 +27,19 @@ class Sender:
         self.flush(node)
 
     def submit_to_all(self, frame: Frame) -> None:
-        """To every node with an association, begun or established."""
+        """Queue a frame for every peer whose association is established or being established."""
         for node in self.peers.nodes.values():
             if node.ours and (node.alive or node.greeting):
                 self.submit(node, frame)
 
     def reset_association(self, node: Node, why: str) -> None:
+        """Drop all messages in flight to and from the node, and start a new session with it."""
         self.context.log("error", f"node {node.name}: resetting the connection: {why}")
         node.association.break_off(self.context.now, self.context.modules.names())
         self.flush(node)
 
     def flush(self, node: Node) -> None:
-        """Send what is due to the node and see to being woken for the rest."""
+        """Send the packets that are due to the node, and arm its timer for the next ones."""
         context = self.context
         for outbound in node.association.due(context.now):
             items = [*to_fields(outbound.packet, node.packs), ("dest", node.name)]
@@ -46,6 +47,6 @@ class Sender:
                 context.transmitter.greet(items, node)
             else:
                 context.transmitter.to_node(items, node, outbound.bulk)
-        if node.association.established and context.transmitter.seeks(node):
+        if node.association.established and context.transmitter.is_address_unknown(node):
             node.association.ask_again(context.now)
         context.wake_at(f"association:{node.name}", node.association.deadline())

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Heartbeat's own numbering: every broadcast packet of a node carries `seq`, from 1 in each generation.
+"""The sequence numbers of broadcast packets: each carries `seq`, which counts from 1 in each generation.
 
-A receiver uses it to drop duplicates and replays. Peers that do not speak our association (Heartbeat 3.0.6) also
-expect that missing packets are asked for (NS_rexmit), answered or refused (NS_nak_rexmit), and acknowledged now and
-then (NS_ackmsg). Our own peers are not asked: a lost status is followed by the next.
+A receiver uses them to drop duplicates and replays. Peers that run Heartbeat 3.0.6 also expect retransmission (see
+`legacy`). Other peers are never asked to retransmit, because the next status replaces a lost one.
 
 Source: the reliability rules of Heartbeat 3.0.6.
 """
@@ -22,17 +21,19 @@ MAX_REPEATS_PER_REQUEST = 50
 ACK_EVERY = 10
 REQUEST_AFTER_MS = 50
 LOSSY_AFTER, SOUND_AFTER = 3, 5
-"""A peer is lossy when so many packets in a row came after a gap each, until so many in a row came after none. A cable
-that was out makes one gap, however long."""
+"""A peer is lossy after 3 packets in a row that each followed a gap, and no longer after 5 in a row without one.
+
+An unplugged cable makes only one gap, however long.
+"""
 
 SERVICE = ("status", "reqnodes", "repnodes")
-"""Numbered types that are heartbeat's own and wait for no gap."""
+"""The numbered packet types that heartbeat handles itself, without waiting for gaps before them."""
 
 Arrival: TypeAlias = Literal["new", "late", "duplicate"]
 
 
 class History:
-    """Our packets of late, in case somebody asks for them again."""
+    """This node's recent broadcast packets, kept for retransmission."""
 
     def __init__(self, max_rexmit_delay_ms: int) -> None:
         self.packets: OrderedDict[int, list[tuple[str, Value]]] = OrderedDict()
@@ -46,7 +47,9 @@ class History:
             self.repeated_at.pop(dropped, None)
 
     def repeat(self, first: int, last: int, now: Instant) -> tuple[list[list[tuple[str, Value]]], list[int]]:
-        """(fields of the packets to send again, numbers that are gone). Asked too soon again: neither."""
+        """Return the fields of the requested packets, and the numbers that are no longer kept. Skip those resent just
+        now.
+        """
         found, gone = [], []
         for seq in range(first, min(last, first + MAX_REPEATS_PER_REQUEST - 1) + 1):
             items = self.packets.get(seq)
@@ -59,7 +62,7 @@ class History:
 
 
 class PeerSequence:
-    """Which numbers of one generation of a peer have arrived. `ack_phase` is drawn at random per peer, 0 to 9."""
+    """Tracks which broadcast numbers of a peer's generation have arrived. `ack_phase`, 0 to 9, is random per peer."""
 
     def __init__(self, ack_phase: int) -> None:
         assert 0 <= ack_phase < ACK_EVERY
@@ -67,10 +70,10 @@ class PeerSequence:
         self.last = 0
         self.acknowledged = 0
         self.missing: dict[int, Instant] = {}
-        """When to ask for it (again)."""
+        """By missing number, when to request it next."""
         self.is_lossy = False
         self._contrary = 0
-        """Packets in a row that spoke against `is_lossy`."""
+        """How many packets in a row have contradicted `is_lossy`."""
 
     def restart(self) -> None:
         self.last = self.acknowledged = self._contrary = 0
@@ -80,7 +83,7 @@ class PeerSequence:
     def receive(self, seq: int, now: Instant) -> Arrival:
         if seq > self.last:
             has_gap = 0 < self.last < seq - 1
-            self._judge(has_gap)
+            self._update_lossy(has_gap)
             if has_gap and seq <= self.last + MAX_GAP:
                 self.missing.update(dict.fromkeys(range(self.last + 1, seq), now + REQUEST_AFTER_MS))
             elif has_gap:
@@ -93,15 +96,15 @@ class PeerSequence:
             return "late"
         return "duplicate"
 
-    def _judge(self, has_gap: bool) -> None:
+    def _update_lossy(self, has_gap: bool) -> None:
         self._contrary = 0 if has_gap == self.is_lossy else self._contrary + 1
         if self._contrary == (LOSSY_AFTER if has_gap else SOUND_AFTER):
             self.is_lossy, self._contrary = has_gap, 0
 
     def acknowledge(self) -> int:
-        """The number to acknowledge now, 0 for none: every tenth, once nothing up to it is missing.
+        """Return the number to acknowledge now, or 0. Every tenth is acknowledged once nothing before it is missing.
 
-        Under loss several tens may become complete at once; the greatest speaks for all.
+        If several are due at once, only the highest is returned.
         """
         complete = min(self.missing, default=self.last + 1) - 1
         number = complete - (complete - self.ack_phase) % ACK_EVERY
@@ -111,7 +114,7 @@ class PeerSequence:
         return number
 
     def requests(self, now: Instant, repeat_ms: int) -> list[int]:
-        """Numbers to ask for now; each comes up again after `repeat_ms`."""
+        """Return the missing numbers to request now. Each is due again after `repeat_ms`."""
         due = [number for number, moment in self.missing.items() if now >= moment]
         for number in due:
             self.missing[number] = now + repeat_ms

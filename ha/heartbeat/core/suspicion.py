@@ -1,19 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The detector's adaptive mode: a node may be given up before deadtime, where all that is seen speaks for it.
+"""The adaptive failure detector, which may declare a node dead before deadtime if all evidence agrees.
 
-    suspected   silent on each of its links for longer than the packets there let expect (`arrivals`), at least for
-                the least deadtime, and for as much longer as our own loop was late. The others are told at once.
-                Where its machine says that its port is closed no packet is to be expected: the least deadtime is enough
-    dead        two other observers do not hear it either (one, if there is no second; none, if nobody else is left, or
-                if its machine says that its port is closed); or deadtime is over, whatever others say
+* A node is *suspected* when each of its links has been silent for longer than that link's history predicts
+  (`arrivals`), at least for the least deadtime, plus any delay of our own loop. If its port is reported closed, the
+  least deadtime is enough. The suspicion is broadcast at once.
+* It is *dead* when two other nodes miss it too, or all others if there are fewer, or when its port is reported closed.
+  After deadtime it is dead in any case.
 
-So one observer with a bad link, or one that is busy itself, cuts nobody out before deadtime, and never is anybody given
-less than the least deadtime, in which a heartbeat worker that died or hung is heard again
-(docs/internals/timing.md). That holds
-for a closed port too: a worker that is being replaced has one, and anybody can forge the ICMP that tells of it.
+So one observer with a bad link or a busy host cannot exclude a node early. Every node gets at least the least deadtime,
+within which a dead or hung heartbeat worker is replaced (docs/internals/timing.md). That also holds for a closed port,
+which occurs during such a replacement and whose ICMP message can be forged.
 
-Prior art: suspicion before death, and fewer confirmations for a longer wait, as in SWIM (Das et al. 2002) and
-Lifeguard (Dadgar et al. 2018).
+Prior art: suspicion before death, and fewer confirmations for a longer wait, as in SWIM (Das et al. 2002) and Lifeguard
+(Dadgar et al. 2018).
 """
 
 from __future__ import annotations
@@ -34,14 +33,14 @@ class Suspicion:
         self.punctuality = punctuality
         self.nodes = nodes
 
-    def look_at(self, node: Node) -> Instant:
-        """When the node has to be looked at again if nothing more is heard of it."""
+    def earliest_deadline(self, node: Node) -> Instant:
+        """Return the earliest time at which the node could be suspected or declared dead if it stays silent."""
         if not node.alive:
             return node.silence.deadline
         return min(node.silence.last_heard + self.context.times.shortest_ms, node.silence.deadline)
 
     def suspect_at(self, node: Node) -> Instant:
-        """When the silence becomes suspicious. Every link that worked has to be silent for too long."""
+        """Return when the node becomes suspected: once every working link has been silent for longer than its limit."""
         times, is_refused = self.context.times, self.context.transmitter.is_refused(node)
         limits = [
             link.last_heard + (times.shortest_ms if is_refused else link.arrivals.limit_ms(times))
@@ -60,7 +59,7 @@ class Suspicion:
         self.context.log("info", f"node {node.name} is suspected: silent for {silent_ms} ms, {why}")
 
     def confirmed(self, node: Node) -> str:
-        """Who bears out our suspicion, in words; "" while it takes more than that."""
+        """Return a text on what confirms the suspicion of this node, or "" if it is not confirmed yet."""
         observers = [
             other for other in self.nodes.values()
             if other is not node and other.alive and other.ours and not other.suspected

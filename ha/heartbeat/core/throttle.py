@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Notes about what others do wrong, at most one per subject and interval, so that nobody can flood the log."""
+"""Rate limiting of log messages to one per subject and interval, so that no peer or client can flood the log."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ class Throttle:
     def __init__(self, outbox: Outbox) -> None:
         self.outbox = outbox
         self.last: dict[str, tuple[Instant, int]] = {}
-        """Per subject: when it was last noted, and how often it came since."""
+        """By subject: when it was last logged, and how many messages were suppressed since."""
 
     def log(self, subject: str, level: Level, text: str) -> None:
         now = self.outbox.now

@@ -1,5 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""From fields to signed packets on the media that reach a node."""
+"""Building signed packets, and choosing the addresses to send them to.
+
+Problem. ucast lines in ha.cf list addresses without saying which node has which, and a packet's source address may be
+that of a relay.
+
+Rule. A hello is sent to each candidate address and names that address. The peer replies with the addresses that reached
+it, and later packets go only there.
+"""
 
 from __future__ import annotations
 
@@ -17,19 +24,19 @@ LOOPBACK_FRAGMENT_BYTES = 32 * 1024
 ETHERNET_FRAGMENT_BYTES = 1200  # fits an MTU of 1500 with IP, UDP, our fields and the signature
 MAX_BROADCAST_BYTES = 65_000  # UDP carries 65,507; a repetition may be signed by a key with a longer digest
 
-UNNUMBERED = "NS_"  # types that begin so carry no seq
+UNNUMBERED = "NS_"  # packet types with this prefix have no sequence number
 
-BROADCAST = "bcast"  # who listens there hears what is sent to its own address too
+BROADCAST = "bcast"  # a node that listens on it also receives unicast packets
 LOOPBACK = "127."
-GUESS_MS = 100  # so long hellos go only to where the node is heard from; a wrong guess costs that much once
-GREETED_AT_ONCE = 4  # then addresses take turns: n nodes that boot together would send n³ hellos, and hear nothing else
+GUESS_MS = 100  # how long hellos go only to the node's source address; a wrong guess costs this once
+GREETED_AT_ONCE = 4  # addresses per hello round; without a limit, n booting nodes would send n³ hellos
 MAX_MET = MAX_NODES * 8  # on eight networks
 
 VIA = "|"  # between entries of `reached`; no medium's or peer's name has it
 
 
 class Transmitter:
-    """Knows the media, signs, and adds the fields that every packet has."""
+    """Adds the common fields to each packet, signs or encrypts it, and sends it to the right addresses."""
 
     def __init__(self, outbox: Outbox, node: str, ha_cf: HaCf, keys: AuthKeys) -> None:
         self.outbox = outbox
@@ -43,15 +50,15 @@ class Transmitter:
         self.nonces = Nonces(bytes(SALT_BYTES))
         self.wall_offset_ms = 0
         self.is_compact = False
-        """Every node that may hear us knows the shorter form of packets."""
+        """All known nodes understand the compact packet format."""
         self.links: dict[str, str] = {}
         """The link's name of each medium."""
         self.peers: dict[str, list[str]] = {}
-        """The addresses of each medium: one per ucast line, else one that all listen on."""
+        """The addresses of each medium: one per ucast line, otherwise a single one that all nodes listen on."""
         self.met: dict[tuple[str, str], str] = {}
-        """By node and medium: the address of a node that no ucast line of ours names."""
+        """By node and medium, the learned address of a node that no ucast line in our ha.cf reaches."""
         self.confirmed: set[tuple[str, str]] = set()
-        """(medium, address), see `confirm`."""
+        """The (medium, address) pairs at which our packets are known to arrive; see `confirm`."""
         for medium in ha_cf.media:
             self.links[medium.name] = medium.link
             peers = self.peers.setdefault(medium.name, [])
@@ -59,9 +66,9 @@ class Transmitter:
                 peers.append(medium.peer)
 
     def configure(self, ha_cf: HaCf) -> None:
-        """What may change while we run."""
+        """Apply the settings of ha.cf that can change at run time."""
         self.framing = ha_cf.framing
-        self.patience_ms = ha_cf.times.warntime_ms
+        self.hello_timeout_ms = ha_cf.times.warntime_ms
         self.compression = Compression(
             ha_cf.compression, ha_cf.compression_threshold_kib * 1024, ha_cf.traditional_compression
         )
@@ -79,14 +86,17 @@ class Transmitter:
             ("ttl", self.ttl),
         ]
         fields = Fields([*items, *common])
-        # Those of our associations are never compressed on this loop, and a status is short.
+        # Association packets are never compressed, which would delay the loop, and a status is short.
         if not compact and not fields.text("t").startswith(UNNUMBERED):
             fields = compress(fields, self.compression)
         return Packet(data=pack(fields, self.keys, self.framing, self.nonces, compact))
 
     def to_all(self, items: Sequence[tuple[str, Value]], compact: bool = False, times: int = 1) -> None:
-        """`compact`: strings and bytes alone, in the shorter form where all know it. A node that does not, and starts
-        now, is heard before it has missed anything. Raises WireError for what fits no datagram."""
+        """Send a packet to every address of every medium, `times` times. Raises WireError if it exceeds a datagram.
+
+        With `compact`, the values must be strings or bytes, and the compact format is used if all nodes know it. An
+        older node that starts meanwhile is detected before it has missed anything.
+        """
         packet = self._packet(items, self.outbox.now, compact and self.is_compact)
         if len(packet.data) > MAX_BROADCAST_BYTES:
             raise WireError(f"a packet of {len(packet.data)} bytes exceeds the limit of {MAX_BROADCAST_BYTES}")
@@ -98,23 +108,25 @@ class Transmitter:
                     send(Wire(medium, peer), confirmed if (medium, peer) in self.confirmed else packet)
 
     def confirm(self, nodes: Iterable[Node]) -> None:
-        """Note the addresses at which we are known to be heard, for the kernel to be told.
+        """Record the addresses at which peers report receiving our packets, so that sends there can use MSG_CONFIRM.
 
-        Else it asks twice a minute whether each neighbour is still there, and where some of those packets are lost it
-        sends nothing at all for a second: a deadtime. That we hear a node is not enough: the way there may have
-        changed, and then the kernel has to ask. Source: arp(7), send(2) on MSG_CONFIRM.
+        Without the flag the kernel revalidates each neighbour twice a minute. If those ARP packets are lost, it sends
+        nothing for a second, a whole deadtime. Receiving from a node is not enough, since the path to it may have
+        changed. Source: arp(7), send(2).
         """
         hearing = (node for node in nodes if node.hears_everywhere and node.alive)
         self.confirmed = {target for node in hearing for target in node.targets.items()}
 
     def hears_everywhere(self, nodes: Iterable[Node]) -> bool:
-        """Whether we hear each of the living on every ucast medium."""
+        """Return True if there are ucast media, and the link to every live node is up on each of them."""
         media = [medium for medium in self.peers if medium.startswith(UNICAST)]
         return bool(media) and all(self._works(node, medium) for node in nodes if node.alive for medium in media)
 
     def to_node(self, items: Sequence[tuple[str, Value]], node: Node, bulk: bool = False) -> None:
-        """By every medium, or by one that works when `bulk`. Where we know no address of the node, others that listen
-        there see it too, and pass it by."""
+        """Send a packet to one node on every medium, or with `bulk` on only one that works.
+
+        Where the node's address is unknown, other nodes receive the packet too, and ignore it.
+        """
         now = self.outbox.now
         packet = self._packet(items, now, self.is_compact)
         media = list(self.peers)
@@ -126,31 +138,32 @@ class Transmitter:
                 self.outbox.send(Wire(medium, peer), packet)
 
     def greet(self, items: Sequence[tuple[str, Value]], node: Node) -> None:
-        """A hello to each address, which it names in `via`: the node says in `reached` which of them are its own.
+        """Send a hello to the node's candidate addresses, naming each in `via`, to find out which are the node's own.
 
-        A ucast address may lead through a relay, so where packets come from does not tell where to send them. But it
-        mostly does, and is tried alone at first.
+        The source address of its packets is usually right, and is tried alone at first.
         """
         now = self.outbox.now
         if node.greeted_at is None:
             node.greeted_at = now
-        said = [*items, ("reached", VIA.join(f"{medium} {peer}" for medium, peer in node.via.items()))]
-        if self.seeks(node):
-            said.append(("asks", "1"))
+        fields = [*items, ("reached", VIA.join(f"{medium} {peer}" for medium, peer in node.via.items()))]
+        if self.is_address_unknown(node):
+            fields.append(("asks", "1"))
         for medium in self.peers:
             for peer in self._known(node, medium) or self._guess(node, medium, now) or self._next_few(node, medium):
-                packet = self._packet([*said, ("via", peer), *self._others_met(node.name, medium)], now)
+                packet = self._packet([*fields, ("via", peer), *self._others_met(node.name, medium)], now)
                 self.outbox.send(Wire(medium, peer), packet)
 
-    def seeks(self, node: Node) -> bool:
-        """Whether we hear the node, and do not know which address is its own: what we send goes to all of them."""
+    def is_address_unknown(self, node: Node) -> bool:
+        """Return True if the node's packets arrive on a ucast medium where it is still unknown which address is its
+        own.
+        """
         return any(
             medium not in node.targets and len(peers) > 1 and medium.startswith(UNICAST) and self._works(node, medium)
             for medium, peers in self.peers.items()
         )
 
     def _known(self, node: Node, medium: str) -> list[str]:
-        """The address by which the node was reached, for as long as it answers."""
+        """Return the node's confirmed address on the medium in a list, if the association is established."""
         return [node.targets[medium]] if node.association.established and medium in node.targets else []
 
     def _next_few(self, node: Node, medium: str) -> list[str]:
@@ -160,14 +173,14 @@ class Transmitter:
         return [peers[(greeted + number) % len(peers)] for number in range(few)]
 
     def _guess(self, node: Node, medium: str, now: Instant) -> list[str]:
-        """The address from which the node is heard, for a short time after we first greet it."""
+        """Return the source address of the node's packets during GUESS_MS after the first hello, else an empty list."""
         source = node.sources.get(medium)
         if source is None or node.greeted_at is None or now >= node.greeted_at + GUESS_MS:
             return []
         return [source] if medium.startswith(BROADCAST) or source in self.peers[medium] else []
 
     def heard_from(self, node: Node, wire: Wire) -> None:
-        """A status came from there. Several nodes of one machine share an address."""
+        """Record the source address of a node's status. Loopback addresses are skipped, since nodes share them."""
         if not wire.peer.startswith(LOOPBACK):
             node.sources[wire.medium] = wire.peer
 
@@ -176,9 +189,9 @@ class Transmitter:
         return [("met", VIA.join(met))] if met else []
 
     def reached(self, node: Node, text: str) -> None:
-        """The node tells by which of our addresses it was reached. What is none of ours is passed over.
+        """Record the addresses at which a node reports that our hellos reached it. Unknown addresses are skipped.
 
-        It names each medium after its own interface, which may be called otherwise here.
+        The node names each medium by its own interface, which may have another name here.
         """
         for entry in text.split(VIA):
             theirs, _, peer = entry.rpartition(" ")
@@ -187,8 +200,10 @@ class Transmitter:
                 node.targets[medium] = peer
 
     def is_refused(self, node: Node) -> bool:
-        """Whether the node's port is said to be closed on every working medium that can tell. A process that dies
-        closes them all: one alone is a firewall's doing."""
+        """Return True if ICMP reports the node's port as closed on every working medium where its address is known.
+
+        A process that dies closes all its ports. A single closed one suggests a firewall.
+        """
         if not node.closed_ports:
             return False
         working = {medium for medium in node.targets if self._works(node, medium)}
@@ -199,9 +214,11 @@ class Transmitter:
         return link is not None and link.up
 
     def _addresses(self, node: Node, medium: str, now: Instant) -> list[str]:
-        """On a broadcast medium the one from which the node is heard: else n nodes that tell each other something
-        would read n³ packets. That address may be filtered, or taken by another machine, while the node is still heard:
-        so when the association has its doubts, the one that all hear."""
+        """Return the addresses on a medium to which a packet for this node is sent.
+
+        On a broadcast medium this is the node's source address, or all nodes would have to read all n³ packets. That
+        address may be filtered or taken over, so after repeated retransmissions the broadcast address is used.
+        """
         target = node.targets.get(medium)
         if target is not None:
             return [target]
@@ -211,43 +228,48 @@ class Transmitter:
         return guess or self.peers[medium]
 
     def is_elsewhere(self, node: Node, now: Instant) -> bool:
-        """It was greeted at all addresses of ha.cf, and does not answer: it may have another one by now."""
-        if node.alive or node.greeted_at is None or now < node.greeted_at + GUESS_MS + self.patience_ms:
+        """Return True if the node has not answered hellos at any address of ha.cf, so its address may have changed."""
+        if node.alive or node.greeted_at is None or now < node.greeted_at + GUESS_MS + self.hello_timeout_ms:
             return False
         return all(node.greeted.get(medium, 0) >= len(peers) for medium, peers in self.peers.items())
 
     def meet(self, node: Node, wire: Wire) -> bool:
-        """A fresh packet of a node that no ucast line of ours reaches: it joined after our ha.cf was written, or its
-        address has changed. It has a line for us, and sends from where it listens: so we have an address for it.
-        Returns whether that is news."""
+        """Adopt a packet's source as the address of a node that no ucast line reaches. Return True if the address is
+        new.
+
+        The node joined after our ha.cf was written, or has moved. It sends from the address on which it listens.
+        """
         if not wire.medium.startswith(UNICAST) or wire.peer in self.peers.get(wire.medium, [wire.peer]):
             return False
         former = self.met.pop((node.name, wire.medium), None)
         if former is not None:
             self.peers[wire.medium].remove(former)
             node.targets.pop(wire.medium, None)
-        self._take_up(node.name, wire)
+        self._add_address(node.name, wire)
         return True
 
-    def _take_up(self, name: str, wire: Wire) -> None:
+    def _add_address(self, name: str, wire: Wire) -> None:
         self.met[name, wire.medium] = wire.peer
         self.peers[wire.medium].append(wire.peer)
 
-    def told_met(self, medium: str, text: str) -> None:
-        """Another node tells on this medium whom it has met: two that joined later have no lines for each other."""
+    def adopt_addresses(self, medium: str, text: str) -> None:
+        """Adopt the addresses that a peer has learned.
+
+        Two nodes that joined later have no ucast lines for each other.
+        """
         for entry in text.split(VIA):
             name, _, peer = entry.partition(" ")
             is_news = name not in (self.node, *self.listed) and (name, medium) not in self.met
             is_usable = is_socket_name(peer) and peer not in self.peers.get(medium, [peer])
             if is_news and is_usable and len(self.met) < MAX_MET:
-                self._take_up(name, Wire(medium, peer))
+                self._add_address(name, Wire(medium, peer))
 
     def forget(self, name: str) -> None:
         for key in [key for key in self.met if key[0] == name]:
             self.peers[key[1]].remove(self.met.pop(key))
 
     def learn(self, node: Node, wire: Wire) -> None:
-        """A fresh packet of a Heartbeat 3.0.6 came from there: the one peer's address on that host is the node's."""
+        """Set the address of a Heartbeat 3.0.6 from its packet's source, if exactly one ucast line names that host."""
         peers = self.peers.get(wire.medium, [])
         host = wire.peer.rpartition(":")[0]  # it sends from a port of its own
         same_host = [peer for peer in peers if peer.rpartition(":")[0] == host]
@@ -256,7 +278,7 @@ class Transmitter:
 
 
 def fragment_bytes(ha_cf: HaCf) -> int:
-    """How much of a frame one packet carries: as ha.cf says, else what the media take without being split."""
+    """Return the most message bytes per packet: the value in ha.cf, or what fits the media's MTU."""
     if ha_cf.fragment_bytes:
         return ha_cf.fragment_bytes
     on_loopback = all(medium.interface == "lo" for medium in ha_cf.media)

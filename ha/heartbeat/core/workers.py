@@ -8,7 +8,7 @@ from ha.heartbeat.core.context import Context
 from ha.heartbeat.core.incoming import MAX_FRAME_BYTES
 from ha.heartbeat.core.modules import CCM, CRMD, HARESOURCES
 from ha.heartbeat.core.node_list import NodeList
-from ha.heartbeat.core.notifier import MEMBERS_TOLD, Notifier
+from ha.heartbeat.core.notifier import STATUS_SUBSCRIBERS, Notifier
 from ha.heartbeat.core.own_node import OwnNode
 from ha.heartbeat.core.peers import Peers
 from ha.heartbeat.core.pings import Pings
@@ -22,7 +22,7 @@ from ha.heartbeat.msg import (
 from ha.machine import Local
 
 MANAGERS = (CRMD, HARESOURCES)
-"""Who answers for resources on a node: the one or the other runs."""
+"""The workers that can manage resources. A node runs one of them."""
 
 
 class Workers:
@@ -80,7 +80,7 @@ class Workers:
         if module == HARESOURCES:
             self.node_list.revert_to_ha_cf()
         self.context.modules.on_connected(module)
-        if module in MEMBERS_TOLD and has_begun:
+        if module in STATUS_SUBSCRIBERS and has_begun:
             self.context.send(worker, self.own_node.status())
             for node in self.peers.nodes.values():
                 self.context.send(worker, node.status("current state"))
@@ -100,6 +100,7 @@ class Workers:
         self.sender.submit_to_all(Frame("down", module))
 
     def transmit(self, from_module: str, message: Transmit) -> None:
+        """Send a worker's message to one node, or to all live nodes including this one."""
         context = self.context
         if len(message.body) > MAX_FRAME_BYTES or not is_module_name(message.to_module):
             context.log(
@@ -122,11 +123,11 @@ class Workers:
     def _transmit_to(self, name: str, frame: Frame) -> None:
         context, node = self.context, self.peers.nodes.get(name)
         if node is None:
-            context.complain(
+            context.log_throttled(
                 "to nobody", "warning", f"dropping a message from {frame.from_module} to unknown node {name!a}"
             )
         elif node.alive and node.ours:
             self.sender.submit(node, frame)
         else:
             text = f"dropping a message from {frame.from_module} to node {name} ({node.state})"
-            context.complain(f"to {name}", "info", text)
+            context.log_throttled(f"to {name}", "info", text)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What heartbeat touches: configuration files, the network, the register socket, the scheduler."""
+"""heartbeat's I/O: configuration files, network media, the register socket and real-time scheduling."""
 
 from ha.heartbeat.io.config import load, load_as_member, load_authkeys
 

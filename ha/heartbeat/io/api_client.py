@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The other end of the register socket: for programs that ask heartbeat something."""
+"""A client of Heartbeat's API at the register socket, for commands such as cl_status."""
 
 from __future__ import annotations
 
@@ -16,25 +16,25 @@ REGISTER = "/run/heartbeat/register"
 
 
 class ApiError(Exception):
-    """Heartbeat is not there, hung up, or refuses; the text says which."""
+    """A request to heartbeat has failed. The text gives the cause."""
 
 
 class NotRunning(ApiError):
-    """Nobody listens at the register socket."""
+    """heartbeat is not listening at the register socket, or has closed the connection."""
 
 
 class ApiTimeout(ApiError):
-    """No answer came in time."""
+    """heartbeat did not answer in time."""
 
 
 class Refused(ApiError):
-    """Heartbeat answered that it does not know, or that one may not."""
+    """heartbeat has rejected the request as invalid or not permitted, or has no answer to it."""
 
 
 class ApiClient:
-    """Signed on while it is open: `with ApiClient(root) as heartbeat: heartbeat.ask("nodelist")`.
+    """A signed-on connection to heartbeat: `with ApiClient(root) as heartbeat: heartbeat.ask("nodelist")`.
 
-    `name` "" makes a casual client. Raises ApiError.
+    An empty `name` signs on as a casual (unnamed) client. Raises ApiError.
     """
 
     def __init__(self, root: Root, name: str = "", timeout_ms: int = 5_000) -> None:
@@ -68,7 +68,7 @@ class ApiClient:
         self._stream.close()
 
     def ask(self, reqtype: str, timeout_ms: int = 0, **fields: str) -> list[Fields]:
-        """All messages of the answer. Raises Refused, ApiTimeout, NotRunning."""
+        """Send a request and return all messages of its response. Raises Refused, ApiTimeout or NotRunning."""
         request = [
             ("t", REQUEST),
             ("reqtype", reqtype),
@@ -104,8 +104,10 @@ class ApiClient:
             raise NotRunning(f"heartbeat closed the connection: {error.strerror}") from error
 
     def receive(self, deadline: float) -> Fields:
-        """The next message, an event or part of an answer; `deadline` by time.monotonic(). After ApiTimeout nothing is
-        lost of what had come by then."""
+        """Return the next event or response message, waiting until `deadline` by time.monotonic().
+
+        After ApiTimeout, a partly received message is kept for the next call.
+        """
         length, magic = HEADER.unpack(self._first(HEADER.size, deadline))
         if magic != MAGIC or length > MAX_API_MESSAGE_BYTES:
             raise ApiError("the process at the register socket does not use the Heartbeat API")

@@ -27,7 +27,7 @@ from ha.whole_file import read_text
 
 
 def load(root: Root) -> HaCf:
-    """The node's ha.cf. Raises HaCfError naming file and line, also when there is no such file."""
+    """Read and validate the node's ha.cf. Raises HaCfError with file and line, also if the file is missing."""
     path = root.ha_cf
     try:
         return parse(read_text(path, MAX_HA_CF_BYTES), str(path))
@@ -38,7 +38,7 @@ def load(root: Root) -> HaCf:
 
 
 def load_as_member(root: Root) -> HaCf:
-    """The node's ha.cf, in which this very node must be named, or allowed to join. Raises HaCfError."""
+    """Read the node's ha.cf, and check that it names this node or lets it join. Raises HaCfError."""
     ha_cf = load(root)
     check_membership(root, ha_cf)
     return ha_cf
@@ -54,7 +54,7 @@ def check_membership(root: Root, ha_cf: HaCf) -> None:
 
 
 def load_authkeys(root: Root) -> AuthKeys:
-    """The cluster's keys. Raises AuthKeysError, also when group or others may use the file."""
+    """Read the cluster's keys. Raises AuthKeysError, also if the file is accessible to group or others."""
     return load_key_file(root).keys
 
 
@@ -67,7 +67,7 @@ def load_key_file(root: Root) -> KeyFileContent:
 
 
 def read_key_file(root: Root) -> KeyFileContent:
-    """Return the keys as the file has them. Raises AuthKeysError."""
+    """Return the keys exactly as authkeys has them, without truncating any at `#`. Raises AuthKeysError."""
     path = root.authkeys
     try:
         with path.open("rb") as file:
@@ -84,10 +84,10 @@ def read_key_file(root: Root) -> KeyFileContent:
 
 
 def numeric_apiauth(rules: Mapping[str, ApiAuth]) -> dict[str, ApiAuth]:
-    """The defaults and ha.cf's rules with users and groups as numbers.
+    """Return the default apiauth rules overridden by `rules`, with users and groups resolved to numbers.
 
-    Members of a group are listed as users, because the kernel tells of a peer only its first group. Names that this
-    machine does not know give nobody a right. Whoever runs this node is added to the defaults.
+    Group members are listed as users too, because the kernel reports only a client's primary group. Unknown names are
+    dropped. The user who runs this node is added to the defaults.
     """
     own = str(os.geteuid())
     numeric = {name: _numeric(rule) for name, rule in DEFAULT_APIAUTH.items()}

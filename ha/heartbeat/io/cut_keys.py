@@ -45,7 +45,7 @@ def record(root: Root, content: KeyFileContent) -> None:
 
 
 def forget(root: Root) -> None:
-    """Have all keys read whole, on a node that joins a cluster with the state of a former one. Raises OSError."""
+    """Make a node with old state read all keys whole, because it joins another cluster. Raises OSError."""
     if _has_state(root):
         whole_file.replace(root.state("heartbeat") / RECORD, b"")
 
@@ -61,7 +61,7 @@ def _kept(root: Root, content: KeyFileContent) -> tuple[Key, ...]:
 
 
 def _has_state(root: Root) -> bool:
-    """Heartbeat 3.0.6 keeps its files one folder further up, so they do not count."""
+    """Return True if this product has run on the node. Heartbeat 3.0.6's files are one folder up, and do not count."""
     try:
         return any(not name.endswith(whole_file.SUFFIX) for name in os.listdir(root.state("heartbeat")))
     except FileNotFoundError:

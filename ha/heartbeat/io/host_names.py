@@ -102,7 +102,7 @@ def _look_up(hosts: list[Host], addresses: dict[Host, str], errors: dict[Host, s
 
 
 def _read_cache(path: Path) -> dict[Host, str]:
-    """An absent or unreadable cache is empty: the names are then looked up with the full timeout."""
+    """Return the cached addresses, or none if the cache is missing or unreadable."""
     try:
         return dict(msgspec.json.decode(path.read_bytes(), type=list[tuple[Host, str]]))
     except (OSError, msgspec.DecodeError):

@@ -39,14 +39,14 @@ class IcmpMedium:
         self._identifier = os.getpid() & 0xFFFF
 
     def frame(self, data: bytes) -> bytes:
-        """The echo request that carries `data`. The kernel fills in what it fills in."""
+        """Return an echo request that carries `data`. The kernel adds the checksum, except on a raw IPv4 socket."""
         header = HEADER.pack(REQUEST[self.version], 0, 0, self._identifier, 0)
         if self.raw and self.version == 4:
             header = HEADER.pack(REQUEST[4], 0, checksum(header + data), self._identifier, 0)
         return header + data
 
     def unframe(self, packet: bytes) -> bytes | None:
-        """The data of an echo reply; None for anything else."""
+        """Return the data of an echo reply, or None for any other ICMP packet."""
         if self.raw and self.version == 4:  # with the IP header in front
             if not packet or packet[0] >> 4 != 4:
                 return None
@@ -67,7 +67,7 @@ class IcmpMedium:
         self.socket.sendto(self.frame(data), self.target(peer))
 
     def receive(self) -> tuple[str, bytes] | None:
-        """A raw socket hears the echoes of other programs as well: the core knows ours."""
+        """Return an echo reply's source and data, or None. A raw socket also yields other programs' replies."""
         data, address = self.socket.recvfrom(MAX_DATAGRAM_BYTES)
         body = self.unframe(data)
         return None if body is None else (address[0].partition("%")[0], body)
@@ -80,7 +80,7 @@ class IcmpMedium:
 
 
 def checksum(data: bytes) -> int:
-    """The Internet checksum of RFC 1071."""
+    """Return the Internet checksum of RFC 1071."""
     total: int = sum(struct.unpack(f">{(len(data) + 1) // 2}H", data + b"\0" * (len(data) % 2)))
     while total >> 16:
         total = (total & 0xFFFF) + (total >> 16)

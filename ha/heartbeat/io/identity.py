@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The node's generation and uuid, one file each for this program and for a Heartbeat 3.0.6 that ran here or will.
+"""Sharing the node's generation and UUID files with a Heartbeat 3.0.6 that ran here before, or will after a downgrade.
 
-3.0.6 keeps them in /var/lib/heartbeat, we keep them in a folder of the worker's. A generation that goes back is a
-replay for every peer: so the greater one is kept, and the name that 3.0.6 knows leads to it.
+3.0.6 keeps them in /var/lib/heartbeat, and this worker in its own subfolder. Peers reject a lower generation as a
+replay. So the higher one is kept, and the old path becomes a symbolic link to it.
 """
 
 from __future__ import annotations
@@ -17,7 +17,11 @@ MAX_BYTES = 100
 
 
 def share(root: Root) -> None:
-    """Before the worker reads its state. Repeatable. Raises OSError."""
+    """Move Heartbeat 3.0.6's files into the worker's folder, and leave links. Call it before the worker reads its
+    state.
+
+    Repeating it is harmless. Raises OSError.
+    """
     folder = root.state("heartbeat")
     for name in NAMES:
         theirs, ours = root.state_dir / name, folder / name
@@ -32,7 +36,7 @@ def share(root: Root) -> None:
 
 
 def _generation(path: Path) -> int:
-    """-1 for what is no number."""
+    """Return the generation in the file, or -1 if the file is missing or invalid."""
     try:
         with path.open("rb") as file:
             text = file.read(MAX_BYTES).strip()

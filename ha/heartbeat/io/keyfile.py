@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Notices that authkeys says something else than before: a key can be rotated without a missed heartbeat."""
+"""Detects changes of authkeys, so that keys can be rotated without restarting heartbeat."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from ha.heartbeat.model.authkeys import AuthKeysError, WatchKeys
 from ha.root import Root
 from ha.shell import Loop
 
-LOOK_EVERY_MS = 2_000
+POLL_INTERVAL_MS = 2_000
 
 
 class KeyFile:
-    """Looks at the file's state now and then: one stat, no thread beside the loop that beats."""
+    """The adapter for WatchKeys. It polls the file with one stat, so the real-time process needs no extra thread."""
 
     requests: tuple[type, ...] = (WatchKeys,)
 
@@ -26,13 +26,13 @@ class KeyFile:
         self._loop = loop
 
     def close(self) -> None:
-        """Nothing is held."""
+        """Do nothing: this adapter holds no resources."""
 
     def execute(self, operation: str, request: object) -> None:
         assert isinstance(request, WatchKeys)
-        self._look(operation, request)
+        self._poll(operation, request)
 
-    def _look(self, operation: str, request: WatchKeys) -> None:
+    def _poll(self, operation: str, request: WatchKeys) -> None:
         state = self._state()
         if state is not None and state != self._seen:
             self._seen = state
@@ -51,10 +51,13 @@ class KeyFile:
                 if content.keys != request.known:
                     self._loop.finish(operation, content.keys)
                     return
-        self._loop.call_at(self._loop.now() + LOOK_EVERY_MS, lambda: self._look(operation, request))
+        self._loop.call_at(self._loop.now() + POLL_INTERVAL_MS, lambda: self._poll(operation, request))
 
     def _state(self) -> tuple[int, int, int] | None:
-        """What changes when the file or its mode does; None while there is none."""
+        """Return the file's inode and timestamps, which change with its content or mode.
+
+        Return None if it is missing.
+        """
         try:
             status = self._root.authkeys.stat()
         except OSError:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""All media of the node as one adapter of the shell: opens and reopens them, sends and receives packets.
+"""The shell adapter for all of the node's media: opens them, and sends and receives packets.
 
-A medium that cannot be opened, or breaks, is noted and tried again; the others go on without it.
+A medium that cannot be opened or that breaks is logged and retried. The others keep working.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ from ha.shell import Loop
 
 RETRY_MS = 2_000
 MAX_PACKETS_PER_WAKE = 64  # then others have their turn; the socket stays readable
-NOTE_INTERVAL_MS = 10_000
+LOG_INTERVAL_MS = 10_000
 BROKEN = (errno.ENODEV, errno.ENXIO, errno.EADDRNOTAVAIL, errno.EBADF, errno.ENOTSOCK, errno.EIO)
-"""Errors after which a socket is of no more use: its interface or address went away."""
+"""The errors after which a socket must be reopened, because its interface or address is gone."""
 
 OPENERS: dict[MediumKind, Callable[[list[Medium]], OpenMedium]] = {
     **MEDIA,
@@ -46,16 +46,16 @@ class Media:
     def open(self, loop: Loop) -> None:
         self._loop = loop
         for name in self._lines:
-            self._try(name)
+            self._try_open(name)
 
     def close(self) -> None:
         for name in list(self._open):
-            self._shut(name)
+            self._close_medium(name)
 
     def execute(self, operation: str, request: object) -> None:
         raise AssertionError(f"media serve no requests: {operation} {request!r}")
 
-    def _try(self, name: str) -> None:
+    def _try_open(self, name: str) -> None:
         lines = self._lines[name]
         try:
             medium = OPENERS[lines[0].kind](lines)
@@ -63,22 +63,22 @@ class Media:
             if self._failed.get(name) != str(error):
                 self._failed[name] = str(error)
                 self._loop.note("error", f"cannot open medium {name}: {error}; retrying every {RETRY_MS // 1000} s")
-            self._loop.call_at(self._loop.now() + RETRY_MS, lambda: self._try(name))
+            self._loop.call_at(self._loop.now() + RETRY_MS, lambda: self._try_open(name))
             return
         self._failed.pop(name, None)
         self._open[name] = medium
         self._loop.note("info", f"medium {name} is open on {medium.where}")
         for warning in medium.warnings:
             self._loop.note("warning", f"medium {name}: {warning}")
-        self._loop.watch(medium.fileno(), lambda: self._readable(name))
+        self._loop.watch(medium.fileno(), lambda: self._on_readable(name))
 
-    def _shut(self, name: str) -> None:
+    def _close_medium(self, name: str) -> None:
         medium = self._open.pop(name)
         self._loop.unwatch(medium.fileno())
         medium.close()
 
     def send(self, to: Wire, packet: Packet) -> None:
-        """A packet that cannot be sent is lost, as on any wire; the reason is noted, seldom."""
+        """Send a packet. If that fails, the packet is lost, and the error is logged at a limited rate."""
         medium = self._open.get(to.medium)
         if medium is None:
             return
@@ -88,9 +88,9 @@ class Media:
             else:
                 medium.send(to.peer, packet.data)
         except OSError as error:
-            self._trouble(to.medium, f"to {to.peer or 'all'}", error)
+            self._on_error(to.medium, f"to {to.peer or 'all'}", error)
 
-    def _readable(self, name: str) -> None:
+    def _on_readable(self, name: str) -> None:
         medium = self._open.get(name)
         for _ in range(MAX_PACKETS_PER_WAKE):
             if medium is None:
@@ -102,7 +102,7 @@ class Media:
                     self._loop.post(Received(Wire(name, peer), PortClosed()))
                 return
             except OSError as error:
-                self._trouble(name, "receiving", error)
+                self._on_error(name, "receiving", error)
                 return
             if received is not None:
                 peer, data = received
@@ -110,16 +110,16 @@ class Media:
             if isinstance(medium, Datagrams) and not medium.has_more():
                 return
 
-    def _trouble(self, name: str, doing: str, error: OSError) -> None:
+    def _on_error(self, name: str, doing: str, error: OSError) -> None:
         number = error.errno or 0
         now = self._loop.now()
-        noted_at, count = self._errors.get((name, number), (None, 0))
-        if noted_at is None or now >= noted_at + NOTE_INTERVAL_MS:
+        logged_at, count = self._errors.get((name, number), (None, 0))
+        if logged_at is None or now >= logged_at + LOG_INTERVAL_MS:
             more = f" (repeated {count} times)" if count else ""
             self._loop.note("warning", f"medium {name}: {doing}: {error.strerror}{more}")
             self._errors[name, number] = (now, 0)
         else:
-            self._errors[name, number] = (noted_at, count + 1)
+            self._errors[name, number] = (logged_at, count + 1)
         if number in BROKEN and name in self._open:
-            self._shut(name)
-            self._loop.call_at(now + RETRY_MS, lambda: self._try(name))
+            self._close_medium(name)
+            self._loop.call_at(now + RETRY_MS, lambda: self._try_open(name))

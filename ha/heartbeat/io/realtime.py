@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Keeping the process punctual: real-time priority, memory that is never paged out, no garbage collection."""
+"""Protecting heartbeat from delays: real-time priority, locked memory and no garbage collection."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from ha.apphbd.io.realtime import lock_memory, stop_collecting, take_priority
 from ha.shell import Loop
 
 LOCK_AFTER_MS = 100
-"""By then the peers have heard from a worker that was missed."""
+"""Memory is locked only after this delay, so that a restarted worker sends its first packets without waiting."""
 
 
 class Punctual:
-    """The adapter that does it when the worker begins. `priority` 0 means the middle of the range."""
+    """The adapter that applies these settings when the worker starts. `priority` 0 means the middle of the range."""
 
     requests: tuple[type, ...] = ()
 
@@ -38,4 +38,4 @@ class Punctual:
         raise AssertionError(f"serves no requests: {operation} {request!r}")
 
     def close(self) -> None:
-        """Nothing is held."""
+        """Do nothing: this adapter holds no resources."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The register socket, where programs speak Heartbeat's client protocol. `core.api` knows what the bytes mean."""
+"""The register socket, at which clients use Heartbeat's API. This file frames the messages; `core.api` handles them."""
 
 from __future__ import annotations
 
@@ -37,21 +37,21 @@ class Register:
 
     def open(self, loop: Loop) -> None:
         self.loop = loop
-        # apiauth decides by the kernel's word who may do what.
-        self._listener = Listener(self._path, loop, self._take_in, MAX_API_CLIENTS)
+        # Any user may connect. apiauth is checked against the credentials that the kernel reports.
+        self._listener = Listener(self._path, loop, self._on_accepted, MAX_API_CLIENTS)
 
     def close(self) -> None:
         for connection in list(self._connections.values()):
             connection.close()
         self._listener.close()
 
-    def _take_in(self, stream: socket.socket) -> None:
+    def _on_accepted(self, stream: socket.socket) -> None:
         if len(self._connections) >= MAX_API_CLIENTS:
             stream.close()
             return
         peer = credentials.peer_of(stream)
         self._accepted += 1
-        # Below zero: the shell's own programs count upwards.
+        # Negative serials cannot collide with those of the shell's own clients.
         client = Client(PROGRAM, -self._accepted, peer.uid, peer.gid, peer.pid)
         self._connections[client.serial] = Connection(self, client, stream)
 
@@ -71,7 +71,7 @@ class Register:
 
 
 class Connection:
-    """One program."""
+    """One API client's socket, with its receive and send buffers."""
 
     def __init__(self, register: Register, client: Client, stream: socket.socket) -> None:
         self._register = register
@@ -93,7 +93,7 @@ class Connection:
             self._register.gone(self._client)
 
     def hang_up(self) -> None:
-        """Close when everything is sent."""
+        """Close the connection once all queued data is sent."""
         self._ending = True
         if not self._unsent:
             self.close()

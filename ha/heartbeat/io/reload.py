@@ -16,7 +16,7 @@ class Reload:
     requests: tuple[type, ...] = (WatchHaCf,)
 
     def __init__(self, read: Callable[[], HaCf]) -> None:
-        """`read` gives the file's content for this node, or raises HaCfError."""
+        """Take a function that returns this node's current ha.cf, or raises HaCfError."""
         self._read = read
         self._operation = ""
         self._previous: Any = None
@@ -33,10 +33,10 @@ class Reload:
         self._operation = operation
 
     def _on_signal(self, number: int, frame: Any) -> None:
-        """Between any two instructions of the loop: only noted here, done in the loop's turn."""
-        self._loop.call_threadsafe(self._again)
+        """Schedule the reload on the loop, because a signal handler can interrupt the loop at any point."""
+        self._loop.call_threadsafe(self._reload)
 
-    def _again(self) -> None:
+    def _reload(self) -> None:
         try:
             ha_cf = self._read()
         except HaCfError as error:

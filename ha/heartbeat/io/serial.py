@@ -17,7 +17,7 @@ MAX_PENDING_BYTES = 4096  # beyond it packets are lost, as on any wire that is t
 
 class SerialMedium:
     def __init__(self, media: list[Medium]) -> None:
-        """`media` is one serial line. Raises OSError, also when it is no terminal."""
+        """Open the one serial line in `media`. Raises OSError, also if the device is not a terminal."""
         (medium,) = media
         self.warnings: list[str] = []
         self.where = f"{medium.interface} at {medium.baud} baud"
@@ -49,7 +49,7 @@ class SerialMedium:
         os.close(self._fd)
 
     def send(self, peer: str, data: bytes) -> None:
-        """Raises OSError when the line is gone, ValueError for a peer."""
+        """Send a packet, or drop it if the line is congested. Raises OSError, or ValueError if `peer` is not empty."""
         if peer:
             raise ValueError(f"cannot address {peer!r}: a serial line has only one peer")
         if len(data) <= MAX_LINE_PACKET_BYTES and len(self._pending) < MAX_PENDING_BYTES:
@@ -62,7 +62,10 @@ class SerialMedium:
             self._pending = self._pending[sent:]
 
     def receive(self) -> tuple[str, bytes] | None:
-        """Raises BlockingIOError when nothing more is there, OSError when the line is gone."""
+        """Return the next packet, or None if it is incomplete.
+
+        Raises BlockingIOError if no data waits, else OSError.
+        """
         if not self._packets:
             data = os.read(self._fd, READ_BYTES)
             if not data:

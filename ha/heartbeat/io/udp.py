@@ -29,40 +29,46 @@ LOOPBACK = "lo"
 IP_RECVERR, IPV6_RECVERR = 11, 25  # linux/in.h, linux/in6.h; socket has them from Python 3.14 on
 IP_MULTICAST_ALL, IPV6_MULTICAST_ALL = 49, 29  # the same
 IP_MTU_DISCOVER, IP_PMTUDISC_DONT = 10, 0  # linux/in.h
-FROM_AFAR = (errno.ECONNREFUSED, errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EPROTO, errno.EACCES, errno.EMSGSIZE)
-"""What ICMP says of an earlier datagram to any peer, and the socket reports at its next use."""
+ICMP_ERRORS = (errno.ECONNREFUSED, errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EPROTO, errno.EACCES, errno.EMSGSIZE)
+"""The errors that ICMP reports for an earlier datagram to any peer, and that the socket raises at its next use."""
 
 
 SocketAddress: TypeAlias = tuple[str, int] | tuple[str, int, int, int]
 
 
 class OpenMedium(Protocol):
-    """A medium that is open."""
+    """The interface of an opened medium: a socket or serial line that sends and receives packets."""
 
     warnings: list[str]
 
     @property
     def where(self) -> str:
-        """For the log: what it is bound to."""
+        """Return the local address or device, for the log."""
 
     def fileno(self) -> int: ...
     def close(self) -> None: ...
 
     def send(self, peer: str, data: bytes) -> None:
-        """To a peer's name ("" for all). Raises OSError, and ValueError for a name that is none."""
+        """Send a packet to the address `peer`, or to all for "".
+
+        Raises OSError, or ValueError for an invalid address.
+        """
 
     def receive(self) -> tuple[str, bytes] | None:
-        """(the sender's name, a packet), or None for what is no packet. Raises BlockingIOError, OSError."""
+        """Return a packet's source and data, or None if the input was not a packet.
+
+        Raises BlockingIOError or OSError.
+        """
 
 
 class Datagrams(ABC):
-    """What the media over UDP have in common."""
+    """The base class of the UDP media."""
 
     socket: socket.socket
 
     @abstractmethod
     def target(self, peer: str) -> SocketAddress:
-        """The socket address of a peer's name ("" for all). Raises ValueError for a name that is none."""
+        """Return the socket address for `peer`, or for all nodes for "". Raises ValueError for an invalid address."""
 
     @functools.cached_property
     def _poll(self) -> select.poll:
@@ -71,7 +77,7 @@ class Datagrams(ABC):
         return poll
 
     def has_more(self) -> bool:
-        """Whether a packet or an error waits. Cheaper than to be told by an exception that none does."""
+        """Return True if a packet or an error is waiting. Polling is cheaper than catching BlockingIOError."""
         return bool(self._poll.poll(0))
 
     @property
@@ -94,12 +100,12 @@ class Datagrams(ABC):
 
 
 class Ucast(Datagrams):
-    """Datagrams to single peers, from the address where we listen, so that peers can tell us apart by it."""
+    """A unicast medium. It sends from the address on which it listens, so that peers can identify this node by it."""
 
     family = socket.AF_INET
 
     def __init__(self, media: list[Medium]) -> None:
-        """`media` are the ucast lines of one interface. Raises OSError."""
+        """Open one socket for the ucast lines of one interface. Raises OSError."""
         self.warnings: list[str] = []
         first = self._first = media[0]
         self.socket = _socket(reuse=True, family=self.family)  # mcast and bcast lines may have the same port
@@ -125,7 +131,7 @@ class Ucast(Datagrams):
 
     def target(self, peer: str) -> SocketAddress:
         known = self._targets.get(peer)
-        if known is None:  # a node that joined later: heard here, and named by no line
+        if known is None:  # a learned address that no ucast line names
             host, _, port = peer.rpartition(":")
             address = str(ipaddress.ip_address(host.strip("[]").partition("%")[0]))
             known = self._targets[peer] = self._address(self._first, address, int(port))
@@ -136,7 +142,7 @@ class Ucast(Datagrams):
         try:
             super().send(peer, data, flags)
         except OSError as error:
-            if error.errno not in FROM_AFAR:
+            if error.errno not in ICMP_ERRORS:
                 raise
             super().send(peer, data, flags)  # it may have been about another datagram, and this one was not sent
 
@@ -144,14 +150,14 @@ class Ucast(Datagrams):
         try:
             return super().receive()
         except OSError as error:
-            if error.errno not in FROM_AFAR:
+            if error.errno not in ICMP_ERRORS:
                 raise
             return None
 
     def refused(self) -> list[str]:
-        """The peers whose machines have said since that nobody listens at the port.
+        """Drain the socket's error queue, and return the peers whose port ICMP has reported as closed.
 
-        To be asked whenever nothing more is there to receive: else the socket counts as readable for ever.
+        Call this whenever no packet is left to receive. Otherwise the socket stays readable for ever.
         """
         peers: list[str] = []
         while True:
@@ -166,7 +172,7 @@ class Ucast(Datagrams):
 
 class Mcast(Datagrams):
     def __init__(self, media: list[Medium]) -> None:
-        """`media` is one mcast line. Raises OSError."""
+        """Join the multicast group of the one mcast line in `media`. Raises OSError."""
         self.warnings: list[str] = []
         medium = media[0]
         self._group = (medium.address, medium.port)
@@ -184,12 +190,12 @@ class Mcast(Datagrams):
             raise
 
     def target(self, peer: str) -> SocketAddress:
-        return _everybody(peer, self._group)
+        return _group_address(peer, self._group)
 
 
 class Bcast(Datagrams):
     def __init__(self, media: list[Medium]) -> None:
-        """`media` is one bcast line. Raises OSError."""
+        """Open a broadcast socket for the one bcast line in `media`. Raises OSError."""
         self.warnings: list[str] = []
         medium = media[0]
         self.socket = _socket(reuse=True)
@@ -203,7 +209,7 @@ class Bcast(Datagrams):
             raise
 
     def target(self, peer: str) -> SocketAddress:
-        """What is for one node need not wake the others."""
+        """Return the broadcast address for "", otherwise the peer's own, so that other nodes are not woken."""
         if not peer:
             return self._address
         host, _, port = peer.rpartition(":")
@@ -211,14 +217,14 @@ class Bcast(Datagrams):
 
 
 class Ucast6(Ucast):
-    """The same over IPv6. Link-local addresses are those of the line's interface."""
+    """A unicast medium over IPv6. Link-local addresses refer to the line's interface."""
 
     family = socket.AF_INET6
 
 
 class Mcast6(Datagrams):
     def __init__(self, media: list[Medium]) -> None:
-        """`media` is one mcast6 line. Raises OSError."""
+        """Join the multicast group of the one mcast6 line in `media`. Raises OSError."""
         self.warnings: list[str] = []
         medium = media[0]
         self.socket = _socket(reuse=True, family=socket.AF_INET6)
@@ -236,7 +242,7 @@ class Mcast6(Datagrams):
             raise
 
     def target(self, peer: str) -> SocketAddress:
-        return _everybody(peer, self._group)
+        return _group_address(peer, self._group)
 
 
 MEDIA: dict[MediumKind, Callable[[list[Medium]], OpenMedium]] = {
@@ -248,7 +254,7 @@ MEDIA: dict[MediumKind, Callable[[list[Medium]], OpenMedium]] = {
 }
 
 
-def _everybody(peer: str, address: SocketAddress) -> SocketAddress:
+def _group_address(peer: str, address: SocketAddress) -> SocketAddress:
     if peer:
         raise ValueError(f"cannot address {peer!r}: this medium sends to all nodes at once")
     return address
@@ -271,7 +277,7 @@ def _socket(reuse: bool = False, family: socket.AddressFamily = socket.AF_INET) 
 
 
 def _bind_to_device(udp: socket.socket, interface: str, warnings: list[str]) -> None:
-    """Only packets of this interface. Kernels before 5.7 allow it to root alone: then it is a warning."""
+    """Restrict the socket to one interface. Kernels before 5.7 allow that only to root; a refusal becomes a warning."""
     try:
         udp.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, interface.encode() + b"\0")
     except PermissionError:
@@ -287,7 +293,7 @@ def _broadcast_address(udp: socket.socket, interface: str) -> str:
 
 
 def is_own_address(address: str) -> bool:
-    """Whether this host has the address: the kernel would speak to it from itself."""
+    """Return True if this host has the address, which is so if the kernel would use it as the source to reach it."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     with socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as probe:
         try:
@@ -298,9 +304,9 @@ def is_own_address(address: str) -> bool:
 
 
 def is_own_line(medium: Medium) -> bool:
-    """A ucast line that names this host: it is there so that one ha.cf serves all nodes, and is ignored.
+    """Return True for a ucast line that names this host. It is ignored, so that one ha.cf can serve all nodes.
 
-    With `bindaddr` the line is compared with that, because nodes of one machine differ by address or port only.
+    With `bindaddr` the line is compared with that address, because nodes on one machine differ only by address or port.
     """
     if medium.kind not in ("ucast", "ucast6") or medium.port != medium.bind_port:
         return False

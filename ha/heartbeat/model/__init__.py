@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What heartbeat knows: ha.cf, the cluster's keys, media, and the packets on the wire."""
+"""heartbeat's data and formats: ha.cf, authkeys, media and packets."""
 
 from ha.heartbeat.model.authkeys import AuthKeys, AuthKeysError
 from ha.heartbeat.model.authkeys import parse as parse_authkeys

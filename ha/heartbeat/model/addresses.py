@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Addresses and host names as ha.cf writes them. Each parser raises ValueError with a text for people."""
+"""Parsers for the addresses and host names in ha.cf. Each raises ValueError with a message for the operator."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def parse_port(word: str) -> int:
 
 
 def parse_ipv4(word: str) -> str:
-    """A part with a leading zero is octal, as for inet_aton(3) and therefore for Heartbeat."""
+    """Return an IPv4 address in decimal form. A part with a leading zero is octal, as in inet_aton(3) and Heartbeat."""
     decimal = ".".join(str(int(part, 8)) if _OCTAL.fullmatch(part) else part for part in word.split("."))
     try:
         return str(ipaddress.IPv4Address(decimal))

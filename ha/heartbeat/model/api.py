@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Heartbeat's client protocol: what programs say at the register socket (/run/heartbeat/register).
+"""Heartbeat's client protocol at the register socket (/run/heartbeat/register).
 
-A stream; each message is preceded by two 32-bit numbers in host order, its length and a magic. A request has
-t=hbapi-req, reqtype, pid, uid, gid and from_id: the client's name, or its pid when it has none ("casual"). The answer
-has t=hbapi-resp, the same reqtype, and result: OK; ok/more when more messages follow; badreq or fail with failreason.
-Anything else a signed-on client says goes to the clients of the same name on all nodes, or on the node `dest`.
-Clients get status, ifstat and hbapi-clstat as events.
+Each message in the stream is preceded by its length and a magic number, both 32 bits in host order. A request has
+t=hbapi-req, reqtype, pid, uid, gid and from_id, which is the client's name, or its pid for an unnamed ("casual")
+client. The response has t=hbapi-resp, the same reqtype, and result: OK; ok/more if more messages follow; or badreq or
+fail, with failreason.
+
+Any other message of a signed-on client goes to the clients of the same name on all nodes, or on the node `dest`.
+Clients receive status, ifstat and hbapi-clstat as events.
 
 Source: the API of Heartbeat 3.0.6, as observed.
 """
@@ -24,19 +26,19 @@ HEADER = struct.Struct("=II")
 MAGIC = 0xABCD
 MAX_API_MESSAGE_BYTES = MAX_PACKET_BYTES
 MAX_API_CLIENTS = 100
-MAX_API_QUEUED_BYTES = 4 * 1024 * 1024  # unsent, for a client that does not read; beyond it is hung up on
+MAX_API_QUEUED_BYTES = 4 * 1024 * 1024  # unsent; a client that falls further behind is disconnected
 
 REQUEST, RESPONSE = "hbapi-req", "hbapi-resp"
 OK, MORE, BAD_REQUEST, FAILED = "OK", "ok/more", "badreq", "fail"
 
 PREFIX = "api-"
-"""Before a client's name where it stands among those of modules; no worker's name begins so."""
+"""Prefixed to a client's name wherever it is used as a module name. No worker's name has this prefix."""
 
 CASUAL = "anon"
-"""Whose apiauth holds for clients without a name."""
+"""The name of the apiauth rule for unnamed clients."""
 
 ANYBODY = "default"
-"""Whose apiauth holds for names that have none of their own."""
+"""The name of the apiauth rule for named clients without a rule of their own."""
 
 DEFAULT_APIAUTH: Mapping[str, ApiAuth] = {
     "ipfail": ApiAuth(uids=("hacluster",)),
@@ -49,13 +51,13 @@ DEFAULT_APIAUTH: Mapping[str, ApiAuth] = {
 
 
 class ApiSend(Struct, frozen=True):
-    """Execute: send this message to the program with this serial. Its Finished says nothing."""
+    """A request to the shell to send a message to the API client with this serial. It finishes without a result."""
 
     serial: int
     data: bytes
 
 
 class ApiHangUp(Struct, frozen=True):
-    """Execute: close the connection of the program with this serial, after what was sent to it."""
+    """A request to the shell to close an API client's connection, after sending what is queued for it."""
 
     serial: int

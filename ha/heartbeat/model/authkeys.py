@@ -39,10 +39,10 @@ _METHODS: dict[str, Method] = {
 }
 ENCRYPTING: tuple[Method, ...] = ("chacha20-poly1305", "aes-256-gcm")
 LEGACY: tuple[Method, ...] = ("crc", "md5", "sha1")
-"""What Heartbeat 3.0.6 knows."""
+"""The methods that Heartbeat 3.0.6 supports."""
 
 SECRET_BYTES = 32
-"""Of a key that encrypts."""
+"""The length of an encryption key."""
 _HASHES: dict[Method, str] = {"md5": "md5", "sha1": "sha1", "hmac-sha256": "sha256"}
 _AUTH_LINE = re.compile(r"auth\s*\+?([0-9]{1,9})(?:[\s#].*)?")
 _KEY_LINE = re.compile(r"\s*\+?([0-9]{1,9})\s*([^\s#]*)(\s*)([^ \t\f\v]*)(.*)")
@@ -107,7 +107,9 @@ class AuthKeys(Struct, frozen=True):
         return f"{key.number} {key.digest(data)}"
 
     def verify(self, data: bytes, signature: str) -> bool:
-        """Compares in constant time. Anything that is not "N DIGEST" of a known key is false."""
+        """Return True if `signature` is "N DIGEST" for a known key and matches `data`. The comparison takes constant
+        time.
+        """
         number, _, digest = signature.partition(" ")
         if not number.isascii() or not number.isdigit() or len(number) > 2:
             return False
@@ -120,26 +122,28 @@ class AuthKeys(Struct, frozen=True):
 
 
 class KeyFileContent(Struct, frozen=True):
-    """What an authkeys file declares, and what its reader should be told."""
+    """The keys in an authkeys file, with the warnings to log about it."""
 
     keys: AuthKeys
     warnings: tuple[str, ...] = ()
     cut: tuple[Key, ...] = ()
-    """The keys that release 0.1.0 read differently, as it read them: it cut a key at `#`."""
+    """The keys that contain `#`, truncated there as release 0.1.0 read them."""
 
 
 class WatchKeys(Struct, frozen=True):
-    """Execute: finishes with an AuthKeys when the file says something else than `known`. A file that cannot be used
-    is noted, and waited out."""
+    """A request to the shell that finishes with the new AuthKeys when the file's keys differ from `known`.
+
+    An invalid file is logged, and the request keeps waiting.
+    """
 
     known: AuthKeys
 
 
 def crc32_posix(data: bytes) -> int:
-    """CRC-32 with polynomial 0x04C11DB7, initial value 0, most significant bit first, inverted at the end.
+    """Return the CRC-32 with polynomial 0x04C11DB7, initial value 0, most significant bit first, inverted at the end.
 
-    zlib computes the mirrored form at C speed: mirror each byte going in and the sum coming out. Its second
-    argument is the inverse of the initial value.
+    zlib computes the mirrored form at C speed, so each input byte and the result are mirrored. Its second argument is
+    the inverse of the initial value.
     """
     mirrored = zlib.crc32(data.translate(_MIRRORED), 0xFFFFFFFF)
     return int(f"{mirrored:032b}"[::-1], 2)
@@ -234,7 +238,7 @@ def _parse_random(word: str, method: Method, where: str) -> bytes:
 
 
 def render(keys: AuthKeys) -> str:
-    """The content of an authkeys file, to be encoded with `surrogateescape`; `parse` reads it back."""
+    """Return the text of an authkeys file that `parse` reads back. Encode it with `surrogateescape`."""
     lines = [f"auth {keys.signing}"]
     for key in keys.keys:
         secret = key.secret.hex() if key.encrypts else key.secret.decode("utf-8", "surrogateescape")

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The directives of ha.cf, one function each, in a table. A new directive is a new line of the table.
+"""The directives of ha.cf, each with its reader function. To add one, add a line to DIRECTIVES.
 
-Each function reads the words after the directive into the Draft and raises ValueError, with a text for people, for
-nonsense. The file is read from top to bottom: udpport, baud and bindaddr hold for what follows. A form that Heartbeat
-3.0.6 accepts has the same meaning here, with a warning if it is probably a mistake.
+A reader stores the words after the directive in the Draft, and raises ValueError with a message for the operator if
+they are invalid. The file is read from top to bottom: udpport, baud and bindaddr apply to the lines below them. A form
+that Heartbeat 3.0.6 accepts has the same meaning here, with a warning if it is probably a mistake.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ _INTERFACE = re.compile(r"[A-Za-z0-9_.:@-]{1,15}", re.ASCII)
 
 
 class Draft(Struct):
-    """What has been read so far. `settings` are fields of HaCf by name."""
+    """The part of ha.cf that has been parsed so far. `settings` holds fields of HaCf by name."""
 
     nodes: list[str] = []
     media: list[Medium] = []
@@ -71,21 +71,23 @@ class Draft(Struct):
     ports: dict[MediumKind, int] = {}
     """The udpport at the first line of each kind of medium. Heartbeat keeps it for all lines of that kind."""
     warnings: list[str] = []
-    """About the line that is being read."""
+    """The warnings about the current line."""
 
 
 Reader = Callable[[Draft, list[str]], None]
 
 
 class Directive(Struct, frozen=True):
-    """`least` and `most` words (None: any number) follow it. `acted_on`: False gets a warning, "off" does when a CRM
-    runs, "on" when none does. `once`: not repeated."""
+    """How one directive of ha.cf is parsed."""
 
     read: Reader
     least: int = 1
     most: int | None = 1
+    """The most words that may follow it, or None for any number. `least` is the fewest."""
     acted_on: bool | Literal["on", "off"] = True
+    """Whether it has an effect: always, never, or only with `crm` "on" or "off". Without one it causes a warning."""
     once: bool = False
+    """It may appear only once."""
     words: Literal["each", "text", "fields", "exact"] = "each"
     """How a line is split. "each": at blanks and commas, and each word counts like a line of its own. "text": the same,
     at blanks only. "fields": at blanks, and words after `most` are ignored. "exact": they are an error."""
@@ -100,7 +102,7 @@ def _name(word: str, what: str) -> str:
 
 
 def is_node_name(word: str) -> bool:
-    """As ha.cf would keep it: in lower case."""
+    """Return True if `word` is a valid node name in lower case, the form in which node names are stored."""
     return word == word.lower() and _NAME.fullmatch(word) is not None and len(word) <= MAX_NAME_LENGTH
 
 
@@ -176,7 +178,7 @@ def _setting(name: str, parse: Callable[[str], object]) -> Reader:
 
 
 def _checked(parse: Callable[[str], object]) -> Reader:
-    """A value that is checked but kept only among the parameters."""
+    """Return a reader that validates a value but keeps it only in `HaCf.parameters`."""
 
     def read(_draft: Draft, words: list[str]) -> None:
         parse(words[0])
@@ -185,7 +187,7 @@ def _checked(parse: Callable[[str], object]) -> Reader:
 
 
 def _any_words(_draft: Draft, _words: list[str]) -> None:
-    """Free text: nothing to check but the number of words."""
+    """Accept any text. Only the number of words is checked, by the caller."""
 
 
 def _read_udpport(draft: Draft, words: list[str]) -> None:
@@ -354,7 +356,7 @@ def _read_crm(draft: Draft, words: list[str]) -> None:
 
 
 def _read_env(draft: Draft, words: list[str]) -> None:
-    """Several assignments set several variables, as in Heartbeat. Otherwise the value is the rest of the line."""
+    """Read `env`: one variable per word if all are assignments, as in Heartbeat, else one with the rest of the line."""
     for assignment in words if all(map(_ASSIGNMENT.match, words)) else [" ".join(words)]:
         if not _ASSIGNMENT.match(assignment):
             raise ValueError("env takes NAME=VALUE")
@@ -385,7 +387,10 @@ def _read_stonith_host(draft: Draft, words: list[str]) -> None:
 
 
 def _read_nice_failback(draft: Draft, words: list[str]) -> None:
-    """Heartbeat 3.0.6 ignores the value: the line means `off` below auto_failback on or off, and `legacy` elsewhere."""
+    """Read `nice_failback` as Heartbeat 3.0.6 does, ignoring its value.
+
+    It means `auto_failback off` below a line `auto_failback on` or `off`, and `auto_failback legacy` elsewhere.
+    """
     remedy = "auto_failback off" if parse_boolean(words[0]) else "auto_failback on"
     meaning = "legacy" if draft.settings.get("auto_failback", "legacy") == "legacy" else "off"
     draft.settings["auto_failback"] = meaning

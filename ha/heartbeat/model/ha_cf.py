@@ -1,20 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""ha.cf: how the nodes of a cluster find, trust and miss each other.
+"""The validated content of ha.cf: the nodes, the media between them, and the timings of failure detection.
 
-Syntax and meaning are Heartbeat's. What is ours:
+Syntax and meaning are Heartbeat's, with these extensions:
 
-* Where the file is silent on timing, the defaults of `PROFILES` hold; `profile` chooses among them. An
-  explicit value always wins, wherever it stands.
-* initdead ends at once when every configured node has been heard.
-* Extra directives: `profile default|fast|vm`, `node_weight NODE NUMBER` (its weight in the quorum, else 1),
-  `tie_breaker KIND TARGET [TIME] [OPTION...]` (who decides between two halves of the cluster),
-  `detector fixed|adaptive [TIME]` (whether every node is given deadtime, or less where its packets come regularly),
-  `unfenced_takeover TIME` (without a CRM: start what a lost node held after that time, though nothing has fenced it),
-  `bindaddr ADDRESS[:PORT]` (where the media below it listen and send from),
-  `fragment_size BYTES` (how much of a large message travels in one packet), and `PORT` after the address of a ucast
-  line as `ADDRESS:PORT`.
+* Timings that the file does not set come from `PROFILES`, chosen by `profile default|fast|vm`. An explicit value always
+  wins, wherever it stands.
+* initdead ends as soon as every configured node has responded.
+* `node_weight NODE NUMBER` sets a node's votes, which default to 1.
+* `tie_breaker KIND TARGET [TIME] [OPTION...]` names the arbiter for an even split.
+* `detector fixed|adaptive [TIME]` lets nodes whose packets arrive regularly be declared dead before deadtime.
+* `unfenced_takeover TIME`, without a CRM, starts a lost node's resources after that time even without fencing.
+* `bindaddr ADDRESS[:PORT]` sets the local address of the media below it.
+* `fragment_size BYTES` sets how much of a large message one packet carries.
+* A ucast line may give a port, as `ADDRESS:PORT`.
 
-A directive that is understood but not acted on is named in `HaCf.warnings`.
+A directive that is accepted but has no effect is listed in `HaCf.warnings`.
 """
 
 from __future__ import annotations
@@ -40,21 +40,18 @@ Profile: TypeAlias = Literal["default", "fast", "vm"]
 
 
 class Times(Struct, frozen=True):
-    """Milliseconds: how often a node says it lives, and what silence means.
-
-    `least_deadtime_ms`: 0, and deadtime is fixed; else the detector is adaptive: no shorter silence means death, and
-    deadtime always does.
-    """
+    """The timings of failure detection, in milliseconds."""
 
     keepalive_ms: int
     warntime_ms: int
     deadtime_ms: int
     initdead_ms: int
     least_deadtime_ms: int = 0
+    """For the adaptive detector, the shortest silence that can mean death. 0 if deadtime is fixed."""
 
     @property
     def shortest_ms(self) -> int:
-        """The shortest silence for which a node may be given up."""
+        """Return the shortest silence after which a node may be declared dead."""
         return self.least_deadtime_ms or self.deadtime_ms
 
 
@@ -68,7 +65,7 @@ of 8 s even if heartbeat hangs right afterwards (1 s + 5 s + 150 ms). Its initde
 
 
 class ApiAuth(Struct, frozen=True):
-    """Who may sign on as a client: any of these users, or of these groups. Names or numbers, as the file has them."""
+    """The users and groups that may sign on as an API client, as names or numbers."""
 
     uids: tuple[str, ...] = ()
     gids: tuple[str, ...] = ()
@@ -83,8 +80,11 @@ class Respawn(Struct, frozen=True):
 
 
 class StonithHost(Struct, frozen=True):
-    """A `stonith_host FROM PLUGIN PARAMETERS` line: a fence device, and the node from where it works ("*": any). Or
-    `stonith PLUGIN FILE`: the parameters are in that file."""
+    """A fence device from `stonith_host HOST PLUGIN PARAMETERS` or `stonith PLUGIN FILE`.
+
+    `host` is the node that can use it, or "*" for any. With `is_file`, `parameters` is the path of a file that has
+    them.
+    """
 
     host: str
     plugin: str
@@ -96,14 +96,14 @@ PING = "ping"
 
 
 class PingNode(Struct, frozen=True):
-    """From a `ping` line (one address, which is its name) or a `ping_group` line (up if any address answers)."""
+    """A ping node: one address from a `ping` line, or several from a `ping_group` line, of which any may reply."""
 
     name: str
     addresses: tuple[str, ...]
 
     @property
     def medium(self) -> str:
-        """What `ha.machine.Wire.medium` calls it; the peer on it is an address."""
+        """Return the ping node's name as a medium, as used in `ha.machine.Wire.medium`."""
         return f"{PING} {self.name}"
 
     def media(self) -> list[Medium]:
@@ -111,7 +111,7 @@ class PingNode(Struct, frozen=True):
 
 
 class HaCf(Struct, frozen=True):
-    """All of ha.cf, checked. Node names are in lower case, in the file's order."""
+    """The validated content of ha.cf. Node names are in lower case, in the file's order."""
 
     nodes: tuple[str, ...]
     media: tuple[Medium, ...]
@@ -149,8 +149,10 @@ class HaCf(Struct, frozen=True):
 
     @property
     def tie_breaker_wait_ms(self) -> int:
-        """How long a half of the cluster waits for its tie-breaker. A ping node that is out of reach is known to be so
-        that long after the peers are."""
+        """Return how long half of a split cluster waits for its tie-breaker.
+
+        For a ping node, this is how much later than a lost peer it would be found dead.
+        """
         if self.tie_breaker is None or self.tie_breaker.kind != "ping":
             return 0 if self.tie_breaker is None else self.tie_breaker.timeout_ms
         return max(self.deadping_ms - self.deadtime_ms, 0) + 3 * self.keepalive_ms
@@ -173,8 +175,10 @@ class HaCf(Struct, frozen=True):
 
 
 class WatchHaCf(Struct, frozen=True):
-    """Execute: finishes with an HaCf when the operator asks for the file to be read again. A file that cannot be used
-    is noted, and waited out."""
+    """A request to the shell that finishes with the new HaCf when the operator triggers a reload.
+
+    An invalid file is logged, and the request keeps waiting.
+    """
 
 
 class HaCfError(ValueError):

@@ -15,11 +15,11 @@ HEARTBEAT_DEADTIME_MS = 30_000  # the default of Heartbeat 3.0.6
 UNSUPPORTED_MEDIA = ("rds", "tipc")
 
 WITH_SECRETS = ("stonith_host", "tie_breaker")
-"""Directives that may hold passwords: clients and resource scripts are not told of them."""
+"""Directives that may contain passwords, and so are hidden from API clients and resource scripts."""
 
 
 def parse(text: str, filename: str) -> HaCf:
-    """The checked content of an ha.cf. Raises HaCfError with all mistakes, each with file and line."""
+    """Parse and validate the text of an ha.cf. Raises HaCfError with all mistakes, each with file and line."""
     if len(text) > MAX_HA_CF_BYTES:
         raise HaCfError((f"{filename}: longer than {MAX_HA_CF_BYTES} bytes",))
     draft = Draft()
@@ -78,14 +78,14 @@ def parse(text: str, filename: str) -> HaCf:
 
 
 def _passive(found: list[tuple[str, str]], has_crm: bool) -> list[str]:
-    """Warnings of directives that have no effect, in a cluster with a CRM or in one without."""
-    said = []
+    """Return warnings for the directives that have no effect, given whether the cluster has a CRM."""
+    warnings = []
     for name, where in found:
         acted_on = DIRECTIVES[name].acted_on
         if acted_on is False or acted_on == ("off" if has_crm else "on"):
             why = "" if acted_on is False else f" {'with' if has_crm else 'without'} a CRM"
-            said.append(f"{where}: {name} is understood but not acted on{why}")
-    return said
+            warnings.append(f"{where}: {name} is understood but not acted on{why}")
+    return warnings
 
 
 def _read_line(draft: Draft, name: str, words: list[str], lines: dict[str, int]) -> list[str]:
@@ -158,7 +158,7 @@ def _adjust_times(draft: Draft, filename: str, lines: dict[str, int]) -> list[st
 
 
 def _times(draft: Draft) -> Times:
-    """What the file says, else what its profile says; warntime and initdead follow an explicit deadtime."""
+    """Return the timings from the file, or else from its profile. warntime and initdead follow an explicit deadtime."""
     profile = PROFILES[draft.settings.get("profile", "default")]
     given = draft.times
     deadtime_ms = given.get("deadtime_ms", profile.deadtime_ms)
@@ -178,7 +178,7 @@ def _times(draft: Draft) -> Times:
 
 def _check_times(times: Times, draft: Draft, filename: str, lines: dict[str, int]) -> list[str]:
     def where(*names: str) -> str:
-        """The last line of those that the file has."""
+        """Return the file name and the number of the last line that has one of these directives."""
         return f"{filename}:{max(lines.get(name, 0) for name in names)}"
 
     problems = []
@@ -210,9 +210,9 @@ def _check_whole(draft: Draft, filename: str, lines: dict[str, int]) -> list[str
     if not draft.nodes and draft.settings.get("autojoin") != "any":
         problems.append(f"{filename}: no nodes: add a line `node NAME...`, or `autojoin any`")
     weights = draft.settings.get("weights", {})
-    strangers = [name for name in weights if name not in draft.nodes]
-    if strangers:
-        problems.append(f"{filename}: node_weight of {', '.join(strangers)}: not in a `node` line")
+    unknown = [name for name in weights if name not in draft.nodes]
+    if unknown:
+        problems.append(f"{filename}: node_weight of {', '.join(unknown)}: not in a `node` line")
     tie_breaker = draft.settings.get("tie_breaker")
     if tie_breaker is not None and tie_breaker.kind == "ping":
         names = {ping.name.lower(): ping.name for ping in draft.ping} | {ping.name: ping.name for ping in draft.ping}

@@ -10,7 +10,7 @@ from msgspec import Struct
 
 MediumKind: TypeAlias = Literal["ucast", "ucast6", "mcast", "mcast6", "bcast", "serial", "ping"]
 UNICAST = "ucast"
-"""How the names of ucast and ucast6 begin: media with an address for each peer."""
+"""The common prefix of ucast and ucast6, the media with one address per peer."""
 
 
 class Medium(Struct, frozen=True):
@@ -34,22 +34,22 @@ class Medium(Struct, frozen=True):
 
     @property
     def name(self) -> str:
-        """What `ha.machine.Wire.medium` calls it: lines of one kind and interface are one medium."""
+        """Return the name used in `ha.machine.Wire.medium`. Lines of the same kind and interface share it."""
         return f"{self.kind} {self.interface}"
 
     @property
     def link(self) -> str:
-        """What `cl_status listhblinks` calls it, as in Heartbeat 3.0.6: the interface."""
+        """Return the name that `cl_status listhblinks` shows, which is the interface, as in Heartbeat 3.0.6."""
         return self.interface
 
     @property
     def peer(self) -> str:
-        """What `ha.machine.Wire.peer` calls the other end; "" for media that many listen on."""
+        """Return the peer's address as used in `ha.machine.Wire.peer`, or "" for a medium that all nodes share."""
         return peer_name(self.address, self.port) if self.kind in ("ucast", "ucast6") else ""
 
 
 def is_socket_name(text: str) -> bool:
-    """Whether `peer_name` could have made it."""
+    """Return True if `text` is an IP address and port in exactly the form that `peer_name` produces."""
     host, _, port = text.rpartition(":")
     try:
         address = ip_address(host.removeprefix("[").removesuffix("]"))

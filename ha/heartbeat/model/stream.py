@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The packets of an association between two of our nodes.
+"""The packets of an association, the reliable connection between two nodes.
 
-Their types begin with NS_, so that Heartbeat 3.0.6 neither numbers nor misses them.
+Their types begin with NS_, so that Heartbeat 3.0.6 expects no sequence number in them.
 
-    NS_ha_hello   "this is my session; I am attached to that one of yours"
-    NS_ha_data    a chunk of a frame, numbered; carries an acknowledgement too
-    NS_ha_ack     all chunks up to `acknowledged` have arrived, and those of `missing` have not
+    NS_ha_hello   the handshake, which carries no data
+    NS_ha_data    a numbered chunk of a frame, with an acknowledgement
+    NS_ha_ack     an acknowledgement, with the ranges that are missing
 
-Every one carries `session` (the sender's) and `attached` (the receiver's, as the sender knows it, 0 for none).
+Each carries the sender's `session`, and in `attached` the receiver's session as the sender knows it, or 0.
 
-A peer whose status says protocol 2 (`ha`) gets data and acknowledgements packed into one field, as an array of
-MessagePack: a dozen fields in letters are most of what a short message costs. Others get each in a field of its own.
+For a peer whose status announces protocol 2 (field `ha`), data and acknowledgements are packed into one MessagePack
+field, because a dozen text fields are most of a short message's cost. Older peers get separate fields.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ MAX_MISSING_RANGES = 64  # in one acknowledgement; later gaps are reported when 
 MAX_CHUNK_BYTES = 64 * 1024
 MAX_MODULE_NAME_LENGTH = 32
 MAX_CHUNKS_OF_FRAME = 1 << 20
-MAX_KNOWN_NAMES = 64  # judged once: every chunk names two modules
+MAX_KNOWN_NAMES = 64  # cached validations: every chunk names two modules
 
 HELLO, DATA, ACK = "NS_ha_hello", "NS_ha_data", "NS_ha_ack"
 
@@ -38,7 +38,7 @@ Number: TypeAlias = Annotated[int, msgspec.Meta(ge=0)]
 
 
 class Frame(msgspec.Struct, frozen=True):
-    """What an association carries: a message from module to module, or news that a module signed on or hung up."""
+    """The unit that an association carries: a message between modules, or a notice that a module is up or down."""
 
     kind: FrameKind
     from_module: str
@@ -47,7 +47,7 @@ class Frame(msgspec.Struct, frozen=True):
 
 
 class Hello(msgspec.Struct, frozen=True):
-    """`over`: the receiver's sessions up to this one are over for the sender."""
+    """The handshake packet of an association. The sender considers the receiver's sessions up to `over` ended."""
 
     session: int
     attached: int
@@ -55,27 +55,27 @@ class Hello(msgspec.Struct, frozen=True):
 
 
 class Chunk(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """A piece of a frame. `remaining` chunks of the same frame follow, the frames of one module never interleave.
-
-    `number` counts the session's chunks from 1, `order` those of `from_module` alone: a loss holds up one module only.
-    `push` asks for an acknowledgement at once.
-    """
+    """One packet's piece of a frame. The frames of one module never interleave."""
 
     session: Number
     attached: Number
     number: Number
+    """Counts all chunks of the session, from 1."""
     order: Number
+    """Counts only the chunks of `from_module`, so that a loss delays only that module."""
     acknowledged: Number
     kind: FrameKind
     from_module: str
     to_module: str
     remaining: Number
+    """How many more chunks of the same frame follow."""
     push: bool
+    """Requests an immediate acknowledgement."""
     data: bytes
 
 
 class Ack(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """Of the chunks from `acknowledged` up to `seen`, exactly those of `missing` have not arrived."""
+    """Acknowledges all chunks up to `acknowledged`, and all up to `seen` except the ranges in `missing`."""
 
     session: Number
     attached: Number
@@ -95,7 +95,7 @@ _acks = msgspec.msgpack.Decoder(Ack)
 
 
 def to_fields(packet: StreamPacket, packed: bool = False) -> list[tuple[str, Value]]:
-    """The packet's own fields; the sender's common ones are added to them."""
+    """Return the wire fields of an association packet, to which the sender adds the common ones."""
     if packed and not isinstance(packet, Hello):
         return [("t", ACK if isinstance(packet, Ack) else DATA), (PACKED, _encoder.encode(packet))]
     session: list[tuple[str, Value]] = [("ss", f"{packet.session:x}"), ("ps", f"{packet.attached:x}")]
@@ -126,7 +126,7 @@ def to_fields(packet: StreamPacket, packed: bool = False) -> list[tuple[str, Val
 
 
 def from_fields(fields: Fields) -> StreamPacket:
-    """The association's packet in `fields`. Raises WireError when a field is absent or out of its range."""
+    """Return the association packet in `fields`. Raises WireError if a field is missing or out of range."""
     kind = fields.text("t")
     if kind in (DATA, ACK) and PACKED in fields:
         return _unpacked(kind, fields.binary(PACKED))
@@ -135,13 +135,15 @@ def from_fields(fields: Fields) -> StreamPacket:
         return Hello(session, attached, _number(fields, "over"))
     acknowledged = _number(fields, "ackseq")
     if kind == ACK:
-        return _sound_ack(Ack(session, attached, acknowledged, _number(fields, "seen"), _ranges(fields.text("miss"))))
+        return _validated_ack(
+            Ack(session, attached, acknowledged, _number(fields, "seen"), _ranges(fields.text("miss")))
+        )
     if kind != DATA:
         raise WireError(f"{kind} is no packet of an association")
     frame_kind = fields.text("k")
     if frame_kind not in ("message", "up", "down"):
         raise WireError("unknown kind of frame")
-    return _sound_chunk(
+    return _validated_chunk(
         Chunk(
             session,
             attached,
@@ -160,12 +162,12 @@ def from_fields(fields: Fields) -> StreamPacket:
 
 def _unpacked(kind: str, data: bytes) -> StreamPacket:
     try:
-        return _sound_chunk(_chunks.decode(data)) if kind == DATA else _sound_ack(_acks.decode(data))
+        return _validated_chunk(_chunks.decode(data)) if kind == DATA else _validated_ack(_acks.decode(data))
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise WireError(f"a packed packet that is none: {error}") from error
 
 
-def _sound_ack(ack: Ack) -> Ack:
+def _validated_ack(ack: Ack) -> Ack:
     if ack.seen < ack.acknowledged:
         raise WireError("an acknowledgement that contradicts itself")
     if len(ack.missing) > MAX_MISSING_RANGES or any(first > last for first, last in ack.missing):
@@ -173,7 +175,7 @@ def _sound_ack(ack: Ack) -> Ack:
     return ack
 
 
-def _sound_chunk(chunk: Chunk) -> Chunk:
+def _validated_chunk(chunk: Chunk) -> Chunk:
     is_too_long = len(chunk.data) > MAX_CHUNK_BYTES or chunk.remaining >= MAX_CHUNKS_OF_FRAME
     if is_too_long or not 0 < chunk.order <= chunk.number:
         raise WireError("a chunk out of its limits")

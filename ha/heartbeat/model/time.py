@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Times and truths as ha.cf writes them."""
+"""Parsers for the durations, booleans and numbers in ha.cf."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ _NUMBER = re.compile(r"-?\d{1,10}", re.ASCII)
 
 
 def parse_time_ms(word: str) -> int:
-    """Seconds with fractions, or a number with ms, msec, us or usec. Raises ValueError with a text for people.
+    """Return a duration in milliseconds, given in seconds or with ms, msec, us or usec. Raises ValueError.
 
-    The result is whole milliseconds, rounded up, so that a positive time never becomes none.
+    The result is rounded up, so that a positive time never becomes zero.
     """
     match = _TIME.fullmatch(word.lower())
     if match is None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The adaptive detector: early where all speaks for it, patient where the network or the observer itself is bad."""
+"""The adaptive detector: early when all evidence agrees, and slower on a bad network or a stalled observer."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the haresources worker has said, and what it hears: from a Heartbeat 3.0.6, and from a node of ours."""
+"""Resource messages to and from the haresources worker, with peers of both kinds."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Heartbeat's client protocol: requests and answers, who may, events, and nonsense."""
+"""Heartbeat's client protocol: requests, responses, authorization, events and malformed input."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The programs' end of the register socket, with a scripted heartbeat at the other one."""
+"""The API client, against a scripted heartbeat at the register socket."""
 
 from __future__ import annotations
 

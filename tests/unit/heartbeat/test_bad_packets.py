@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Packets that no key opens: anybody can send them, and one of the senders may be a node that an operator misses."""
+"""Packets that fail authentication are logged at a limited rate, without hiding a misconfigured node."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Nodes that the cluster adds and deletes while heartbeat runs: who is heard, by which address, and what is kept."""
+"""Nodes added and deleted at run time: whose packets are accepted, their addresses, and what is saved."""
 
 from __future__ import annotations
 

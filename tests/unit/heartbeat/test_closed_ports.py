@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A closed port is a hint: the node is asked at once and suspected as soon as it may be, and never sooner."""
+"""A closed port triggers a probe and an early suspicion, but never before the least deadtime."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The story of a wrong first idea, and what the detector does instead."""
+"""The failure detector does not count this node's own stalls as a peer's silence."""
 
 from __future__ import annotations
 
@@ -56,17 +56,17 @@ def test_evidence_says_what_was_seen() -> None:
 
 def test_a_loop_on_time_was_not_away() -> None:
     punctuality = Punctuality(TIMES)
-    assert punctuality.absence_ms(10**9) == 0
+    assert punctuality.stall_ms(10**9) == 0
     punctuality.expect(1_000)
-    assert punctuality.absence_ms(1_000) == 0
-    assert punctuality.absence_ms(1_000 + punctuality.tolerance_ms) == 0
+    assert punctuality.stall_ms(1_000) == 0
+    assert punctuality.stall_ms(1_000 + punctuality.tolerance_ms) == 0
 
 
 def test_a_late_loop_was_away_and_says_so_once() -> None:
     punctuality = Punctuality(TIMES)
     punctuality.expect(1_000)
-    assert punctuality.absence_ms(4_000) == 3_000
-    assert punctuality.absence_ms(4_000) == 0
-    assert punctuality.absence_ms(4_005) == 0
+    assert punctuality.stall_ms(4_000) == 3_000
+    assert punctuality.stall_ms(4_000) == 0
+    assert punctuality.stall_ms(4_005) == 0
     assert punctuality.worst_ms(4_900) == 3_000
     assert punctuality.worst_ms(4_006 + TIMES.deadtime_ms) == 0

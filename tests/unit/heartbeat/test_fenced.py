@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A confirmed fencing shortens what a silence must last, and a sign of life takes that back."""
+"""Confirmed fencing shortens a node's deadline, and a new status restores it."""
 
 from __future__ import annotations
 

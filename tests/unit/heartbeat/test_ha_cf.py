@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""ha.cf: every directive, the defaults, and every kind of nonsense with its line."""
+"""Parsing ha.cf: every directive, the defaults, and each kind of error with its line number."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Generation and uuid outlive a change of program on the node, in both directions."""
+"""The generation and UUID survive a switch between Heartbeat 3.0.6 and this product, in both directions."""
 
 from __future__ import annotations
 

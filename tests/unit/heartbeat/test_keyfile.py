@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from ha.heartbeat.core import build
-from ha.heartbeat.io.keyfile import LOOK_EVERY_MS, KeyFile
+from ha.heartbeat.io.keyfile import POLL_INTERVAL_MS, KeyFile
 from ha.heartbeat.model import AuthKeys, parse, parse_authkeys
 from ha.heartbeat.model.authkeys import WatchKeys
 from ha.machine import Execute, Finished, Note, Started
@@ -49,14 +49,14 @@ def test_a_changed_file_is_told_once(root: Root) -> None:
     loop, watcher = Loop(), KeyFile(root)
     watcher.open(loop)  # type: ignore[arg-type]
     watcher.execute("authkeys", WatchKeys(parse_authkeys(OLD, "f")))
-    loop.pass_time(LOOK_EVERY_MS)
+    loop.pass_time(POLL_INTERVAL_MS)
     write(root, OLD)
-    loop.pass_time(LOOK_EVERY_MS)
+    loop.pass_time(POLL_INTERVAL_MS)
     assert loop.finished == []
     write(root, BOTH)
-    loop.pass_time(LOOK_EVERY_MS)
+    loop.pass_time(POLL_INTERVAL_MS)
     assert loop.finished == [("authkeys", parse_authkeys(BOTH, "f"))]
-    loop.pass_time(LOOK_EVERY_MS)
+    loop.pass_time(POLL_INTERVAL_MS)
     assert len(loop.finished) == 1
 
 
@@ -66,14 +66,14 @@ def test_a_bad_file_is_noted_once_and_waited_out(root: Root) -> None:
     watcher.execute("authkeys", WatchKeys(parse_authkeys(OLD, "f")))
     for text, mode in (("auth 7\n", 0o600), (BOTH, 0o644)):
         write(root, text, mode)
-        loop.pass_time(LOOK_EVERY_MS)
-        loop.pass_time(LOOK_EVERY_MS)
+        loop.pass_time(POLL_INTERVAL_MS)
+        loop.pass_time(POLL_INTERVAL_MS)
     assert len(loop.notes) == 2
     assert all("keeping the current keys" in note for note in loop.notes)
     root.authkeys.unlink()
-    loop.pass_time(LOOK_EVERY_MS)
+    loop.pass_time(POLL_INTERVAL_MS)
     write(root, BOTH)
-    loop.pass_time(LOOK_EVERY_MS)
+    loop.pass_time(POLL_INTERVAL_MS)
     assert [operation for operation, _ in loop.finished] == ["authkeys"]
 
 

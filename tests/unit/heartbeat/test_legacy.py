@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Beside a Heartbeat 3.0.6: what it needs to see of us, and what we make of it.
+"""Interoperation with Heartbeat 3.0.6: what it needs to receive, and how its packets are handled.
 
-The peer here says what an independent peer had to say to be called active by real 3.0.6 daemons.
+The peer here sends what an independent peer had to send to be reported as active by real 3.0.6 daemons.
 """
 
 from __future__ import annotations

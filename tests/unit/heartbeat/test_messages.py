@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stories of messages between modules: order, fragments, modules that come and go, limits."""
+"""Messages between workers: order, fragmentation, workers that restart, and limits."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Stories of nodes: starting, dying, returning, leaving, restarting, hearing in one direction only."""
+"""Node states: start, failure, return, clean shutdown, restart and one-way links."""
 
 from __future__ import annotations
 
@@ -183,7 +183,7 @@ def test_no_goodbye_while_resources_may_run() -> None:
 
 @pytest.mark.parametrize(("said", "state"), [(False, "active"), (True, "left")])
 def test_a_goodbye_needs_the_word_of_the_crmd(said: bool, state: str) -> None:
-    """A crmd that was too slow to leave is ended all the same: nobody knows what still runs here (P1)."""
+    """A crmd that was too slow to leave is ended all the same: nobody knows what still runs here."""
     world = settled()
     world.connect("c", "crmd")
     if said:

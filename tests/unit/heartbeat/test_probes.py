@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Lost packets: a late node is asked before it is given up, and one that loses most of them is not taken back."""
+"""Packet loss: a late node is probed before it is declared dead, and a very lossy one stays dead."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""ha.cf read again: what is applied, what is named."""
+"""Reloading ha.cf: which changes are applied, and which are reported as needing a restart."""
 
 from __future__ import annotations
 

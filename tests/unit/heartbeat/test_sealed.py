@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Encrypted packets: what opens them, what does not, and nonces that never repeat."""
+"""Encrypted packets: which are accepted, which are rejected, and that nonces never repeat."""
 
 from __future__ import annotations
 

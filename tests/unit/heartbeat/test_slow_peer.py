@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A peer that is slower than the network is not held down by being sent everything again and again."""
+"""A slow peer is not flooded with retransmissions."""
 
 from __future__ import annotations
 

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Heartbeat's packets: fields by name, in two framings, signed with a key of the cluster.
 
-    Fields      what a packet says: ordered (name, value) pairs; the type of a value is the type of its field
+    Fields      a packet's content: ordered (name, value) pairs; the type of a value is the type of its field
     netstring   the framing every sender since Heartbeat 2 uses
     classic     the older one, in lines; receivers accept both
-    sealed      the same, encrypted
+    sealed      encrypted packets
     packet      pack and unpack: framing plus signature
 
 Whatever arrives, decoding either returns Fields or raises WireError, and nothing else.

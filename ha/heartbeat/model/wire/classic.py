@@ -29,8 +29,7 @@ AUTH = "auth"
 
 
 def fits(fields: Fields) -> bool:
-    """Whether lines can carry the values. Messages that they cannot carry travel as netstrings, as in Heartbeat 3.0.6:
-    every receiver takes both."""
+    """Return True if the classic framing can carry all values. Otherwise netstrings are used, as in Heartbeat 3.0.6."""
     return all(
         isinstance(value, bytes) or (isinstance(value, str) and "\n" not in value and "\0" not in value)
         for _, value in fields.items
@@ -38,7 +37,7 @@ def fits(fields: Fields) -> bool:
 
 
 def encode_lines(fields: Fields) -> bytes:
-    """The field lines that a signature covers. Raises WireError for values that lines cannot carry."""
+    """Return the field lines that the signature covers. Raises WireError for values that lines cannot carry."""
     if len(fields.items) > MAX_FIELDS:
         raise WireError(f"more than {MAX_FIELDS} fields")
     return b"".join(_encode_line(name, value) for name, value in fields.items if name != AUTH)
@@ -56,13 +55,13 @@ def _encode_line(name: str, value: Value) -> bytes:
 
 
 def frame(lines: bytes, auth: str) -> bytes:
-    """A whole packet; without an `auth` line when that is empty (between processes of one machine)."""
+    """Return a whole packet from its field lines and signature. An empty `auth`, for local clients, adds no line."""
     signature = b"auth=%s\n" % encode_text(auth) if auth else b""
     return START + lines + signature + END
 
 
 def split(data: bytes) -> tuple[bytes, str]:
-    """(the bytes that are signed, the value of auth), nothing decoded yet. Raises WireError."""
+    """Return a packet's signed bytes and its signature, without decoding any field. Raises WireError."""
     if len(data) > MAX_PACKET_BYTES:
         raise WireError(f"packet longer than {MAX_PACKET_BYTES} bytes")
     body = data.rstrip(b"\0")
@@ -75,7 +74,7 @@ def split(data: bytes) -> tuple[bytes, str]:
 
 
 def decode_lines(signed: bytes) -> Fields:
-    """The fields of the signed lines. Raises WireError."""
+    """Decode the signed lines of a packet into fields. Raises WireError."""
     lines = signed.split(b"\n")[:-1]
     if len(lines) > MAX_FIELDS:
         raise WireError(f"more than {MAX_FIELDS} fields")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a packet says: fields in order, each a name and a typed value."""
+"""A packet's content: an ordered list of fields, each with a name and a typed value."""
 
 from __future__ import annotations
 
@@ -20,15 +20,15 @@ _DIGITS = frozenset("0123456789abcdefABCDEF")
 
 
 class WireError(ValueError):
-    """A packet, or a value in it, is not what the protocol allows. It is the sender's fault."""
+    """A packet or one of its values violates the protocol."""
 
 
 class BadSignature(WireError):
-    """A well-formed packet that no key of ours vouches for."""
+    """A well-formed packet fails authentication with this node's keys."""
 
 
 class Compressed(Struct, frozen=True):
-    """A field that travels compressed (type 4) and was not opened; `data` is the compressor's raw output."""
+    """A field value that is still compressed (type 4). `data` is the compressor's raw output."""
 
     data: bytes
 
@@ -70,7 +70,7 @@ class Fields:
         return self._first.get(name)
 
     def text(self, name: str, default: str = "") -> str:
-        """The string `name`, or the default when it is absent. Raises WireError when it is no string."""
+        """Return the named string field, or `default` if it is absent. Raises WireError if it has another type."""
         value = self._first.get(name)
         if value is None:
             return default
@@ -79,14 +79,17 @@ class Fields:
         return value
 
     def binary(self, name: str) -> bytes:
-        """The bytes `name`, empty when absent. Raises WireError when it is not binary."""
+        """Return the named binary field, or b"" if it is absent. Raises WireError if it has another type."""
         value = self._first.get(name, b"")
         if not isinstance(value, bytes):
             raise WireError(f"field {name} is not binary")
         return value
 
     def hexadecimal(self, name: str) -> int | None:
-        """The number `name` in base 16, None when absent. Raises WireError when it is no such number."""
+        """Return the named field as a hexadecimal number, or None if it is absent.
+
+        Raises WireError if it is invalid.
+        """
         return self._number(name, 16)
 
     def decimal(self, name: str) -> int | None:
@@ -106,7 +109,7 @@ class Fields:
 
 
 def encode_text(text: str) -> bytes:
-    """Strings travel as UTF-8; bytes that are none survive a round trip as surrogates."""
+    """Encode a string as UTF-8, restoring invalid bytes that `decode_text` turned into surrogates."""
     try:
         return text.encode("utf-8", "surrogateescape")
     except UnicodeEncodeError as error:

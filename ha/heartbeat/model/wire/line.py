@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Packets on a serial line: where one begins and ends in a stream of bytes that may lose and invent some.
+"""Finding packet boundaries on a serial line, which may lose or corrupt bytes.
 
-A packet is preceded by a line break and followed by one. Whatever does not fit is skipped up to the next beginning.
+A line break precedes and follows each packet. Invalid bytes are skipped up to the start of the next packet.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ def frame(packet: bytes) -> bytes:
 
 
 class Splitter:
-    """What has come and is no whole packet yet; never more than twice MAX_LINE_PACKET_BYTES."""
+    """Splits a serial line's byte stream into packets. It buffers at most twice MAX_LINE_PACKET_BYTES."""
 
     def __init__(self) -> None:
         self.buffer = b""
 
     def feed(self, data: bytes) -> list[bytes]:
-        """The packets that are whole now."""
+        """Add received bytes, and return the packets that are now complete."""
         self.buffer += data
         packets = []
         while (start := _first(self.buffer, 0)) >= 0:
@@ -50,13 +50,13 @@ def _first(data: bytes, position: int) -> int:
 
 
 def _next(data: bytes) -> int:
-    """Where another packet begins after the one at 0, if one does; else -1."""
+    """Return the position at which a second packet begins in `data`, or -1."""
     found = [place for start in STARTS if (place := data.find(b"\n" + start, len(netstring.START))) > 0]
     return min(found, default=-1)
 
 
 def _end(data: bytes) -> int:
-    """Where the packet at 0 ends; 0 when more must come. Raises WireError when it is none."""
+    """Return the end of the packet that starts `data`, or 0 if it is incomplete. Raises WireError if it is invalid."""
     if data.startswith(sealed.START):
         return _limited(data, sealed.length(data))
     if data.startswith(classic.START):
@@ -77,7 +77,7 @@ def _limited(data: bytes, end: int) -> int:
 
 
 def _after(data: bytes, position: int) -> int:
-    """Where the netstring at `position` ends; 0 when more must come. Raises WireError."""
+    """Return the end of the netstring at `position`, or 0 if it is incomplete. Raises WireError if it is invalid."""
     colon = data.find(b":", position, position + netstring.MAX_LENGTH_DIGITS + 1)
     if colon < 0:
         rest = data[position : position + netstring.MAX_LENGTH_DIGITS + 1]

@@ -33,11 +33,11 @@ STRING, BINARY, MESSAGE, LIST, COMPRESSED, UNCOMPRESSED = range(6)
 _KINDS = frozenset(b"%d" % kind for kind in range(6))
 
 _HEAD = re.compile(rb"(\d{1,%d}):\(([0-5])\)([^=]{1,%d})=" % (MAX_LENGTH_DIGITS, MAX_NAME_LENGTH))
-"""A field up to its value. One match a field: decoding is most of what a heartbeat worker's time goes into."""
+"""Matches a field up to its value in one step, because decoding takes most of heartbeat's CPU time."""
 
 
 def encode(fields: Fields, depth: int = 0) -> bytes:
-    """The framed fields, from "###" to "%%%" and its newline. Raises WireError when they cannot be framed."""
+    """Return the fields in netstring framing, without a signature. Raises WireError if they exceed a limit."""
     if depth >= MAX_NESTING:
         raise WireError(f"messages nested deeper than {MAX_NESTING}")
     if len(fields.items) > MAX_FIELDS:
@@ -68,7 +68,7 @@ def _encode_value(value: Value, depth: int) -> tuple[int, bytes]:
 
 
 def decode(data: bytes) -> tuple[Fields, int]:
-    """The fields of a packet and the position after "%%%\\n". Raises WireError for anything malformed."""
+    """Return a packet's fields and the position after its end marker. Raises WireError if it is malformed."""
     if len(data) > MAX_PACKET_BYTES:
         raise WireError(f"packet longer than {MAX_PACKET_BYTES} bytes")
     return _decode_message(data, 0, 0)
@@ -99,7 +99,7 @@ def _decode_message(data: bytes, position: int, depth: int) -> tuple[Fields, int
 
 
 def _malformed(data: bytes, position: int) -> WireError:
-    """What is wrong with the field at `position`."""
+    """Return the error that describes the malformed field at `position`."""
     start, _ = decode_length(data, position)
     opening, kind, closing = data[start : start + 1], data[start + 1 : start + 2], data[start + 2 : start + 3]
     if opening == b"(" and closing == b")" and kind not in _KINDS:
@@ -108,7 +108,7 @@ def _malformed(data: bytes, position: int) -> WireError:
 
 
 def split(data: bytes) -> tuple[bytes, str]:
-    """(the bytes that are signed, the text of the signature), nothing decoded yet. Raises WireError."""
+    """Return a packet's signed bytes and its signature, without decoding any field. Raises WireError."""
     if len(data) > MAX_PACKET_BYTES:
         raise WireError(f"packet longer than {MAX_PACKET_BYTES} bytes")
     end = data.rfind(END, max(0, len(data) - MAX_TRAILER_BYTES))
@@ -122,7 +122,7 @@ def split(data: bytes) -> tuple[bytes, str]:
 
 
 def decode_length(data: bytes, position: int) -> tuple[int, int]:
-    """Where the netstring at `position` begins and ends (its comma stands at the end)."""
+    """Return the start and end of the content of the netstring at `position`. Its comma is at the end position."""
     colon = data.find(b":", position, position + MAX_LENGTH_DIGITS + 1)
     digits = data[position:colon] if colon > 0 else b""
     if not digits.isdigit():

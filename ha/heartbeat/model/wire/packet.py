@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A packet is framing plus signature: `pack` what we send, `unpack` what arrives."""
+"""Converting between fields and authenticated packets: `pack` for sending, `unpack` for receiving."""
 
 from __future__ import annotations
 
@@ -31,14 +31,16 @@ Algorithm: TypeAlias = Literal["zlib", "bz2"]
 
 ALGORITHM = "_compression_algorithm"
 RECENT, MAX_RECENT_BYTES = 256, 2048
-"""The last short packets need not be checked and decoded twice: each comes once per medium, those of all other nodes
-between, and once per simulated node."""
+"""The number and largest size of cached packets. The same packet arrives once per medium, and per simulated node."""
 
 PAYLOAD = "_compressed_payload"  # traditional compression: the whole message inside one field
 
 
 class Compression(Struct, frozen=True):
-    """How messages are compressed that Heartbeat 3.0.6 may read. `whole`: ha.cf's traditional_compression."""
+    """The compression settings for packets that Heartbeat 3.0.6 may read.
+
+    `whole` is ha.cf's traditional_compression.
+    """
 
     algorithm: Algorithm = "zlib"
     threshold_bytes: int = 2 * 1024
@@ -52,10 +54,11 @@ def pack(
     nonces: Nonces | None = None,
     compact: bool = False,
 ) -> bytes:
-    """The signed packet, or the encrypted one if the signing key encrypts: then `nonces` are the sender's,
-    and `compact` is whether all who hear it know the shorter form.
+    """Return the fields as a signed packet, or as an encrypted one if the signing key encrypts.
 
-    Raises WireError when the fields do not fit MAX_PACKET_BYTES."""
+    Encryption needs the sender's `nonces`, and uses the compact format with `compact`. Raises WireError if the packet
+    exceeds MAX_PACKET_BYTES.
+    """
     key = keys.signing_key()
     if key.encrypts:
         assert nonces is not None, "encryption without nonces"
@@ -73,9 +76,9 @@ def pack(
 
 
 def unpack(packet: bytes, keys: AuthKeys) -> Fields:
-    """The fields of an authentic packet in either framing. Nothing is decoded before the signature is checked.
+    """Authenticate a packet in any framing and return its fields. Nothing is decoded before it is authenticated.
 
-    Raises BadSignature when no key of ours vouches for it and WireError when it is malformed.
+    Raises BadSignature if authentication fails, and WireError if the packet is malformed.
     """
     return _recent(packet, keys) if len(packet) <= MAX_RECENT_BYTES else _unpack(packet, keys)
 
@@ -99,9 +102,7 @@ _recent = lru_cache(RECENT)(_unpack)
 
 
 def encode_unsigned(fields: Fields, framing: Framing = "netstring") -> bytes:
-    """A message between processes of one machine: the kernel vouches for them.
-
-    Raises WireError when it is beyond the limits of its reader."""
+    """Encode a message for a local API connection, which needs no signature. Raises WireError if it is too large."""
     in_lines = framing == "classic" and classic.fits(fields)
     data = classic.frame(classic.encode_lines(fields), "") if in_lines else netstring.encode(fields)
     if len(data) > MAX_PACKET_BYTES:
@@ -110,7 +111,7 @@ def encode_unsigned(fields: Fields, framing: Framing = "netstring") -> bytes:
 
 
 def decode_unsigned(data: bytes) -> tuple[Fields, Framing]:
-    """A message of the same kind, and its framing, so that an answer can use it. Raises WireError."""
+    """Return the fields of an unsigned message, and its framing for use in the reply. Raises WireError."""
     if data.startswith(netstring.START):
         # Some senders end a local message with a NUL.
         fields, end = netstring.decode(data)
@@ -122,17 +123,17 @@ def decode_unsigned(data: bytes) -> tuple[Fields, Framing]:
 
 
 def decode_delivered(data: bytes) -> Fields:
-    """What heartbeat hands to a program. Raises WireError.
+    """Decode a message that heartbeat has sent to an API client. Raises WireError.
 
-    A Heartbeat 3.0.6 passes a packet that was compressed as a whole on as it came: compressed, with its signature."""
+    Heartbeat 3.0.6 forwards a packet that was compressed as a whole unchanged, including its signature.
+    """
     if data.startswith(netstring.START) and not data.rstrip(b"\0").endswith(netstring.END):
         data, _ = netstring.split(data)
     return _open_compressed(decode_unsigned(data)[0])
 
 
 def compress(fields: Fields, compression: Compression) -> Fields:
-    """What a Heartbeat 3.0.6 would send instead: the whole message in one field, or each large nested message on its
-    own. What is not over the threshold stays as it is."""
+    """Compress the fields as Heartbeat 3.0.6 does: the whole message, or each nested one, if over the threshold."""
     if compression.whole:
         body = netstring.encode(fields)
         if len(body) <= compression.threshold_bytes:
@@ -153,7 +154,7 @@ def _compress(data: bytes, algorithm: Algorithm) -> bytes:
 
 
 def _open_compressed(fields: Fields) -> Fields:
-    """Senders may compress a whole message, or single fields that hold a message."""
+    """Return the fields decompressed, whether the whole message or single nested messages were compressed."""
     if ALGORITHM not in fields:
         return fields
     algorithm = fields.text(ALGORITHM)

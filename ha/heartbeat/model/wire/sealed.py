@@ -42,7 +42,7 @@ TAG_BYTES = 16
 NONCE_BYTES = 12
 MAX_COUNT = 2**64 - 1
 MAX_CIPHERS = 256
-"""Kept for the next packet; more than nodes that a cluster may have."""
+"""The size of the cipher cache, which exceeds the number of nodes that a cluster may have."""
 COMPACT = b"*"
 _encoder = msgspec.msgpack.Encoder()
 _pairs = msgspec.msgpack.Decoder(Annotated[tuple[tuple[str, Any], ...], msgspec.Meta(max_length=MAX_FIELDS)])
@@ -50,7 +50,7 @@ _PURPOSE = b"ha heartbeat packets 1\0"
 
 
 class Nonces(msgspec.Struct):
-    """The numbers of this start of this node. `salt` is unique to it."""
+    """The nonce counter of one run of heartbeat, with the salt that makes that run's key unique."""
 
     salt: bytes
     count: int = 0
@@ -63,9 +63,10 @@ class Nonces(msgspec.Struct):
 
 
 def seal(fields: Fields, key: Key, nonces: Nonces, compact: bool = False) -> bytes:
-    """The encrypted packet of the sender that `src` and `hg` name. Raises WireError when it is too long.
+    """Encrypt the fields into a packet, under the sender's name `src` and generation `hg`. Raises WireError if too
+    long.
 
-    `compact`: all who hear it know the shorter form. It carries strings and bytes alone.
+    `compact` selects the shorter format, which carries only strings and bytes, and which all receivers must know.
     """
     name, generation = encode_text(fields.text("src")), fields.hexadecimal("hg")
     assert name, "a packet without a sender"
@@ -82,7 +83,7 @@ def seal(fields: Fields, key: Key, nonces: Nonces, compact: bool = False) -> byt
 
 
 def unseal(packet: bytes, keys: AuthKeys) -> Fields:
-    """The fields of an authentic packet. Raises BadSignature when no key of ours opens it, else WireError."""
+    """Decrypt a packet and return its fields. Raises BadSignature if authentication fails, otherwise WireError."""
     if len(packet) > MAX_PACKET_BYTES:
         raise WireError(f"packet longer than {MAX_PACKET_BYTES} bytes")
     if len(packet) < len(START) + HEADER.size + TAG_BYTES:
@@ -124,8 +125,7 @@ def _decode(plain: bytes) -> Fields:
 
 
 def length(data: bytes) -> int:
-    """How long the packet is that begins `data`; 0 when too little of it is there. Whether it is authentic is another
-    question."""
+    """Return the unauthenticated length of the packet that starts `data`, or 0 if its header is incomplete."""
     if len(data) < len(START) + HEADER.size:
         return 0
     _, name_length, encrypted_length, *_ = HEADER.unpack_from(data, len(START))
@@ -134,7 +134,7 @@ def length(data: bytes) -> int:
 
 @lru_cache(MAX_CIPHERS)
 def _cipher(key: Key, generation: int, salt: bytes, name: bytes) -> Cipher:
-    """Of one start of one node. Who sends forged starts has others' made anew, which costs what it cost to make it."""
+    """Return the cipher for one run of one node. Forged headers can evict cache entries, which only costs a rebuild."""
     start = struct.pack(">BQ", key.number, generation) + salt + name
     return key.cipher(hmac.digest(key.secret, _PURPOSE + start, "sha256"))
 
