@@ -134,7 +134,7 @@ class Heartbeat:
             self.context.emit(Execute(HA_CF_OPERATION, WatchHaCf()))
 
     def _on_wall(self, event: Wall) -> None:
-        self.context.transmitter.wall_offset_ms = event.offset_ms
+        self.context.transmitter.set_wall_offset(event.offset_ms)
         if not self.began:
             assert self.started is not None
             self._begin(self.started)
@@ -308,7 +308,8 @@ class Heartbeat:
         context = self.context
         numbers = ", ".join(str(key.number) for key in keys.keys)
         context.log("notice", f"authkeys has changed: accepting keys {numbers}, signing with key {keys.signing}")
-        context.keys = context.transmitter.keys = keys
+        context.keys = keys
+        context.transmitter.set_keys(keys)
         context.emit(Execute(KEYS_OPERATION, WatchKeys(keys)))
 
     def _reload(self, read: object) -> None:

@@ -196,7 +196,7 @@ class Liveness:
         assert generation > node.generation
         ours, node.packs = protocol > 0, protocol >= PACKING_PROTOCOL
         known = (other for other in self.peers.nodes.values() if other.generation or other is node)
-        self.context.transmitter.is_compact = all(other.packs for other in known)
+        self.context.transmitter.choose_format(known)
         old_generation, old_boot_id = node.generation, node.boot_id
         node.sequence.restart()
         node.held.clear()

@@ -77,6 +77,16 @@ class Transmitter:
         """Set the identity under which this run of heartbeat sends its packets."""
         self.generation, self.uuid, self.nonces = generation, uuid, nonces
 
+    def set_keys(self, keys: AuthKeys) -> None:
+        self.keys = keys
+
+    def set_wall_offset(self, offset_ms: int) -> None:
+        self.wall_offset_ms = offset_ms
+
+    def choose_format(self, nodes: Iterable[Node]) -> None:
+        """Use the compact packet format from now on if all of `nodes` understand it."""
+        self.is_compact = all(node.packs for node in nodes)
+
     def _packet(self, items: Sequence[tuple[str, Value]], now: Instant, compact: bool = False) -> Packet:
         assert self.generation > 0
         common: list[tuple[str, Value]] = [

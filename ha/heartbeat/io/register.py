@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import socket
 from collections import deque
+from collections.abc import Callable
 
 from ha.heartbeat.model.api import (
     HEADER,
@@ -36,7 +37,7 @@ class Register:
         self._accepted = 0
 
     def open(self, loop: Loop) -> None:
-        self.loop = loop
+        self._loop = loop
         # Any user may connect. apiauth is checked against the credentials that the kernel reports.
         self._listener = Listener(self._path, loop, self._on_accepted, MAX_API_CLIENTS)
 
@@ -53,7 +54,7 @@ class Register:
         self._accepted += 1
         # Negative serials cannot collide with those of the shell's own clients.
         client = Client(PROGRAM, -self._accepted, peer.uid, peer.gid, peer.pid)
-        self._connections[client.serial] = Connection(self, client, stream)
+        self._connections[client.serial] = Connection(self._loop, client, stream, self._on_closed)
 
     def execute(self, operation: str, request: object) -> None:
         assert isinstance(request, (ApiSend, ApiHangUp))
@@ -63,19 +64,19 @@ class Register:
                 connection.send(request.data)
             else:
                 connection.hang_up()
-        self.loop.finish(operation, None)
+        self._loop.finish(operation, None)
 
-    def gone(self, client: Client) -> None:
+    def _on_closed(self, client: Client) -> None:
         del self._connections[client.serial]
-        self.loop.post(Lost(client))
+        self._loop.post(Lost(client))
 
 
 class Connection:
     """One API client's socket, with its receive and send buffers."""
 
-    def __init__(self, register: Register, client: Client, stream: socket.socket) -> None:
-        self._register = register
-        self._loop = register.loop
+    def __init__(self, loop: Loop, client: Client, stream: socket.socket, on_closed: Callable[[Client], None]) -> None:
+        self._loop = loop
+        self._on_closed = on_closed
         self._client = client
         self._stream = stream
         self._received = bytearray()
@@ -90,7 +91,7 @@ class Connection:
             self._closed = True
             self._loop.unwatch(self._stream.fileno())
             self._stream.close()
-            self._register.gone(self._client)
+            self._on_closed(self._client)
 
     def hang_up(self) -> None:
         """Close the connection once all queued data is sent."""
