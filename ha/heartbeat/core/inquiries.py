@@ -67,7 +67,7 @@ class Inquiries:
             message = decode(frame.body)
         except CodecError as error:
             self.context.log_throttled(
-                f"inquiry {node.name}", "warning", f"heartbeat of {node.name} sends nonsense: {error}"
+                f"inquiry {node.name}", "warning", f"invalid message from the heartbeat of {node.name}: {error}"
             )
             return
         if isinstance(message, Inquiry):

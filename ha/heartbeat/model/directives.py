@@ -162,7 +162,7 @@ def _time(name: str) -> Reader:
 def _read_detector(draft: Draft, words: list[str]) -> None:
     if _one_of(words[0], ("fixed", "adaptive")) == "fixed":
         if len(words) > 1:
-            raise ValueError("fixed takes no time: deadtime says it")
+            raise ValueError("fixed takes no time: set deadtime instead")
         return
     least_deadtime_ms = parse_time_ms(words[1]) if len(words) > 1 else 0
     if len(words) > 1 and not least_deadtime_ms:

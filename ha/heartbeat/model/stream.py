@@ -139,7 +139,7 @@ def from_fields(fields: Fields) -> StreamPacket:
             Ack(session, attached, acknowledged, _number(fields, "seen"), _ranges(fields.text("miss")))
         )
     if kind != DATA:
-        raise WireError(f"{kind} is no packet of an association")
+        raise WireError(f"invalid association packet type {kind}")
     frame_kind = fields.text("k")
     if frame_kind not in ("message", "up", "down"):
         raise WireError("unknown kind of frame")
@@ -164,23 +164,23 @@ def _unpacked(kind: str, data: bytes) -> StreamPacket:
     try:
         return _validated_chunk(_chunks.decode(data)) if kind == DATA else _validated_ack(_acks.decode(data))
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        raise WireError(f"a packed packet that is none: {error}") from error
+        raise WireError(f"invalid packed packet: {error}") from error
 
 
 def _validated_ack(ack: Ack) -> Ack:
     if ack.seen < ack.acknowledged:
-        raise WireError("an acknowledgement that contradicts itself")
+        raise WireError("invalid acknowledgement: the highest chunk seen is below the acknowledged one")
     if len(ack.missing) > MAX_MISSING_RANGES or any(first > last for first, last in ack.missing):
-        raise WireError("ranges that are none")
+        raise WireError("invalid acknowledgement: too many or reversed ranges of missing chunks")
     return ack
 
 
 def _validated_chunk(chunk: Chunk) -> Chunk:
     is_too_long = len(chunk.data) > MAX_CHUNK_BYTES or chunk.remaining >= MAX_CHUNKS_OF_FRAME
     if is_too_long or not 0 < chunk.order <= chunk.number:
-        raise WireError("a chunk out of its limits")
+        raise WireError("invalid chunk: its size, count or number is out of range")
     if not is_module_name(chunk.from_module) or (chunk.kind == "message" and not is_module_name(chunk.to_module)):
-        raise WireError("no name of a module")
+        raise WireError("invalid module name in a chunk")
     return chunk
 
 
@@ -196,7 +196,7 @@ def _is_plain(name: str) -> bool:
 def _number(fields: Fields, name: str) -> int:
     value = fields.hexadecimal(name)
     if value is None:
-        raise WireError(f"no field {name}")
+        raise WireError(f"the field {name} is missing")
     return value
 
 
@@ -210,6 +210,6 @@ def _ranges(text: str) -> tuple[tuple[int, int], ...]:
         number = Fields([("first", first), ("last", last)])
         low, high = number.hexadecimal("first"), number.hexadecimal("last")
         if not dash or low is None or high is None or low > high:
-            raise WireError("a range that is none")
+            raise WireError("invalid range of missing chunks: expected FIRST-LAST")
         ranges.append((low, high))
     return tuple(ranges)

@@ -67,7 +67,7 @@ def parse(words: list[str]) -> TieBreakerConfig:
     target, rest = words[1], words[2:]
     if kind == "ping":
         if rest:
-            raise ValueError("ping takes no time: deadping says when a ping node is out of reach")
+            raise ValueError("ping takes no time: set deadping instead")
         return TieBreakerConfig("ping", target, 0)
     while kind == "etcd" and rest and rest[0].lower().startswith(("http://", "https://", ",")):
         target += f",{rest.pop(0)}"

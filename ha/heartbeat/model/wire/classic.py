@@ -66,7 +66,7 @@ def split(data: bytes) -> tuple[bytes, str]:
         raise WireError(f"packet longer than {MAX_PACKET_BYTES} bytes")
     body = data.rstrip(b"\0")
     if not body.startswith(START) or not body.endswith(b"\n<<<\n"):
-        raise WireError("no message begins and ends here")
+        raise WireError("the message's start or end marker is missing")
     lines = body[len(START) : -len(b"<<<\n")].split(b"\n")[:-1]
     auth = next((line for line in lines if line.startswith(b"auth=")), b"auth=")
     signed = b"".join(line + b"\n" for line in lines if not line.startswith(b"auth="))

@@ -93,5 +93,5 @@ def _after(data: bytes, position: int) -> int:
     if stop >= len(data):
         return 0
     if data[stop : stop + 1] != b",":
-        raise WireError("a field that does not end where its length says")
+        raise WireError("a field's length does not match its content")
     return stop + 1

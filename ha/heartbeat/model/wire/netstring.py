@@ -78,7 +78,7 @@ def _decode_message(data: bytes, position: int, depth: int) -> tuple[Fields, int
     if depth >= MAX_NESTING:
         raise WireError(f"messages nested deeper than {MAX_NESTING}")
     if not data.startswith(START, position):
-        raise WireError("no message begins here")
+        raise WireError("the message's start marker is missing")
     position += len(START)
     items: list[tuple[str, Value]] = []
     while (head := _HEAD.match(data, position)) is not None:
@@ -113,7 +113,7 @@ def split(data: bytes) -> tuple[bytes, str]:
         raise WireError(f"packet longer than {MAX_PACKET_BYTES} bytes")
     end = data.rfind(END, max(0, len(data) - MAX_TRAILER_BYTES))
     if not data.startswith(START) or end < 0:
-        raise WireError("no message begins and ends here")
+        raise WireError("the message's start or end marker is missing")
     end += len(END)
     start, stop = decode_length(data, end)
     if stop + 1 != len(data):
@@ -129,7 +129,7 @@ def decode_length(data: bytes, position: int) -> tuple[int, int]:
         raise WireError("a field without a length")
     stop = colon + 1 + int(digits)
     if data[stop : stop + 1] != b",":
-        raise WireError("a field that does not end where its length says")
+        raise WireError("a field's length does not match its content")
     return colon + 1, stop
 
 

@@ -89,7 +89,7 @@ def _unpack(packet: bytes, keys: AuthKeys) -> Fields:
     is_netstring = packet.startswith(netstring.START)
     signed, signature = netstring.split(packet) if is_netstring else classic.split(packet)
     if not keys.verify(signed, signature):
-        raise BadSignature("no key of ours vouches for the packet")
+        raise BadSignature("authentication failed: check that authkeys is the same on all nodes")
     if not is_netstring:
         return _open_compressed(classic.decode_lines(signed))
     fields, end = netstring.decode(signed)
@@ -179,5 +179,5 @@ def _decompress(data: bytes, algorithm: str) -> bytes:
         if algorithm == "bz2":
             return bz2.BZ2Decompressor().decompress(data, MAX_UNCOMPRESSED_BYTES)
     except (zlib.error, OSError, EOFError, ValueError) as error:
-        raise WireError("compressed data that cannot be opened") from error
+        raise WireError("invalid compressed data") from error
     raise WireError("an unknown compression")

@@ -92,19 +92,19 @@ def unseal(packet: bytes, keys: AuthKeys) -> Fields:
     body = len(START) + HEADER.size + name_length
     key, name = keys.key(number), packet[len(START) + HEADER.size : body]
     if len(packet) != body + length or length < TAG_BYTES:
-        raise WireError("an encrypted packet that is longer or shorter than it says")
+        raise WireError("the encrypted packet's length does not match its header")
     if key is None or not key.encrypts:
-        raise BadSignature("no key of ours opens the packet")
+        raise BadSignature("authentication failed: check that authkeys is the same on all nodes")
     # Imported here to keep cryptography (8 MB) out of workers whose cluster does not encrypt.
     from cryptography.exceptions import InvalidTag
 
     try:
         plain = _cipher(key, generation, salt, name).decrypt(_nonce(count), packet[body:], packet[:body])
     except InvalidTag as error:
-        raise BadSignature("no key of ours opens the packet") from error
+        raise BadSignature("authentication failed: check that authkeys is the same on all nodes") from error
     fields = _decode(plain)
     if fields.text("src") != decode_text(name) or fields.hexadecimal("hg") != generation:
-        raise WireError("a sender who is another one inside")
+        raise WireError("the encrypted sender or generation does not match the packet's header")
     return fields
 
 
@@ -113,7 +113,7 @@ def _decode(plain: bytes) -> Fields:
         try:
             pairs = _pairs.decode(memoryview(plain)[len(COMPACT) :])
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
-            raise WireError(f"no pairs of names and values: {error}") from error
+            raise WireError(f"invalid compact fields: {error}") from error
         for _, value in pairs:
             if type(value) is not str and type(value) is not bytes:
                 raise WireError("a value that is neither a string nor binary")
