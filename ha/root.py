@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Every path, socket and shared-memory name of a node, from one root directory.
+"""Derive every path, socket and shared-memory name of a node from one root directory.
 
-`--root DIR` or the environment variable HA_ROOT choose it; without either the names follow the Filesystem Hierarchy
-Standard. Many nodes run side by side on one machine, without privileges, each with a root of its own.
+`--root DIR` or the environment variable HA_ROOT selects the root. Without either, paths follow the Filesystem Hierarchy
+Standard. With a root each, many nodes can run on one machine without privileges.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from ha.saved_text import ConfigError, decoded
 MAX_NODE_NAME_LENGTH = 100  # heartbeat's own limit
 MAX_NODEINFO_BYTES = 64 * 1024
 NAME_IN_USE = "node"
-"""In the run directory: what the node is called until rmd ends."""
+"""The file in the run directory that holds the node's name while rmd runs."""
 # A unix socket's path must fit sun_path (108 bytes with the NUL, unix(7)); the longest name below the root is
 # /run/heartbeat/.heartbeat.sock.4194304 with 38.
 MAX_ROOT_LENGTH = 64
@@ -26,7 +26,7 @@ KERNEL_BOOT_ID = "/proc/sys/kernel/random/boot_id"
 
 
 class RootError(ValueError):
-    """The root directory cannot be used; the text says why and what to do."""
+    """The root directory or the node's name is unusable. The message gives the cause and the remedy."""
 
 
 class Root(Struct, frozen=True):
@@ -37,9 +37,9 @@ class Root(Struct, frozen=True):
 
     @classmethod
     def choose(cls, option: str | os.PathLike[str] | None = None) -> Root:
-        """From the command line's `--root`, else from HA_ROOT, else the machine itself.
+        """Return the root given by `--root`, else by HA_ROOT, else the machine's own.
 
-        Raises RootError when the path is too long for the sockets that will live below it.
+        Raises RootError if the path is too long for the unix sockets below it.
         """
         prefix = str(option) if option is not None else os.environ.get("HA_ROOT", "")
         if not prefix or prefix == "/":
@@ -54,7 +54,7 @@ class Root(Struct, frozen=True):
         return cls(prefix)
 
     def path(self, absolute: str) -> Path:
-        """The place of an absolute path of the FHS under this root."""
+        """Return an absolute FHS path, relocated under this root."""
         assert absolute.startswith("/"), absolute
         return Path(self.prefix + absolute)
 
@@ -72,7 +72,7 @@ class Root(Struct, frozen=True):
 
     @property
     def supervisor_dir(self) -> Path:
-        """Stanzas of the workers; the package's own are used where this is absent (see rmd)."""
+        """The directory of the workers' stanzas. If it does not exist, rmd uses those shipped with the package."""
         return self.config_dir / "supervisor.d"
 
     @property
@@ -80,7 +80,7 @@ class Root(Struct, frozen=True):
         return self.path("/var/lib/heartbeat")
 
     def state(self, module: str) -> Path:
-        """Where a module keeps what must survive power cuts."""
+        """Return the directory for a module's durable state, which survives power cuts."""
         return self.state_dir / module
 
     @property
@@ -101,26 +101,30 @@ class Root(Struct, frozen=True):
 
     @property
     def agents_dir(self) -> Path:
-        """Where resource agents keep what a boot may forget (HA_RSCTMP)."""
+        """The directory for resource agents' temporary state (HA_RSCTMP), which need not survive a reboot."""
         return self.run_dir / "rsctmp" if self.prefix else self.path("/run/resource-agents")
 
     def socket(self, name: str) -> Path:
-        """The socket of a module (stream), or another one named so below the run directory."""
+        """Return the path of the named unix socket in the run directory."""
         return self.path(self.socket_address(name).removeprefix(self.prefix))
 
     def socket_address(self, name: str) -> str:
-        """The same, as connect() takes it."""
+        """Return the path of the named unix socket as a string, for connect()."""
         return f"{self.prefix}/run/heartbeat/{name}.sock"
 
     def shared_memory(self, name: str) -> str:
-        """A POSIX name for a segment or semaphore, distinct for each root on the machine: the root's path in hex."""
+        """Return the POSIX name of a segment or semaphore. It contains the root's path in hex, so it is unique per
+        root.
+        """
         return f"/ha-{os.fsencode(self.prefix or '/').hex()}-{name}"
 
     def node_name(self, *, anew: bool = False) -> str:
-        """The name in nodeinfo if there is one, else the host's name; lower case, as in ha.cf. A node that runs
-        keeps the name with which it has begun, whatever becomes of the host's (DHCP, hostnamectl), unless `anew`.
+        """Return the node's name in lower case: the name in nodeinfo if that file exists, else the host name.
 
-        Source: Heartbeat 3.0.6, /etc/ha.d/nodeinfo. Raises RootError for a name that is unreadable, empty or long.
+        A running node keeps the name that it started with, even if the host name changes (DHCP, hostnamectl). With
+        `anew`, that saved name is ignored. Raises RootError for an unreadable, empty or overlong name.
+
+        Source: Heartbeat 3.0.6, /etc/ha.d/nodeinfo.
         """
         nodeinfo = f"{self.prefix}/etc/ha.d/nodeinfo"
         name = os.uname().nodename
@@ -131,7 +135,7 @@ class Root(Struct, frozen=True):
             except FileNotFoundError:
                 continue
             except PermissionError as error:
-                if path == nodeinfo:  # who is kept out of the run directory can work on files all the same
+                if path == nodeinfo:  # a user without access to the run directory can still work on files
                     raise RootError(f"{nodeinfo}: {error.strerror}") from error
         if not name or len(name) > MAX_NODE_NAME_LENGTH or any(c.isspace() for c in name):
             raise RootError(
@@ -141,10 +145,10 @@ class Root(Struct, frozen=True):
         return name.lower()
 
     def boot_id(self) -> str:
-        """What changes with each boot of the node.
+        """Return an identifier that changes with each boot of the node.
 
-        A node that lives below a root directory of its own may be "booted" without its machine: whoever powers it on
-        (the playground) writes a new one to run/heartbeat/boot_id. Otherwise it is the kernel's.
+        A playground node "boots" without its machine, so the playground writes a new id to run/heartbeat/boot_id.
+        Without that file, the kernel's boot id is used.
         """
         try:
             return (self.run_dir / "boot_id").read_text(encoding="ascii").strip()
@@ -164,13 +168,13 @@ def _read_name(path: str) -> str:
 
 
 def kernel_boot_id() -> str:
-    """Names this life of the machine, for which process numbers and CLOCK_BOOTTIME hold. Source: random(4)."""
+    """Return the kernel's boot id. Process ids and CLOCK_BOOTTIME are valid only within one boot. Source: random(4)."""
     with open(KERNEL_BOOT_ID, encoding="ascii") as file:
         return file.read().strip()
 
 
 def shipped(name: str) -> Path:
-    """A folder that comes with the program (`supervisor.d`, `resource.d`), in a source tree or an installation."""
+    """Return a directory shipped with Heartbeat, such as `supervisor.d`, in a source tree or installation."""
     beside_package = Path(__file__).resolve().parent.parent / name
     if beside_package.is_dir():
         return beside_package

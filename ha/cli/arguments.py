@@ -20,7 +20,7 @@ _PATH_OPERANDS = ("FILE", "DEST", "FOLDER", "CIB", "COROSYNC_CONF", "HARESOURCES
 
 
 def first_invalid(command: str, arguments: Sequence[str]) -> str | None:
-    """Return how a message names the first argument that is not UTF-8 and not a path; None if there is none.
+    """Return a description, for an error message, of the first argument that is neither UTF-8 nor a path, or None.
 
     The argument itself is not shown, because it may be a password.
     """

@@ -29,7 +29,7 @@ def script_names(directory: str) -> frozenset[str]:
 
 
 def stonith_parameters(plugin: str) -> tuple[str, ...] | None:
-    """The names of a Linux-HA plug-in's parameters, as cluster-glue's `stonith` tells them; None when it cannot."""
+    """Return the parameter names of a Linux-HA plug-in, from cluster-glue's `stonith` command, or None on failure."""
     program = shutil.which("stonith")
     if program is None:
         return None
@@ -59,7 +59,7 @@ def fail(text: str, code: int) -> NoReturn:
 
 
 def report(remarks: tuple[Remark, ...]) -> list[str]:
-    """The remarks for people, what is lost first."""
+    """Return a conversion's remarks as lines of text: lost settings first, then changed ones, then the totals."""
     lines = []
     for weight in ("lost", "changed"):
         for remark in remarks:

@@ -19,7 +19,7 @@ import sys
 from collections.abc import Callable
 from typing import NoReturn
 
-from ha.cli.utf8 import is_text, speak_utf8
+from ha.cli.utf8 import is_text, use_utf8_streams
 
 Main = Callable[[], int | None]
 
@@ -30,32 +30,32 @@ FUNCTIONS = {
     "pacemaker_fenced": ("ha.cli.compat.daemon_metadata", "fenced"),
     "pacemaker_schedulerd": ("ha.cli.compat.daemon_metadata", "schedulerd"),
 }
-"""Commands that are not `main` of the module of their name."""
+"""Command -> (module, function), for commands that are not `main` in ha.cli.compat.COMMAND."""
 
 USAGE_STATUS = {"cl_status": 11, "crm_master": 1, "crm_node": 2, "crm_report": 1, "ha": 2, "haresources2cib": 2}
-"""Commands that do not end with 64 after an invalid option."""
+"""The exit code after an invalid option, for commands that do not use 64."""
 TEXT_VARIABLES = ("CIB_user", "OCF_RESOURCE_INSTANCE")
 """Environment variables that commands read, and that are not paths."""
 
 GARBAGE_THRESHOLD = 50_000
-"""New objects between two looks for garbage; Python's own 700 is 30 looks in an import of lxml and the scheduler."""
+"""Allocations between garbage collections. Python's default of 700 causes 30 collections during imports alone."""
 
 
 def __getattr__(name: str) -> Main:
-    """The command of that name (PEP 562). Raises AttributeError where there is none."""
+    """Return the entry function for the command `name` (PEP 562). Raises AttributeError for a private name."""
     if name.startswith("_"):
         raise AttributeError(name)
 
     def command() -> NoReturn:
-        speak_utf8()
-        leave(enter(name))
+        use_utf8_streams()
+        _exit_now(enter(name))
 
     return command
 
 
 def enter(name: str) -> int:
-    """Import and run a command. Returns its exit code; 128 + the signal's number when a signal would have ended it."""
-    module, function = place_of(name)
+    """Import and run a command, and return its exit code: 128 + the signal's number after a broken pipe or Ctrl-C."""
+    module, function = locate_command(name)
     gc.set_threshold(GARBAGE_THRESHOLD)
     try:
         try:
@@ -67,10 +67,10 @@ def enter(name: str) -> int:
             sys.stdout.flush()
             sys.stderr.flush()
     except BrokenPipeError:
-        return 128 + signal.SIGPIPE  # whoever read us has seen enough
+        return 128 + signal.SIGPIPE  # the reader has closed the pipe
     except KeyboardInterrupt:
         return 128 + signal.SIGINT
-    except UnicodeEncodeError as error:  # a variable that the command was told to read, or a path that it must send
+    except UnicodeEncodeError as error:  # a variable that the command reads, or a path that it must send
         given = (*sys.argv[1:], *os.environ.values())
         if not any(not is_text(each) and each in error.object for each in given):
             raise
@@ -78,7 +78,7 @@ def enter(name: str) -> int:
 
 
 def _not_utf8(name: str) -> str | None:
-    """Return how a message names the first argument or variable that should be text and is not; else None."""
+    """Return a description of the first argument or variable that must be UTF-8 and is not, or None."""
     for variable in TEXT_VARIABLES:
         if not is_text(os.environ.get(variable, "")):
             return f"the environment variable {variable}"
@@ -97,12 +97,11 @@ def _refuse(name: str, culprit: str) -> int:
     return USAGE_STATUS.get(name, 64)
 
 
-def place_of(name: str) -> tuple[str, str]:
-    """(module, function) of a command."""
+def locate_command(name: str) -> tuple[str, str]:
+    """Return the (module, function) that implements a command."""
     return FUNCTIONS.get(name, (f"ha.cli.compat.{name}", "main"))
 
 
-def leave(code: int) -> NoReturn:
-    """End at once. Python would take its modules apart first, a sixth of a small tool's time. Commands leave nothing
-    to be done at exit."""
+def _exit_now(code: int) -> NoReturn:
+    """Exit without the interpreter's shutdown, which takes a sixth of a small tool's time. No command uses atexit."""
     os._exit(code)

@@ -6,8 +6,8 @@ from __future__ import annotations
 import sys
 
 
-def speak_utf8() -> None:
-    """A CIB may hold any character, and who reads our output expects UTF-8, whatever the locale."""
+def use_utf8_streams() -> None:
+    """Switch the standard streams to UTF-8. A CIB may hold any character, and clients expect UTF-8 in every locale."""
     for stream, errors in (
         (sys.stdin, "surrogateescape"), (sys.stdout, "surrogateescape"), (sys.stderr, "backslashreplace"),
     ):  # fmt: skip

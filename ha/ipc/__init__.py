@@ -1,12 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How processes of one node speak: the codec, frames on unix sockets, who may link to whom, and a program's client.
+"""Communication between the processes of one node, over unix sockets.
 
-limits       every size and count in one place
-codec        messages <-> bytes                                      pure
-frames       bytes on a stream <-> whole messages                    pure
-links        the table of allowed links                              pure
-ground       how a message for other nodes is handed over            pure
-hello        the first words on a link                               pure
-credentials  what the kernel says of a peer, and whether it may speak
-client       a blocking connection for programs
+limits         every size, count and timeout
+codec          messages <-> bytes                                  pure
+frames         a byte stream <-> whole messages                    pure
+links          which worker may connect to which                   pure
+cluster_layer  how a message for other nodes is wrapped            pure
+hello          the handshake                                       pure
+credentials    the peer's user, and whether it is trusted
+admission      accept or reject a Hello
+listener       a listening socket
+stream         a non-blocking connection, for daemons
+client         a blocking connection, for programs
+journal        log records to logd
+moderation     rate limits for log lines
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Who is let in on a worker's socket, by its first words and by what the kernel says of it."""
+"""Decide whether a peer may connect to a worker's socket, from its Hello message and its kernel credentials."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ MAX_NAME_LENGTH = 64
 
 
 def refusal(message: Message, peer: Peer, listener: str) -> str:
-    """Why the peer is not let in to `listener`; empty when it is. `message` is a Hello then."""
+    """Return why the peer may not connect to the worker `listener`, or "" if it may. Only a Hello is accepted."""
     if not isinstance(message, Hello):
         return f"invalid first message {type(message).__name__}: expected Hello"
     if message.protocol != PROTOCOL:
@@ -22,7 +22,7 @@ def refusal(message: Message, peer: Peer, listener: str) -> str:
     if not 0 < len(message.name) <= MAX_NAME_LENGTH or not message.name.isprintable():
         return "its name is empty, too long or unprintable"
     if message.kind == "worker":
-        return _of_worker(message.name, peer, listener)
+        return _worker_refusal(message.name, peer, listener)
     if listener not in PROGRAMS_MAY_DIAL:
         return f"{listener} does not accept client connections"
     if not credentials.trusted_as_program(peer):
@@ -30,7 +30,7 @@ def refusal(message: Message, peer: Peer, listener: str) -> str:
     return ""
 
 
-def _of_worker(name: str, peer: Peer, listener: str) -> str:
+def _worker_refusal(name: str, peer: Peer, listener: str) -> str:
     if not credentials.trusted_as_worker(peer):
         return f"uid {peer.uid} may not connect as a worker"
     if not allowed(name, listener):

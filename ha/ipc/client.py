@@ -23,31 +23,31 @@ from ha.machine import Message
 from ha.root import Root
 
 ONLY_ASKS = "HA_ONLY_ASKS"
-"""In the environment of a program that must change nothing of the running cluster: `ha plan` says so to commands."""
-QUESTIONS = ("Hello", "Get", "Query", "List", "Watch", "Subscribe")
-"""How messages begin that change nothing."""
+"""The environment variable that restricts a program to read-only requests. `ha plan` sets it for its commands."""
+READ_ONLY_PREFIXES = ("Hello", "Get", "Query", "List", "Watch", "Subscribe")
+"""Name prefixes of the message types that change nothing."""
 
 ROOT_PAIR = ("rmd", "apphbd")
-"""While one of them lives, a worker that has died is started again."""
-REDIAL_S = 0.01
+"""While either of these daemons runs, a dead worker will be restarted."""
+RECONNECT_INTERVAL_S = 0.01
 MAX_SUCCESSORS = 3
-"""So many are asked the same once more: a request that kills them all must end."""
+"""How many restarted workers get the same request again. The limit stops a request that crashes each of them."""
 
 
 class NotConnected(Exception):
-    """The worker is not there, hung up, or does not let this program in. Tools exit with 102."""
+    """The worker is not running, closed the connection, or rejected this program. Tools exit with 102."""
 
 
 class TimedOut(NotConnected):
-    """No answer came in time. Tools exit with 124."""
+    """The worker did not reply in time. Tools exit with 124."""
 
 
 class Gone(NotConnected):
-    """The worker has died. Where the root pair lives, its successor listens within milliseconds."""
+    """The worker has died. If rmd or apphbd is running, a new worker listens within milliseconds."""
 
 
 def listens(address: str) -> bool:
-    """Whether somebody has this socket open."""
+    """Return True if a process accepts connections on the unix socket at `address`."""
     probe = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC)
     try:
         probe.connect(address)
@@ -59,12 +59,12 @@ def listens(address: str) -> bool:
 
 
 class Connection:
-    """One program's link to one worker. Not for threads."""
+    """A program's blocking connection to one worker. It is not thread-safe."""
 
     def __init__(self, stream: socket.socket, welcome_timeout_ms: int, program: str, worker: str) -> None:
         self.worker = worker
         self._socket = stream
-        self._successor: Callable[[], Connection] | None = None
+        self._reopen: Callable[[], Connection] | None = None
         self._reader = FrameReader(MAX_FRAME_BYTES)
         self._arrived: deque[Message] = deque()
         self._requests = 0
@@ -81,23 +81,24 @@ class Connection:
 
     @classmethod
     def open(cls, root: Root, worker: str, *, program: str, timeout_ms: int = CONNECT_TIMEOUT_MS) -> Connection:
-        """Raises NotConnected with a sentence for the operator.
+        """Connect to a worker. Raises NotConnected with a message for the operator.
 
-        An agent may ask in the moment in which the worker is replaced: that must not fail its resource.
+        While the worker is being restarted, the connection is retried until the timeout. Otherwise an agent that calls
+        a tool at that moment would fail its resource.
         """
         deadline = time.monotonic() + timeout_ms / 1000
         while True:
             try:
-                link = cls._dial(root.socket_address(worker), worker, program, timeout_ms)
-                link._successor = lambda: cls.open(root, worker, program=program, timeout_ms=timeout_ms)
+                link = cls._connect(root.socket_address(worker), worker, program, timeout_ms)
+                link._reopen = lambda: cls.open(root, worker, program=program, timeout_ms=timeout_ms)
                 return link
             except Gone:
                 if time.monotonic() > deadline or not any(listens(root.socket_address(one)) for one in ROOT_PAIR):
                     raise
-                time.sleep(REDIAL_S)
+                time.sleep(RECONNECT_INTERVAL_S)
 
     @classmethod
-    def _dial(cls, path: str, worker: str, program: str, timeout_ms: int) -> Connection:
+    def _connect(cls, path: str, worker: str, program: str, timeout_ms: int) -> Connection:
         stream = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC)
         stream.settimeout(timeout_ms / 1000)
         try:
@@ -133,17 +134,17 @@ class Connection:
         self._socket.close()
 
     def fileno(self) -> int:
-        """For select: readable when receive() may find something."""
+        """Return the socket's descriptor, for select(). When it is readable, receive() may find a message."""
         return self._socket.fileno()
 
     def new_request_id(self) -> str:
-        """Never used before by any program on any node."""
+        """Return a request id that is unique across all programs and nodes."""
         self._requests += 1
         return f"{self._identity}-{self._requests}"
 
     def send(self, message: Message) -> None:
-        """Raises NotConnected."""
-        if ONLY_ASKS in os.environ and not type(message).__name__.startswith(QUESTIONS):
+        """Send a message. Raises NotConnected."""
+        if ONLY_ASKS in os.environ and not type(message).__name__.startswith(READ_ONLY_PREFIXES):
             raise NotConnected(
                 f"this command cannot be planned: it does not edit the CIB, and {self.worker} of the running cluster "
                 "would execute it immediately"
@@ -156,7 +157,7 @@ class Connection:
             raise Gone(f"{self.worker} closed the connection: {error}") from error
 
     def receive(self, timeout_ms: int) -> Message:
-        """The next message. Raises TimedOut, or NotConnected when the worker hung up or spoke nonsense."""
+        """Return the next message. Raises TimedOut, or NotConnected if the worker disconnected or sent invalid data."""
         deadline = time.monotonic() + timeout_ms / 1000
         while not self._arrived:
             left = deadline - time.monotonic()
@@ -174,9 +175,9 @@ class Connection:
         return self._arrived.popleft()
 
     def ask(self, request: Message, timeout_ms: int) -> Message:
-        """Send a request and return the message that answers it: the one with the same request_id, if it has one.
+        """Send a request and return the reply with the same request_id, or the next message if it has no id.
 
-        Other messages that come meanwhile are kept for receive().
+        Other messages that arrive meanwhile are kept for receive().
         """
         self.send(request)
         wanted = getattr(request, "request_id", None)
@@ -193,20 +194,20 @@ class Connection:
             self._arrived.extendleft(reversed(passed))
 
     def ask_patiently(self, request: Message, timeout_ms: int) -> Message:
-        """The same, for a request that may be done twice, or whose id tells that it is done.
+        """Send a request and return its reply; if the worker dies first, resend it to the restarted worker.
 
-        A worker that dies over it has a successor within milliseconds, which is asked again.
+        Use it only for requests that are idempotent, or that the worker deduplicates by their id.
         """
         for _ in range(MAX_SUCCESSORS):
             try:
                 return self.ask(request, timeout_ms)
             except Gone:
-                self._turn_to_successor()
+                self._reconnect()
         return self.ask(request, timeout_ms)
 
-    def _turn_to_successor(self) -> None:
-        """What was asked of its predecessor and has not been answered never will be."""
-        assert self._successor is not None, "made by open"
+    def _reconnect(self) -> None:
+        """Connect to the restarted worker. Requests that the dead worker left unanswered get no reply."""
+        assert self._reopen is not None, "made by open"
         self.close()
-        other = self._successor()
+        other = self._reopen()
         self._socket, self._reader, self._arrived = other._socket, other._reader, other._arrived

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Messages to bytes and back: MessagePack by msgspec, every field validated against its type.
+"""Encode and decode messages as MessagePack with msgspec, which validates every field against its type.
 
-Unknown fields are ignored, unknown types refused: a newer peer may say more, never something else.
+Unknown fields are ignored and unknown message types are rejected, so a newer release may add fields to a message.
 """
 
 from __future__ import annotations
@@ -27,18 +27,18 @@ from ha.rmd import msg as rmd_msg
 from ha.stonith import msg as stonith_msg
 from ha.te import msg as te_msg
 
-SPEAKERS: tuple[ModuleType, ...] = (
+MESSAGE_MODULES: tuple[ModuleType, ...] = (
     hello, logd_msg, apphbd_msg, rmd_msg, heartbeat_msg, ccm_msg, cib_msg,
     attrd_msg, lrm_msg, stonith_msg, pe_msg, te_msg, crm_msg, haresources_msg,
 )  # fmt: skip
 
 
 class CodecError(ValueError):
-    """The bytes are no message of ours: the text says where they went wrong."""
+    """The bytes are not a valid message. The text names the invalid part."""
 
 
 def messages_of(module: ModuleType) -> tuple[type[Message], ...]:
-    """The message types a msg module defines, in the order of its text, without its base."""
+    """Return the message types that a msg module defines, in source order, without their base class."""
     return tuple(
         value
         for value in vars(module).values()
@@ -49,7 +49,7 @@ def messages_of(module: ModuleType) -> tuple[type[Message], ...]:
     )
 
 
-MESSAGES: tuple[type[Message], ...] = tuple(kind for module in SPEAKERS for kind in messages_of(module))
+MESSAGES: tuple[type[Message], ...] = tuple(kind for module in MESSAGE_MODULES for kind in messages_of(module))
 
 _encoder = msgspec.msgpack.Encoder()
 _decoder: msgspec.msgpack.Decoder[Any] = msgspec.msgpack.Decoder(Union[MESSAGES])  # noqa: UP007 (made from a tuple)
@@ -61,7 +61,7 @@ def encode(message: Message) -> bytes:
 
 
 def decode(data: bytes | bytearray | memoryview) -> Message:
-    """Raises CodecError for anything that is not one whole, valid message."""
+    """Return the message in `data`. Raises CodecError unless it is exactly one valid message."""
     try:
         message = _decoder.decode(data)
     except (msgspec.DecodeError, RecursionError, UnicodeDecodeError) as error:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the kernel says of a unix socket's other end, and whether such a peer may speak to a worker.
+"""Read the kernel's credentials of a unix socket's peer, and decide whether a worker trusts that peer.
 
 Source: unix(7), SO_PEERCRED, and SCM_CREDENTIALS for datagrams.
 """
@@ -20,8 +20,7 @@ CLUSTER_GROUP = "haclient"
 _UCRED = struct.Struct("3i")
 
 ANCILLARY_BYTES = socket.CMSG_SPACE(_UCRED.size)
-"""For recvmsg: room for the sender's credentials and nothing else. Descriptors that come along are closed by the
-kernel."""
+"""The ancillary buffer size for recvmsg. It fits only the credentials, so the kernel closes any passed descriptors."""
 
 
 class Peer(Struct, frozen=True):
@@ -36,18 +35,18 @@ def peer_of(connection: socket.socket) -> Peer:
 
 
 def sender_of(ancillary: list[tuple[int, int, bytes]]) -> Peer | None:
-    """Who has sent a datagram, to a socket with SO_PASSCRED; None when it came without that."""
+    """Return the sender of a datagram received with SO_PASSCRED, or None if it carried no credentials."""
     credentials = [value for _, kind, value in ancillary if kind == socket.SCM_CREDENTIALS]
     return Peer(*_UCRED.unpack(credentials[0])) if credentials else None
 
 
 def trusted_as_worker(peer: Peer) -> bool:
-    """A worker runs as root, as the cluster's user, or as whoever runs this whole node."""
+    """Return True if the peer runs as root, as hacluster, or as the same user as this process."""
     return peer.uid in {0, os.geteuid()} or peer.uid == _uid_of(CLUSTER_USER)
 
 
 def trusted_as_program(peer: Peer) -> bool:
-    """A program may be run by those, and by members of the cluster's group."""
+    """Return True if the peer would be trusted as a worker, or is a member of group haclient."""
     return trusted_as_worker(peer) or _in_group(peer, CLUSTER_GROUP)
 
 

@@ -1,36 +1,36 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Whole messages on a byte stream: four bytes of length, big endian, then that many bytes."""
+"""Frame messages on a byte stream: a four-byte big-endian length, then that many bytes."""
 
 from __future__ import annotations
 
 import struct
 
 PROTOCOL = 1
-"""Said in the first message of each side. Grows when an old peer could no longer understand us."""
+"""The protocol version in each side's first message. It increases with every incompatible change."""
 HEADER = struct.Struct(">I")
 
 
 class FrameError(ValueError):
-    """The stream cannot go on: a frame is longer than this link allows, or empty."""
+    """A frame is empty or exceeds the connection's limit. The stream is unusable afterwards."""
 
 
 def frame(body: bytes, limit: int) -> bytes:
-    """The bytes to send for one message."""
+    """Return `body` with its length header. Raises FrameError if it is longer than `limit`."""
     if len(body) > limit:
         raise FrameError(f"a message of {len(body)} bytes exceeds the limit of {limit}")
-    assert body, "an empty frame says nothing"
+    assert body, "a frame cannot be empty"
     return HEADER.pack(len(body)) + body
 
 
 class FrameReader:
-    """Cuts a stream into frames. The limit is checked on the header, before anything is gathered."""
+    """Splits a byte stream into frames. The size limit is checked on the header, before the body is buffered."""
 
     def __init__(self, limit: int) -> None:
         self.limit = limit
         self._buffer = bytearray()
 
     def feed(self, data: bytes | memoryview) -> list[bytes]:
-        """The frames completed by `data`, in order. Raises FrameError; the stream is of no use after that."""
+        """Add received bytes and return the frames that they complete, in order. Raises FrameError."""
         self._buffer += data
         frames: list[bytes] = []
         start = 0

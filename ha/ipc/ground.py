@@ -9,11 +9,11 @@ from ha.ipc import codec
 from ha.machine import Everyone, Local, Members, Message, Remote
 
 CARRIERS = frozenset({Local("heartbeat"), Local("ccm")})
-"""Whose Deliver is believed."""
+"""The workers from which a Deliver message is accepted."""
 
 
 def envelope(to: Remote | Everyone | Members, message: Message) -> tuple[str, Message]:
-    """(the worker of this node that carries the message, what it is to be told)."""
+    """Wrap a message for other nodes. Return (the local worker that transmits it, the request for that worker)."""
     body = codec.encode(message)
     if isinstance(to, Members):
         return "ccm", Multicast(to_module=to.module, body=body)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The first words on every link: who dials, and whether it is let in."""
+"""The handshake that opens every connection: Hello, then Welcome or Refused."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from ha.ipc.frames import PROTOCOL as PROTOCOL
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"ipc.{name}"):
-    """Base of the link's own messages."""
+    """The base class of the handshake messages."""
 
 
 class Hello(Message, frozen=True, kw_only=True):
-    """From the dialler. A worker gives its name and incarnation, a program what it calls itself."""
+    """The client's first message. A worker gives its name and incarnation; a program gives any name."""
 
     protocol: int
     kind: Literal["worker", "program"]
@@ -23,7 +23,7 @@ class Hello(Message, frozen=True, kw_only=True):
 
 
 class Welcome(Message, frozen=True, kw_only=True):
-    """From the listener: you are in. Its own name, node and incarnation."""
+    """The listener accepts the connection, and gives its own name, node and incarnation."""
 
     protocol: int
     name: str
@@ -32,6 +32,6 @@ class Welcome(Message, frozen=True, kw_only=True):
 
 
 class Refused(Message, frozen=True, kw_only=True):
-    """From the listener, before it hangs up. `reason` names the mistake and the remedy."""
+    """The listener rejects the connection and then closes it. `reason` gives the cause and the remedy."""
 
     reason: str

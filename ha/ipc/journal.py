@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Log lines to logd. A worker never waits for the log: what does not fit is dropped and counted."""
+"""Send log records to logd without ever blocking. Records that do not fit the queue are dropped and counted."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from ha.machine import Instant, Level
 from ha.root import Root
 
 MAX_HELD_RECORDS = 2_000
-"""Lines kept while logd is away or behind; the oldest are kept, later ones dropped and counted."""
+"""Records queued while logd is down or slow. Beyond this, the newest are dropped and counted."""
 
 MAX_TEXT_CHARACTERS = 8_000
 MAX_EVENT_BYTES = 16_000
@@ -28,12 +28,12 @@ assert MAX_TEXT_CHARACTERS * 4 + MAX_EVENT_BYTES < MAX_DATAGRAM_BYTES
 
 
 def _within_limit(fields: dict[str, Any]) -> dict[str, Any] | None:
-    """Return None for an event that would not fit into a datagram; its sentence is still logged."""
+    """Return an event's fields, or None if they do not fit into a datagram. Its text is logged in either case."""
     return fields if len(msgspec.msgpack.encode(fields)) <= MAX_EVENT_BYTES else None
 
 
 class Journal:
-    """Without logd (a worker run alone) lines of notice and above go to standard error, if that takes them at once."""
+    """A worker's connection to logd. With HA_LOG_STDERR set, all but debug records also go to standard error."""
 
     def __init__(self, worker: str, node: str, root: Root) -> None:
         self._worker = worker
@@ -42,7 +42,7 @@ class Journal:
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
         self._held: deque[Record] = deque()
         self._dropped = 0
-        self._alone = "HA_LOG_STDERR" in os.environ
+        self._copies_to_stderr = "HA_LOG_STDERR" in os.environ
 
     def write(self, level: Level, text: str, now: Instant, event: LogEvent | None = None) -> None:
         record = Record(
@@ -56,7 +56,7 @@ class Journal:
             dropped=self._dropped,
             event=None if event is None else _within_limit(fields_of(event)),
         )
-        if self._alone and level != "debug":
+        if self._copies_to_stderr and level != "debug":
             self._to_stderr(f"{self._node} {self._worker}: {level}: {record.text}\n")
         if len(self._held) >= MAX_HELD_RECORDS:
             self._dropped += 1
@@ -66,7 +66,7 @@ class Journal:
         self.flush()
 
     def flush(self) -> None:
-        """Send what is held, as far as the socket takes it. Called again from the loop's every turn."""
+        """Send queued records until the socket is full. The worker's loop calls this on every iteration."""
         while self._held:
             try:
                 self._socket.sendto(codec.encode(self._held[0]), self._path)
@@ -84,4 +84,4 @@ class Journal:
             if select.select([], [2], [], 0)[1]:
                 os.write(2, line.encode("utf-8", "replace"))
         except OSError:
-            return  # standard error is closed: nobody is there to be told
+            return  # standard error is closed, so there is nowhere to report this

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The limits of the unix sockets, in one place. What happens at each is said beside it."""
+"""The size, count and time limits of the unix sockets, each with what happens when it is exceeded."""
 
 from __future__ import annotations
 
@@ -7,40 +7,40 @@ KIB = 1024
 MIB = 1024 * KIB
 
 MAX_FRAME_BYTES = 80 * MIB
-"""A message between workers, or to the cib: the CIB's own limit of 64 MiB and room. Longer: the link is closed."""
+"""A message between workers or to the cib: a 64 MiB CIB plus a margin. A longer one closes the connection."""
 
 MAX_PROGRAM_FRAME_BYTES = 1 * MIB
-"""A message from a program to any worker but the cib. Longer: the link is closed with the reason in the log."""
+"""A message from a program to any worker but the cib. A longer one closes the connection, with a log line."""
 
 MAX_HELLO_BYTES = 4 * KIB
-"""The first frame on a link, before the peer is known. Longer: closed."""
+"""The first frame, received before the peer is authorized. A longer one closes the connection."""
 
 CONNECT_TIMEOUT_MS = 5_000
-"""A program gives up when a worker has not let it in by then."""
+"""How long a program waits for a worker to accept its connection."""
 
 HELLO_TIMEOUT_MS = 2_000
-"""A connection that has not said Hello by then is closed."""
+"""A connection that has not sent Hello within this time is closed."""
 
 MAX_LINKS = 256
-"""Connections a worker keeps at once. One more is closed at once; programs see "try again"."""
+"""Open connections per worker. A further one is closed at once, and programs see "try again"."""
 
 MAX_PROGRAM_LINKS = 200
-"""Of MAX_LINKS, those that programs may hold, so that workers always find a place."""
+"""The part of MAX_LINKS that programs may use. The rest is reserved for workers."""
 
 MAX_QUEUED_BYTES = 96 * MIB
-"""Unsent bytes for one worker. Beyond: a link is closed (the peer resynchronises), an unlinked peer's are dropped."""
+"""Unsent bytes per worker. Beyond it, a connected peer is disconnected and resynchronizes; else data is dropped."""
 
 MAX_PROGRAM_QUEUED_BYTES = 96 * MIB
-"""Unsent bytes for one program that does not read. Beyond: it is hung up on."""
+"""Unsent bytes for a program that does not read. Beyond it, the program is disconnected."""
 
 READ_BYTES = 256 * KIB
-"""Taken from one socket per turn of the loop, so that no peer can keep the loop from its beat."""
+"""Bytes read from one socket per loop iteration, so that no peer can delay the worker's heartbeat to apphbd."""
 
 CLIENT_READ_BYTES = 64 * KIB
-"""Taken by a program at once: less than what malloc makes a mapping of its own for, at each read."""
+"""Bytes that a program reads at once. It is below malloc's mmap threshold, which would cost a mapping per read."""
 
 MAX_DATAGRAM_BYTES = 64 * KIB
-"""A beat or log record. Longer ones are cut by their sender and refused by the receiver."""
+"""An apphbd heartbeat or a log record. The sender truncates longer ones, and the receiver rejects them."""
 
 MAX_PERSISTED_BYTES = 16 * MIB
-"""A file of a worker's durable state read back at start. Longer: the worker refuses to start and says which."""
+"""A file of a worker's durable state. With a longer one, the worker refuses to start and names the file."""

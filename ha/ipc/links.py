@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Who may speak to whom on a node: one table, enforced by the sockets, asserted by the simulator, drawn in the docs.
+"""The table of allowed connections between a node's workers. The sockets enforce it, and the simulator asserts it.
 
-The lower module listens, the upper one dials, so that a worker that is started late finds its partner there.
+The lower-level worker listens and the higher-level one connects, because rmd starts them from the bottom up.
 """
 
 from __future__ import annotations
@@ -30,19 +30,19 @@ DIALS: dict[str, tuple[str, ...]] = {
     "tengine": ("crmd",),
     "haresources": ("rmd", "heartbeat"),
 }
-"""dialler -> listeners. There is no link between pengine and tengine: they talk through the crmd."""
+"""Worker -> the workers that it connects to. pengine and tengine communicate only through the crmd."""
 
 PROGRAMS_MAY_DIAL: frozenset[str] = frozenset(
     {"rmd", "apphbd", "logd", "heartbeat", "ccm", "cib", "stonithd", "lrmd", "attrd", "crmd", "haresources"}
 )
-"""Workers that answer programs (cibadmin, crm_mon ...). PE and TE answer the crmd alone."""
+"""Workers that accept connections from programs such as cibadmin and crm_mon."""
 
 
-def allowed(dialler: str, listener: str) -> bool:
-    """Whether the worker `dialler` may link to `listener`."""
-    return listener in DIALS.get(dialler, ())
+def allowed(client: str, listener: str) -> bool:
+    """Return True if the worker `client` may connect to the worker `listener`."""
+    return listener in DIALS.get(client, ())
 
 
 def linked(one: str, other: str) -> bool:
-    """Whether two workers of a node ever speak, whoever dials."""
+    """Return True if two workers of a node have a connection, in either direction."""
     return allowed(one, other) or allowed(other, one)

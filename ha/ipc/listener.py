@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A socket with a name in the file system, and listening at it. Who may come in is the taker's to judge; who can
-come that far, the file's mode: the run directory lets every user pass, its files do not."""
+"""Listen on a unix stream socket.
+
+Every user can traverse the run directory, so the socket file's mode decides who can connect. The owner of the listener
+then authorizes each accepted connection.
+"""
 
 from __future__ import annotations
 
@@ -11,18 +14,18 @@ from pathlib import Path
 from typing import Protocol
 
 MAX_ACCEPTS_PER_TURN = 16
-"""A turn of the loop costs more than an accept; more at once would keep the loop from its other work."""
+"""Connections accepted per loop iteration. Batching is cheaper, but a larger batch would delay other work."""
 
 
 MODE = 0o660
-"""The group is the run directory's, haclient: the taker lets nobody else in, and nobody else shall fill its places."""
+"""Only the owner and the run directory's group, haclient, can connect, so other users cannot use up connections."""
 
 MODE_FOR_EVERYBODY = 0o666
 """For the classic apphb socket, which serves any user's programs."""
 
 
 def admit(path: Path, mode: int) -> None:
-    """Give a bound socket its mode, and the group of its directory."""
+    """Set a bound socket's mode, and give it the group of its directory."""
     group = path.parent.stat().st_gid
     if os.geteuid() == 0 and path.stat().st_gid != group:
         os.chown(path, -1, group)
@@ -30,22 +33,24 @@ def admit(path: Path, mode: int) -> None:
 
 
 class Host(Protocol):
-    """What a listener needs of the loop."""
+    """The part of the event loop that a listener uses."""
 
     def watch(self, fd: int, on_readable: Callable[[], None], /) -> None: ...
     def unwatch(self, fd: int, /) -> None: ...
 
 
 class Listener:
-    """`take_in` is given each connection, which does not block. `backlog` connections may wait to be accepted; the
-    kernel tells one more to try again."""
+    """Accepts connections on a unix socket, and passes each to `on_accept` as a non-blocking socket.
+
+    At most `backlog` connections can wait to be accepted; a further connect() fails with EAGAIN.
+    """
 
     def __init__(
-        self, path: Path, host: Host, take_in: Callable[[socket.socket], None], backlog: int, mode: int = MODE
+        self, path: Path, host: Host, on_accept: Callable[[socket.socket], None], backlog: int, mode: int = MODE
     ) -> None:
         self._path = path
         self._host = host
-        self._take_in = take_in
+        self._on_accept = on_accept
         path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
         temporary = path.with_name(f".{path.name}.{os.getpid()}")
         temporary.unlink(missing_ok=True)
@@ -53,7 +58,7 @@ class Listener:
         self._socket.bind(str(temporary))
         admit(temporary, mode)
         self._socket.listen(backlog)
-        # A dead predecessor's socket is replaced in one step: diallers find the old one or the new one.
+        # Replace a dead worker's socket atomically, so that clients never find the path missing.
         os.replace(temporary, path)
         host.watch(self._socket.fileno(), self._accept)
 
@@ -64,7 +69,7 @@ class Listener:
             except (BlockingIOError, ConnectionAbortedError):
                 return
             stream.setblocking(False)
-            self._take_in(stream)
+            self._on_accept(stream)
 
     def close(self) -> None:
         self._host.unwatch(self._socket.fileno())

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A unix stream socket that carries whole messages and never blocks: what cannot be sent at once is queued.
+"""A non-blocking unix stream socket that carries whole messages, and queues what it cannot send at once.
 
-Used by the workers' switchboard (ha.shell) and by the root pair's doors (ha.apphbd), which are below it.
+The workers (ha.shell) and the supervisors rmd and apphbd both use it.
 """
 
 from __future__ import annotations
@@ -20,15 +20,17 @@ from ha.ipc.limits import MAX_FRAME_BYTES, MAX_HELLO_BYTES, READ_BYTES
 from ha.machine import Message
 
 MAX_GATHERED = 256
-"""Frames that one call sends; the kernel takes 1024 (IOV_MAX)."""
+"""Frames sent by one sendmsg() call. The kernel's limit is 1024 (IOV_MAX)."""
 
 _inbox = memoryview(bytearray(READ_BYTES))
-"""What one read takes, until it is cut into frames: a fresh buffer of this size for each is a mapping and three calls
-of the kernel, more than the rest of a small message costs. One thread of a process reads streams."""
+"""The receive buffer that all streams of a process share, so only one thread may read streams.
+
+Allocating a buffer of this size per read costs three system calls, more than handling a small message.
+"""
 
 
 class Watcher(Protocol):
-    """The loop that waits for descriptors."""
+    """The part of the event loop that a stream uses."""
 
     def watch(self, fd: int, on_readable: Callable[[], None], /) -> None: ...
     def watch_writable(self, fd: int, on_writable: Callable[[], None] | None, /) -> None: ...
@@ -36,7 +38,7 @@ class Watcher(Protocol):
 
 
 class MessageStream(ABC):
-    """One connection. `limit` bounds a frame from the peer, `max_queued` the bytes that wait for it."""
+    """One connection. `limit` is the largest frame accepted from the peer; `max_queued` limits the unsent bytes."""
 
     def __init__(self, watcher: Watcher, stream: socket.socket, *, limit: int, max_queued: int) -> None:
         self.stream = stream
@@ -47,19 +49,19 @@ class MessageStream(ABC):
         self._out: deque[memoryview] = deque()
         self._out_bytes = 0
         self._gathering: list[MessageStream] | None = None
-        watcher.watch(stream.fileno(), self._readable)
+        watcher.watch(stream.fileno(), self._on_readable)
 
     @abstractmethod
     def arrived(self, message: Message) -> None:
-        """A whole, valid message came."""
+        """Handle a complete, valid message from the peer."""
 
     @abstractmethod
     def gone(self, reason: str) -> None:
-        """The connection has closed; `reason` is empty when the peer hung up."""
+        """Handle the end of the connection. `reason` is empty if the peer closed it."""
 
     @abstractmethod
     def misspoke(self, text: str) -> None:
-        """The peer sent what is no message of ours; the connection closes right after."""
+        """Handle invalid data from the peer. The connection is closed right afterwards."""
 
     def send(self, message: Message) -> None:
         body = codec.encode(message)
@@ -79,18 +81,20 @@ class MessageStream(ABC):
         if len(self._out) > 1:
             return
         if self._gathering is None:
-            self._writable()
+            self._on_writable()
         else:
             self._gathering.append(self)
 
     def gather(self, gathering: list[MessageStream]) -> None:
-        """From now on the first frame that waits puts this stream on the list, and its owner flushes it soon: what is
-        said in one breath costs one call, and wakes the peer once."""
+        """Batch sends from now on: the first queued frame adds this stream to `gathering`, which the caller flushes.
+
+        Messages sent together then cost one system call, and wake the peer once.
+        """
         self._gathering = gathering
 
     def flush(self) -> None:
         if not self.closed:
-            self._writable()
+            self._on_writable()
 
     def close(self, reason: str = "") -> None:
         if self.closed:
@@ -99,11 +103,11 @@ class MessageStream(ABC):
         self._watcher.unwatch(self.stream.fileno())
         self.stream.close()
         self._out.clear()
-        # A timer may hold this object for a while yet: what it had read must not stay with it.
+        # Free the read buffer now, because a timer may keep this object alive for a while.
         self.reader = FrameReader(0)
         self.gone(reason)
 
-    def _writable(self) -> None:
+    def _on_writable(self) -> None:
         try:
             while self._out:
                 if len(self._out) == 1:
@@ -116,16 +120,16 @@ class MessageStream(ABC):
                 if sent:
                     self._out[0] = self._out[0][sent:]
         except BlockingIOError:
-            self._watcher.watch_writable(self.stream.fileno(), self._writable)
+            self._watcher.watch_writable(self.stream.fileno(), self._on_writable)
             return
         except OSError as error:
             self.close(os.strerror(error.errno or 0))
             return
         self._watcher.watch_writable(self.stream.fileno(), None)
 
-    def _readable(self) -> None:
+    def _on_readable(self) -> None:
         try:
-            # Whoever may say no more than a hello is read no further.
+            # Before the handshake, read no more than a Hello can hold.
             size = self.stream.recv_into(_inbox, min(READ_BYTES, max(self.reader.limit, MAX_HELLO_BYTES)))
         except BlockingIOError:
             return

@@ -1,23 +1,22 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Tools that need not start: on a node that runs, they are forked from a worker that has everything loaded.
+"""toolsd makes commands start quickly, by forking them from a worker that has their modules loaded.
 
-Most of a tool's time is Python's start and its imports, and shells call tools by the hundred. So the first line of a
-served command names a small client as its interpreter, which asks the node's `toolsd`. That forks a process which
-becomes what the caller is (its user, groups, directory, limits, environment, open streams), does the tool's work, and
-tells its exit code. Where there is no toolsd, or it refuses, or does not answer at once, Python executes the command as
-usual: nothing ever depends on this worker.
+Most of a tool's time goes into starting Python and importing, and agents call tools very often. So the first line of a
+served command names a small C client as its interpreter, which contacts the node's toolsd. toolsd forks a process that
+takes on the caller's user, groups, directory, limits, environment and streams, runs the tool, and sends the exit code.
+If toolsd is absent, slow or refuses, the client runs the command in Python as usual. Nothing depends on this worker.
 
-request    what the calling process sends (ha/cli/server/client.c, compiled by init/quick-commands)
+request    what the client sends (ha/cli/server/client.c, compiled by init/quick-commands)
 calls      which calls are served
-desk       the worker's side: takes calls in, forks
-caller     the forked process becomes the caller
-preload    what tools import, loaded before
+listener   accepts calls and forks
+caller     the forked process takes on the caller's identity
+preload    imports the served commands
 daemon     the worker
 
     client                      toolsd                  forked process
-      │── request ────────────────┼─ fork ────────────────►│ becomes the caller
+      │── request ────────────────┼─ fork ────────────────►│ takes on the caller's identity
       │◄──────────────── its process id ───────────────────│
-      │── GO, streams ────────────────────────────────────►│ from here on it does the work, and nobody else
+      │── GO, streams ────────────────────────────────────►│ runs the tool; the client no longer falls back
       │◄──────────────── exit code ────────────────────────│
 
 Prior art: Mercurial's command server and its client chg.

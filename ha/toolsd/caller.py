@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The forked process becomes what its caller is, does the tool's work, and tells the exit code.
+"""The forked side of a call: take on the caller's identity, run the tool, and send back the exit code.
 
-What cannot be taken over has to be the same already: a caller in another container, behind a filter of system calls or
-with fewer capabilities does its work by itself. Nothing is done with more rights than the caller has: a worker of root
-gives up its own before it looks at more than the version in what the caller says.
+Problem. toolsd runs as root, but a tool must have exactly the rights and the view of the process that called it.
+
+Rule. The fork copies the caller's user, groups, limits and directory, and drops its own privileges before it parses
+more of the request than the version. What cannot be copied must already be equal. So a caller in another container,
+under a seccomp filter or with fewer capabilities is refused, and runs the tool itself.
 
 Source: unix(7) SO_PEERCRED; proc(5) status; fcntl(2) F_SETOWN, O_ASYNC.
 """
@@ -25,37 +27,37 @@ from typing import NoReturn, TextIO
 from setproctitle import setproctitle
 
 from ha.cli import entry
-from ha.cli.utf8 import speak_utf8
+from ha.cli.utf8 import use_utf8_streams
 from ha.ipc.credentials import Peer, peer_of
 from ha.toolsd.calls import is_served
 from ha.toolsd.request import GO, MAX_REQUEST_BYTES, NUMBER_BYTES, RequestError, number, read_number, unpack
 
-REQUEST_S = 2
-"""A caller has said everything at once; whoever has not by then is none."""
+REQUEST_TIMEOUT_S = 2
+"""How long the fork waits for the request. A real client sends all of it at once."""
 CONFINED = ("NoNewPrivs", "Seccomp", "CapBnd")
-"""Lines of /proc/PID/status that have to be equal."""
+"""The lines of /proc/PID/status that must be equal for toolsd and the caller."""
 SHARED = ("ns/mnt", "ns/net", "ns/pid", "ns/user", "root")
 CONNECTION = 3
-"""The descriptor of the connection; above it nothing is open."""
+"""The fork's descriptor for the connection. All higher descriptors are closed."""
 
 
 class Refused(Exception):
-    """The caller has to do the work by itself."""
+    """toolsd does not serve this call, so the caller runs the tool itself."""
 
 
-def serve(connection: socket.socket, own: Standing) -> NoReturn:
-    """In the fork; `own` is the worker's standing. Never returns.
+def serve(connection: socket.socket, own: ProcessProfile) -> NoReturn:
+    """Serve one call in the forked process, and exit. `own` describes the toolsd process.
 
-    A caller that sees the connection end before it has said GO does the work by itself.
+    If the connection closes before the client has sent GO, the client runs the tool itself.
     """
     try:
-        connection = _alone_with(connection)
-        _become(peer_of(connection), own)
-        command, arguments = _take_request(connection)
-        _begin(connection)
+        connection = _detach_from_toolsd(connection)
+        _adopt_identity(peer_of(connection), own)
+        command, arguments = _read_request(connection)
+        _await_go(connection)
         setproctitle(" ".join([command, *arguments]))
         sys.argv = [command, *arguments]
-        connection.send(bytes((_work(command) & 0xFF,)))
+        connection.send(bytes((_run_command(command) & 0xFF,)))
     except (Refused, ValueError, OSError):
         pass
     except BaseException:
@@ -64,8 +66,8 @@ def serve(connection: socket.socket, own: Standing) -> NoReturn:
         os._exit(0)
 
 
-def _work(command: str) -> int:
-    """What Python does with a program's end."""
+def _run_command(command: str) -> int:
+    """Run a command, and return the exit code that the Python interpreter would give for the way it ended."""
     try:
         return entry.enter(command)
     except SystemExit as leaving:
@@ -73,14 +75,14 @@ def _work(command: str) -> int:
             print(leaving.code, file=sys.stderr)
         return leaving.code if isinstance(leaving.code, int) else int(leaving.code is not None)
     except KeyboardInterrupt:
-        return 128 + signal.SIGINT  # before the command could look out for it
+        return 128 + signal.SIGINT  # interrupted before the command's own handler was in place
     except BaseException:
         traceback.print_exc()
         return 1
 
 
-def _alone_with(connection: socket.socket) -> socket.socket:
-    """Nothing of the worker's is left but this connection."""
+def _detach_from_toolsd(connection: socket.socket) -> socket.socket:
+    """Detach the fork from toolsd: close every descriptor but the connection, start a session, and reset signals."""
     gc.freeze()
     os.dup2(connection.fileno(), CONNECTION, inheritable=False)
     connection.detach()
@@ -91,27 +93,27 @@ def _alone_with(connection: socket.socket) -> socket.socket:
         signal.signal(sort, signal.SIG_DFL)
     signal.signal(signal.SIGINT, signal.default_int_handler)
     connection = socket.socket(fileno=CONNECTION)
-    connection.settimeout(REQUEST_S)
+    connection.settimeout(REQUEST_TIMEOUT_S)
     return connection
 
 
-# Who calls ---------------------------------------------------------------------------------------------------------
+# The caller --------------------------------------------------------------------------------------------------------
 
 
-class Standing:
-    """What the kernel lets a process see and do."""
+class ProcessProfile:
+    """A process's identity, capabilities, namespaces and limits, as read from /proc."""
 
     def __init__(self, pid: int) -> None:
-        """Raises OSError."""
+        """Read the values of process `pid`. Raises OSError."""
         with open(f"/proc/{pid}/status", encoding="utf-8") as file:
-            told = dict(line.split(":", 1) for line in file)
-        self.confined = [told[name] for name in CONFINED]
-        self.owner = int(told["Uid"].split()[1]), int(told["Gid"].split()[1])
-        self.capabilities = int(told["CapEff"], 16)
-        self.groups = [int(group) for group in told["Groups"].split()]
-        self.umask = int(told["Umask"], 8)
+            status = dict(line.split(":", 1) for line in file)
+        self.confined = [status[name] for name in CONFINED]
+        self.owner = int(status["Uid"].split()[1]), int(status["Gid"].split()[1])
+        self.capabilities = int(status["CapEff"], 16)
+        self.groups = [int(group) for group in status["Groups"].split()]
+        self.umask = int(status["Umask"], 8)
         seen = [os.stat(f"/proc/{pid}/{name}") for name in SHARED]
-        self.places = [(one.st_dev, one.st_ino) for one in seen]
+        self.namespaces = [(one.st_dev, one.st_ino) for one in seen]
         with open(f"/proc/{pid}/limits", encoding="ascii") as file:
             self.limits = [_limits(line) for line in file.readlines()[1:]]
         with open(f"/proc/{pid}/oom_score_adj", encoding="ascii") as file:
@@ -119,7 +121,7 @@ class Standing:
 
 
 def _limits(line: str) -> tuple[int, int]:
-    """(soft, hard) of a line of /proc/PID/limits, which come in the order of their numbers."""
+    """Return the (soft, hard) limit in a line of /proc/PID/limits. The lines are ordered by resource number."""
     return _limit(line[26:47]), _limit(line[47:68])
 
 
@@ -127,14 +129,14 @@ def _limit(text: str) -> int:
     return resource.RLIM_INFINITY if text.strip() == "unlimited" else int(text)
 
 
-def _become(peer: Peer, own: Standing) -> None:
-    """Raises Refused, OSError; ValueError for a limit that may not be raised."""
-    theirs = Standing(peer.pid)
+def _adopt_identity(peer: Peer, own: ProcessProfile) -> None:
+    """Take on the caller's identity and limits. Raises Refused, OSError, or ValueError if a limit cannot be raised."""
+    theirs = ProcessProfile(peer.pid)
     if theirs.owner != (peer.uid, peer.gid):
-        raise Refused("who called has ended, or is another program now: its groups are somebody else's")
+        raise Refused("the caller has exited or changed its user")
     capabilities = own.capabilities if peer.uid == os.geteuid() else 0
-    if (theirs.confined, theirs.places, theirs.capabilities) != (own.confined, own.places, capabilities):
-        raise Refused("the caller sees or may do something else")
+    if (theirs.confined, theirs.namespaces, theirs.capabilities) != (own.confined, own.namespaces, capabilities):
+        raise Refused("the caller has other namespaces, capabilities or restrictions")
     for limit, (allowed, before) in enumerate(zip(theirs.limits, own.limits, strict=True)):
         if allowed != before:
             resource.setrlimit(limit, allowed)
@@ -148,24 +150,24 @@ def _become(peer: Peer, own: Standing) -> None:
         os.setresgid(peer.gid, peer.gid, peer.gid)
         os.setresuid(peer.uid, peer.uid, peer.uid)
     elif peer.uid != os.geteuid():
-        raise Refused("another user's caller")
+        raise Refused("the caller is another user")
     os.umask(theirs.umask)
 
 
-# What it says ------------------------------------------------------------------------------------------------------
+# The request -------------------------------------------------------------------------------------------------------
 
 
-def _take_request(connection: socket.socket) -> tuple[str, list[str]]:
-    """Takes the caller's environment. Returns (command, arguments). Raises Refused, RequestError, OSError."""
+def _read_request(connection: socket.socket) -> tuple[str, list[str]]:
+    """Read the request, adopt its environment, return (command, arguments). Raises Refused, RequestError, OSError."""
     data = connection.recv(1 << 16)
     size = read_number(data)
     if size > MAX_REQUEST_BYTES:
-        raise RequestError("too much")
+        raise RequestError("the request is too long")
     body = bytearray(data[NUMBER_BYTES:])
     while len(body) < size:
         more = connection.recv(size - len(body))
         if not more:
-            raise RequestError("it ends too early")
+            raise RequestError("the request is truncated")
         body += more
     command, arguments, environment = unpack(bytes(body))
     decoded = [os.fsdecode(argument) for argument in arguments]
@@ -178,26 +180,26 @@ def _take_request(connection: socket.socket) -> tuple[str, list[str]]:
 
 
 def _open_streams() -> None:
-    """As Python opens them at its start. The worker's own stay open, and are not written to."""
+    """Reopen sys.stdin, sys.stdout and sys.stderr on the caller's descriptors, as Python does at start-up."""
     sys.stdin = open(0, encoding="utf-8", closefd=False)  # noqa: SIM115
     sys.stdout = _writer(1, lines=os.isatty(1))
     sys.stderr = _writer(2, lines=True)
-    speak_utf8()
+    use_utf8_streams()
 
 
 def _writer(stream: int, *, lines: bool) -> TextIO:
     return open(stream, "w", buffering=1 if lines else -1, encoding="utf-8", closefd=False)
 
 
-def _begin(connection: socket.socket) -> None:
-    """Waits for GO, with which the caller's streams come; from then on this process ends when its caller does.
+def _await_go(connection: socket.socket) -> None:
+    """Wait for GO and adopt the caller's streams. From then on, the fork gets SIGHUP when the caller exits.
 
     Raises Refused, OSError.
     """
     connection.send(number(os.getpid()))
     word, streams, _, _ = socket.recv_fds(connection, 1, 3)
     if word != GO or len(streams) != 3:
-        raise Refused("it goes on by itself")
+        raise Refused("the caller did not send GO")
     for place, stream in enumerate(streams):
         os.dup2(stream, place)
         os.close(stream)
@@ -207,4 +209,4 @@ def _begin(connection: socket.socket) -> None:
     fcntl.fcntl(connection, fcntl.F_SETSIG, signal.SIGHUP)
     fcntl.fcntl(connection, fcntl.F_SETFL, fcntl.fcntl(connection, fcntl.F_GETFL) | os.O_ASYNC)
     if select.select([connection], [], [], 0)[0]:
-        raise Refused("it has ended")
+        raise Refused("the caller has exited")

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which calls a toolsd takes: what asks, prints and ends.
+"""Decide which calls toolsd serves: those that send a request, print the result and exit.
 
-Whatever speaks with a terminal or leaves programs behind needs a process of its own.
+A command that interacts with a terminal or leaves processes behind needs a process of its own.
 """
 
 from __future__ import annotations
@@ -16,21 +16,22 @@ SERVED = frozenset((
     "crm_node", "crm_resource", "crm_rule", "crm_simulate", "crm_standby", "crm_ticket", "crm_verify", "crmadmin",
     "ha", "iso8601", "stonith_admin",
 ))  # fmt: skip
-"""Commands; init/quick-commands has them ask."""
+"""The commands that toolsd serves. init/quick-commands installs the client for them."""
 OWN_PROCESS = ("--force-", "--dae")
-"""Beginnings of options with which they do something else."""
+"""Prefixes of the options that run an agent or daemonize, and so are not served."""
 DAEMON = re.compile(r"-\w*d")
-"""Among the short options of crm_mon; agents have it write a page for ever."""
+"""Matches -d among crm_mon's short options, with which it keeps updating a file in the background."""
 ONCE = ("-1", "--one-shot", "-X", "--as-xml", "--output-as")
-"""Without one of these crm_mon goes on."""
+"""Options that make crm_mon print once and exit."""
 
 
 OWN_DESCRIPTOR = ("/dev/fd/", "/proc/self/")
-"""What a shell's `<(...)` is called by. Only the caller has it open; agents have crm_mon read a CIB so."""
+"""Prefixes of paths that only the caller can open, such as a shell's `<(...)`. Agents pass a CIB to crm_mon this way.
+"""
 
 
 def is_served(command: str, arguments: list[str], cib_file: str = "") -> bool:
-    """`cib_file` is the variable's value."""
+    """Return True if toolsd can run this command line. `cib_file` is the value of the caller's CIB_file."""
     if command not in SERVED or any(argument.startswith(OWN_PROCESS) for argument in arguments):
         return False
     if any(path in word for path in OWN_DESCRIPTOR for word in (cib_file, *arguments)):

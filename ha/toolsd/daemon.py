@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The toolsd worker: has loaded what tools need, and forks them. Its machine has nothing to decide."""
+"""The toolsd worker, which forks a process for each tool call. It has no logic of its own, so its core is idle."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from ha.machine import Effect, Event, Instant
 from ha.root import Root
 from ha.shell import run_worker
 from ha.toolsd import preload
-from ha.toolsd.desk import Desk
+from ha.toolsd.listener import CallListener
 
-preload.load_modules()  # in rmd's image, as all that workers run
+preload.load_modules()  # at import time, so that the modules are part of rmd's shared image
 
 
 class Idle:
@@ -21,4 +21,4 @@ class Idle:
 def main(root: Root) -> int:
     """Run until rmd ends it. Returns the exit status."""
     load_schema()
-    return run_worker("toolsd", Idle(), root=root, adapters=[Desk()])
+    return run_worker("toolsd", Idle(), root=root, adapters=[CallListener()])

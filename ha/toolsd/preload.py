@@ -11,4 +11,4 @@ from ha.toolsd.calls import SERVED
 
 def load_modules() -> None:
     for command in sorted(SERVED):
-        importlib.import_module(entry.place_of(command)[0])
+        importlib.import_module(entry.locate_command(command)[0])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a tool says to toolsd: its name, its arguments and its environment, none of which can hold a NUL byte.
+"""The request that a tool sends to toolsd: its name, arguments and environment, none of which can contain a NUL.
 
 size of the rest (4 bytes) | version NUL command NUL number of arguments NUL arguments ... NUL NAME=VALUE ...
 """
@@ -9,15 +9,15 @@ from __future__ import annotations
 from ha import __version__
 
 MAX_REQUEST_BYTES = 4 << 20
-"""Linux gives a program 2 MB of arguments and environment, by default."""
+"""Twice Linux's default limit for a program's arguments and environment."""
 NUMBER_BYTES = 4
 OPENING = __version__.encode() + b"\0"
-"""What follows the size in every request."""
+"""The bytes that follow the size in every request."""
 GO = b"!"
 
 
 class RequestError(ValueError):
-    """Not a request of a tool of this version."""
+    """The request is malformed, or comes from a tool of another version."""
 
 
 def number(value: int) -> bytes:
@@ -29,7 +29,7 @@ def read_number(data: bytes) -> int:
 
 
 def unpack(body: bytes) -> tuple[str, list[bytes], dict[bytes, bytes]]:
-    """(command, arguments, environment). Raises RequestError."""
+    """Return the (command, arguments, environment) in a request. Raises RequestError."""
     version, *parts = body.split(b"\0")
     if version != __version__.encode():
         raise RequestError(f"the tool is of version {version[:20]!r}, this node runs {__version__}")

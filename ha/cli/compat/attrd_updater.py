@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`attrd_updater`: transient attributes of nodes, set by agents and people through attrd.
+"""`attrd_updater`: set and query transient node attributes through attrd.
 
-Options and output are those of Pacemaker 2.1's: agents read the lines `name="x" host="n" value="v"` with sed.
+Options and output are those of Pacemaker 2.1. Agents parse the lines `name="x" host="n" value="v"` with sed.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from ha.root import Root, RootError
 
 PROGRAM = "attrd_updater"
 TIMEOUT_MS = 25_000
-"""A little more than attrd takes to give up on a request."""
+"""Slightly longer than attrd's own timeout for a request."""
 
 
 def parser() -> argparse.ArgumentParser:
@@ -59,7 +59,7 @@ def parser() -> argparse.ArgumentParser:
 
 
 class Failed(Exception):
-    """The command could not do what was asked; with its exit code."""
+    """The command failed. `code` is the exit code."""
 
     def __init__(self, code: int, text: str) -> None:
         super().__init__(text)
@@ -67,7 +67,6 @@ class Failed(Exception):
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The command; returns its exit code."""
     arguments = list(sys.argv[1:] if argv is None else argv)
     try:
         options = parser().parse_args(arguments)
@@ -84,7 +83,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _run(options: argparse.Namespace) -> list[Attribute]:
-    """Carry the command out; the attributes asked for. Raises Failed."""
+    """Run the command, and return the queried attributes, if any. Raises Failed."""
     if options.command is None and not options.refresh:
         options.command = "query"
     options.node = node_key(target_node(options.node) or "")
@@ -107,7 +106,7 @@ def _run(options: argparse.Namespace) -> list[Attribute]:
 
 
 def _delay_ms(options: argparse.Namespace) -> int:
-    """Also checks that the options make a whole command."""
+    """Check that the required options are present, and return the dampening delay in ms. Raises Failed."""
     if not options.name and not options.refresh and not (options.command == "query" and options.all):
         raise Failed(Exit.USAGE, "name the attribute with -n NAME")
     if options.command in ("both", "delay-only") and options.delay is None:

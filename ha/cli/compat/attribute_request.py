@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A query, update or deletion of an attribute, with the output that crm_attribute, crm_master and crm_standby share.
+"""Query, update or delete an attribute, with the output that crm_attribute, crm_master and crm_standby share.
 
-Attributes of lifetime `reboot` belong to attrd; all others are written into the CIB.
+Attributes with lifetime `reboot` are changed through attrd. All others are written to the CIB.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ LIFETIMES = {"reboot": "status", "forever": "nodes"}
 
 
 def section_of(word: str) -> str:
-    """Return the section that a lifetime or a section's name means. Raises argparse.ArgumentTypeError."""
+    """Return the CIB section for a lifetime or a section name. Raises argparse.ArgumentTypeError."""
     section = LIFETIMES.get(word.lower(), word.lower())
     if section not in SECTIONS:
         raise argparse.ArgumentTypeError(f"invalid value {word!r}: expected {', '.join([*LIFETIMES, *SECTIONS])}")
@@ -38,7 +38,10 @@ def run_on_attribute(
     program: str, given: argparse.Namespace, name: str, lifetime: str, command: str, *, default: str | None = None,
     output_as: str = "text",
 ) -> int:  # fmt: skip
-    """Like `run`, for a tool about one attribute, whose options are --root, --node, --id, --quiet and a value."""
+    """Run a command on one fixed attribute, for crm_master and crm_standby, and return the exit code.
+
+    `given` holds their options: --root, --node, --id, --quiet and the value.
+    """
     try:
         section = section_of(lifetime)
     except argparse.ArgumentTypeError as error:
@@ -55,8 +58,8 @@ def run_on_attribute(
 def run(options: argparse.Namespace) -> int:
     """Carry out what crm_attribute's options ask for, print the result, and return the exit code."""
     try:
-        _complete(options)
-        return _carry_out(Root.choose(options.root), options)
+        _fill_in_defaults(options)
+        return _run_command(Root.choose(options.root), options)
     except ClientError as error:
         code, text = error.code, str(error)
     except RootError as error:
@@ -67,7 +70,7 @@ def run(options: argparse.Namespace) -> int:
     return code
 
 
-def _complete(options: argparse.Namespace) -> None:
+def _fill_in_defaults(options: argparse.Namespace) -> None:
     """Fill in the command, the name and the section that the options imply. Raises SourceError for bad usage."""
     options.command = options.command or "query"
     options.name, options.set_name, options.id = options.name or None, options.set_name or None, options.id or None
@@ -92,13 +95,13 @@ def _complete(options: argparse.Namespace) -> None:
 
 
 def _as_python_regex(pattern: str) -> str:
-    """Translate the character classes of POSIX, which Python would read as plain characters."""
+    """Translate POSIX character classes such as [:digit:], which Python would read as literal characters."""
     classes = {"alpha": "A-Za-z", "digit": "0-9", "alnum": "A-Za-z0-9", "upper": "A-Z", "lower": "a-z",
                "xdigit": "0-9A-Fa-f", "space": r"\s", "blank": r" \t", "punct": r"!-/:-@\[-`{-~"}  # fmt: skip
     return re.sub(r"\[:(\w+):\]", lambda match: classes.get(match[1], match[0]), pattern)
 
 
-def _carry_out(root: Root, options: argparse.Namespace) -> int:
+def _run_command(root: Root, options: argparse.Namespace) -> int:
     node = (target_node(options.node) or root.node_name()) if options.type in NODE_SECTIONS else ""
     if options.command != "query" and options.type == "status" and chosen_file() is None:
         if options.name is None and options.pattern is None:

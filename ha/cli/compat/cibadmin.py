@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`cibadmin`: read and change the cluster information base.
+"""`cibadmin`: read and change the cluster information base (CIB).
 
-Options, outputs and exit codes are those of Pacemaker 2.1's, which crmsh, pcs and Hawk call.
+Options, output and exit codes are those of Pacemaker 2.1, which crmsh, pcs and Hawk rely on.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ PROGRAM = "cibadmin"
 DEFAULT_TIMEOUT_S = 30
 FEATURES = "acls cibsecrets generated-manpages lsb-agents nagios systemd"
 
-ORDERS: dict[str, Operation] = {
+OPERATIONS: dict[str, Operation] = {
     "create": "create",
     "modify": "modify",
     "replace": "replace",
@@ -103,7 +103,7 @@ def parser() -> argparse.ArgumentParser:
 
 
 def _seconds(text: str) -> int:
-    """As in Pacemaker, a number below 1 means the default."""
+    """Parse --timeout into seconds. As in Pacemaker, a number below 1 means the default."""
     return DEFAULT_TIMEOUT_S if text.startswith("-") else round(parse_duration(text)) or DEFAULT_TIMEOUT_S
 
 
@@ -122,7 +122,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         print(f"{PROGRAM}: give a command, such as --query or --modify; see --help", file=sys.stderr)
         return Exit.USAGE
     try:
-        return carry_out(options.command, options)
+        return run_command(options.command, options)
     except SourceError as error:
         print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
         print(f"Call cib_{options.command} failed ({error.code}): {words(error.code)}", file=sys.stderr)
@@ -132,12 +132,12 @@ def main(argv: Sequence[str] | None = None) -> int:
         return Exit.USAGE
 
 
-def carry_out(order: str, options: argparse.Namespace) -> int:
+def run_command(order: str, options: argparse.Namespace) -> int:
     if order == "empty":
         return print_empty(options.operand)
     if options.no_bcast and not options.force:
         raise SourceError(Exit.UNSAFE, "--no-bcast needs --force")
-    if options.no_bcast and order in ORDERS:
+    if options.no_bcast and order in OPERATIONS:
         raise SourceError(Exit.UNIMPLEMENTED, "--no-bcast is not supported: every change reaches all members")
     xml = read_xml(options)
     if (order in NEEDS_XML and xml is None) or (order.startswith("delete") and xml is None and not options.xpath):
@@ -166,7 +166,7 @@ def print_empty(schema: str | None) -> int:
 
 @contextlib.contextmanager
 def _as_user(name: str) -> Iterator[None]:
-    """Have queries run with this user's rights. Every source of a CIB takes the user from CIB_user."""
+    """Run the enclosed queries with this user's ACL rights, by setting CIB_user, which every CIB source reads."""
     before = os.environ.get("CIB_user", "")
     os.environ["CIB_user"] = name or before
     try:
@@ -217,18 +217,18 @@ def write(cib: CibSource, order: str, xml: str, options: argparse.Namespace) -> 
     if order == "replace" and "<status" not in xml and xml.rstrip().endswith("</cib>"):
         xml = f"{xml.rstrip().removesuffix('</cib>')}<status/></cib>"  # a saved configuration often lacks it
     written = cib.write(
-        ORDERS[order], scope=options.scope, xpath=options.xpath, xml=xml, allow_create=options.allow_create,
+        OPERATIONS[order], scope=options.scope, xpath=options.xpath, xml=xml, allow_create=options.allow_create,
         force=options.force, user=options.user,
     )  # fmt: skip
     if written.outcome == "committed":
         if written.xml:
             print(pretty(written.xml), end="")
         return Exit.OK
-    return explain(written, order, options)
+    return report_failure(written, order, options)
 
 
-def explain(written: Written, order: str, options: argparse.Namespace) -> int:
-    """Why a write was not done: prose for people, <failed> for programs, the exit code for both."""
+def report_failure(written: Written, order: str, options: argparse.Namespace) -> int:
+    """Report a failed write as text on standard error and as <failed> on standard output. Return the exit code."""
     code = written.rc or Exit.ERROR
     print(f"Call cib_{order} failed ({code}): {words(code)}", file=sys.stderr)
     print(printable(f"  {written.reason}"), file=sys.stderr)
@@ -242,7 +242,7 @@ def explain(written: Written, order: str, options: argparse.Namespace) -> int:
 
 
 def read_xml(options: argparse.Namespace) -> str | None:
-    """The operand, from wherever the options say. Raises SourceError."""
+    """Return the XML given as an argument, a file or standard input, or None if there is none. Raises SourceError."""
     if options.xml_text is not None:
         return read_argument(options.xml_text).decode()
     if options.xml_file is not None:
@@ -251,7 +251,7 @@ def read_xml(options: argparse.Namespace) -> str | None:
 
 
 def pretty(xml: str) -> str:
-    """Indented, one element a line."""
+    """Return the XML indented, with one element per line."""
     if (text := indented(xml)) is not None:
         return text
     return etree.tostring(parse_own(xml, comments=True), encoding="unicode", pretty_print=True)

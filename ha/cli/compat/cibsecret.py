@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`cibsecret`: values of parameters that are kept out of the CIB, in files that only root can read.
+"""`cibsecret`: keep parameter values out of the CIB, in files that only root can read.
 
-Commands and exit codes are those of Pacemaker 2.1. Other nodes get the secrets through ssh, by the same command
-on their side: the cluster's own messages do not carry them.
+Commands and exit codes are those of Pacemaker 2.1. Secrets never travel in cluster messages: other nodes get them
+through ssh, which runs `cibsecret receive` there.
 """
 
 from __future__ import annotations
@@ -132,7 +132,7 @@ class Command:
         value = files.read(self.root, self.resource, self.parameter)
         if self._in_cib() != files.MAGIC:
             print(f"WARNING: the CIB does not mark {self._name()} as a secret; writing this node's value to it")
-        # Into the CIB first: should that fail, the value is not lost.
+        # Write the CIB first, so that the value is not lost if that fails.
         self._put_in_cib(value)
         self._remove()
 
@@ -147,7 +147,7 @@ class Command:
     def _receive(self) -> None:
         secrets.receive(self.root, sys.stdin.buffer.read(secrets.MAX_RECEIVED_BYTES + 1))
 
-    # What they have in common ----------------------------------------------------------------------------------------
+    # Shared steps ----------------------------------------------------------------------------------------------------
 
     def _name(self) -> str:
         return f"parameter {self.parameter} of {self.resource}"

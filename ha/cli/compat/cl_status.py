@@ -10,20 +10,17 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Callable
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 from ha.heartbeat.io.api_client import ApiClient, ApiError, ApiTimeout, NotRunning, Refused
 from ha.root import Root, RootError
-
-if TYPE_CHECKING:
-    from ha.heartbeat.io.api_client import ApiClient
 
 GOOD, FAILURE, BAD_PARAMETER, TIMEOUT, UNKNOWN = 0, 1, 11, 12, 13
 DEFAULT_TIMEOUT_MS = 5_000
 
 
 class Answer:
-    """What to print, short and as a sentence (-m), and the exit code."""
+    """The result of a subcommand: its short text, its sentence for -m, and the exit code."""
 
     def __init__(self, text: str, sentence: str, status: int = GOOD) -> None:
         self.text = text
@@ -32,7 +29,7 @@ class Answer:
 
 
 class Parser(argparse.ArgumentParser):
-    """argparse would exit with 2 for bad usage; here that is 11."""
+    """An argument parser that exits with 11 after bad usage, as Heartbeat's cl_status does."""
 
     def error(self, message: str) -> NoReturn:
         self.print_usage(sys.stderr)
@@ -73,7 +70,6 @@ def parser() -> Parser:
 
 
 def main(argv: list[str] | None = None) -> int:
-    """The command; returns its exit code."""
     options = parser().parse_args(argv)
     try:
         root = Root.choose(options.root)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_attribute`: cluster options, node attributes, defaults.
+"""`crm_attribute`: read and set cluster options, node attributes and defaults.
 
-Options and outputs are those of Pacemaker 2.1's, which crmsh, pcs and agents call.
+Options and output are those of Pacemaker 2.1, which crmsh, pcs and agents rely on.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ PROGRAM = "crm_attribute"
 
 
 class _Utilization(argparse.Action):
-    """-z also selects the section, so a later -t or -l overrides that part."""
+    """The action of -z: select utilization and the nodes section. A later -t or -l overrides the section."""
 
     def __call__(self, parser: object, namespace: argparse.Namespace, values: object, option: object = None) -> None:
         namespace.utilization, namespace.type = True, "nodes"
@@ -55,7 +55,7 @@ def parser() -> argparse.ArgumentParser:
 
 
 class _Lifetimes(tuple[str, ...]):
-    """Help and completion offer the lifetimes, but -l takes every section, as -t does."""
+    """The choices of -l. Help and completion list only the lifetimes, but every section name is accepted too."""
 
     __slots__ = ()
 

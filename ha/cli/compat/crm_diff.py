@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_diff`: the difference between two CIBs, as a patch that `cibadmin --patch` takes; or apply one to a file."""
+"""`crm_diff`: print the difference between two CIBs as a patch for `cibadmin --patch`, or apply a patch to a file."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _input(file: str | None, text: str | None, name: str, *, from_stdin: bool) -> Element:
-    """Return the root of the input called `name`. Raises SourceError."""
+    """Parse one input from a string, standard input or a file. `name` is for error messages. Raises SourceError."""
     if text is not None:
         data = read_argument(text)
     elif from_stdin:
@@ -84,7 +84,7 @@ def _input(file: str | None, text: str | None, name: str, *, from_stdin: bool) -
 
 
 def _as_document(root: Element) -> Document:
-    """Return a CIB as a document. Any other XML is put at FRAGMENT_PATH of an empty one."""
+    """Return a CIB as a Document. Any other XML is first placed at FRAGMENT_PATH in an empty CIB."""
     if root.tag == "cib":
         return Document(root)
     cib = etree.Element("cib")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_error`: what an exit code or an error number of the tools means.
+"""`crm_error`: describe an exit code or an error number.
 
 The numbers and symbols are those that `crm_error --list` of Pacemaker 2.1.5 prints. The descriptions of exit codes are
 Pacemaker's too, because clients parse them (ha.client.exit_codes). errno values are described by the system.
@@ -28,7 +28,7 @@ EXIT_NAMES = {
     Exit.NO_PERMISSION: "NOPERM", Exit.CONFIGURATION: "CONFIG", Exit.NOT_CONNECTED: "DISCONNECT",
     Exit.NO_SUCH_OBJECT: "NOSUCH",
 }  # fmt: skip
-"""Where the exit code's symbol in C is not ours with CRM_EX_ before it."""
+"""Exit code -> Pacemaker's symbol without CRM_EX_, where it differs from the name in `Exit`."""
 
 RETURN_CODES = {
     -1001: ("error", "Error"),
@@ -112,7 +112,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _number(text: str) -> int:
-    """What is no number is an unknown error, as for Pacemaker's."""
+    """Parse a code. As in Pacemaker, text that is not a number means the generic error."""
     try:
         return int(text)
     except ValueError:
@@ -120,7 +120,7 @@ def _number(text: str) -> int:
 
 
 def known(kind: str) -> Iterator[int]:
-    """Every code of a kind ("exit", "rc", "legacy"), in the order of listings."""
+    """Yield every code of a kind ("exit", "rc" or "legacy"), in the order in which --list prints them."""
     if kind == "exit":
         yield from sorted(WORDS)
         return
@@ -133,7 +133,7 @@ def known(kind: str) -> Iterator[int]:
 
 
 def meaning(kind: str, code: int) -> tuple[str, str]:
-    """(symbol, description) of a code."""
+    """Return the (symbol, description) of a code."""
     if kind == "exit":
         if code not in WORDS:
             return "CRM_EX_UNKNOWN", "Interrupted by signal" if 128 < code < 255 else words(code)

@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_failcount`: how often a resource failed on a node, and forgetting it."""
+"""`crm_failcount`: show or clear a resource's fail count on a node."""
 
 from __future__ import annotations
 
 import argparse
 import sys
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from ha.cib.language.scores import INFINITY, parse, readable
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
@@ -20,9 +19,6 @@ from ha.client.source.durations import DurationError, parse_duration
 from ha.client.source.pairs import Pairs
 from ha.escaping import printable
 from ha.root import Root, RootError
-
-if TYPE_CHECKING:
-    from ha.root import Root
 
 PROGRAM = "crm_failcount"
 
@@ -78,7 +74,10 @@ def _warn(text: str) -> None:
 
 
 def query(root: Root, node: str, options: argparse.Namespace) -> int:
-    """Print the sum over all operations, or one operation's count. Without either, the old per-resource count holds."""
+    """Print one operation's fail count, or the sum over all operations.
+
+    If that is zero, the legacy per-resource attribute is printed instead, where it is set.
+    """
     counts = _fail_counts(root, node)
     name = of_resource = f"fail-count-{options.resource}"
     if options.operation:

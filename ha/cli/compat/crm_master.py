@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_master`: an agent's promotion score of its resource on this node."""
+"""`crm_master`: show, set or delete a resource's promotion score on this node. Resource agents call it."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def parser() -> argparse.ArgumentParser:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Return the same exit codes as crm_attribute, or 1 for bad usage, as Pacemaker's script does."""
+    """Run crm_master. The exit codes are those of crm_attribute, except 1 for bad usage, as in Pacemaker."""
     try:
         options = parser().parse_args(argv)
     except SystemExit as ended:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_node`: this node's name and id, the members of the cluster, quorum; forgetting a node.
+"""`crm_node`: show this node's name and id, the cluster's members and quorum, or remove a node.
 
-Options and outputs are those of Pacemaker 2.1's. crmsh reads `-l` as `ID NAME STATE` with a numeric ID, so a node
-whose id in the configuration is no number is shown with its place in the list.
+Options and output are those of Pacemaker 2.1. crmsh parses `-l` as `ID NAME STATE` with a numeric ID, so a node whose
+configured id is not a number is shown with the lowest unused number.
 """
 
 from __future__ import annotations
@@ -49,7 +49,6 @@ def parser() -> argparse.ArgumentParser:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The command; returns its exit code."""
     try:
         options = parser().parse_args(argv)
     except SystemExit as ended:
@@ -117,7 +116,7 @@ def _membership(root: Root) -> tuple[str, list[str], bool]:
 
 
 def _planned_membership(root: Root) -> tuple[str, list[str], bool]:
-    """Return the same from the CIB, for `ha plan`, whose command cannot reach the cluster's sockets."""
+    """Return this node's name, the members and the quorum state from the CIB. Under `ha plan`, ccm is not reachable."""
     cib = open_cib(root, PROGRAM)
     members = [
         node_key(state.get("uname", ""))
@@ -129,7 +128,7 @@ def _planned_membership(root: Root) -> tuple[str, list[str], bool]:
 
 
 def _numbers(root: Root, members: Sequence[str]) -> dict[str, str]:
-    """Node name -> its id if that is a number, else its place. Members that the configuration lacks come last."""
+    """Return each node's numeric id by name. A node without one gets the lowest unused number."""
     ids = {node_key(node.name): node.id for node in node_entries(open_cib(root, PROGRAM)) if node.kind == "cluster"}
     for node in members:
         ids.setdefault(node, "")

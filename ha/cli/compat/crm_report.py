@@ -17,7 +17,7 @@ from ha.root import Root, RootError
 
 
 class _CrmReport(click.Command):
-    """Like Pacemaker's crm_report, it exits with 1 after any error."""
+    """A click command that exits with 1 after any error, like Pacemaker's crm_report."""
 
     def main(self, *arguments: Any, **more: Any) -> Any:
         try:
@@ -75,7 +75,7 @@ def main(
 
 
 def _moment(text: str) -> float:
-    """Return a local date, time of today, or both, as Unix seconds. Raises ValueError."""
+    """Parse a local date, a time of today, or both, into Unix seconds. Raises ValueError."""
     dated = text.strip()
     if re.fullmatch(r"\d+(:\d+){1,2}", dated):
         dated = time.strftime("%Y-%m-%d ") + dated

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_rule`: is a rule in effect now, over, or still to come? pcs asks it for every rule that it lists."""
+"""`crm_rule`: check whether a rule is in effect, expired or not yet in effect. pcs calls it for each rule it lists."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ import copy
 import sys
 import time
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from lxml import etree
 
@@ -25,12 +24,9 @@ from ha.client.source.cib import read_cib
 from ha.client.source.xml_input import read_argument, read_file
 from ha.root import Root, RootError
 
-if TYPE_CHECKING:
-    from lxml import etree
-
 PROGRAM = "crm_rule"
 STANDARD_INPUT = "-"
-SAYS = {
+MESSAGES = {
     Exit.OK: "Rule {rule} is still in effect",
     Exit.EXPIRED: "Rule {rule} is expired",
     Exit.NOT_YET_IN_EFFECT: "Rule {rule} has not yet taken effect",
@@ -39,7 +35,7 @@ SAYS = {
 
 
 class Undecided(Exception):
-    """The rule cannot be judged by date. `code` is the exit code."""
+    """The rule cannot be evaluated by date alone. `code` is the exit code."""
 
     def __init__(self, code: int, text: str) -> None:
         super().__init__(text)
@@ -60,9 +56,9 @@ def parser() -> argparse.ArgumentParser:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Return 0 in effect, 110 expired, 111 not yet in effect, 105 unknown or 3 not to be judged by date.
+    """Run crm_rule. Return 0 (in effect), 110 (expired), 111 (not yet), 105 (no such rule) or 3 (not a date rule).
 
-    Of several rules the last decides, as in Pacemaker.
+    With several rules, the last one decides the exit code, as in Pacemaker.
     """
     request = list(sys.argv[1:] if argv is None else argv)
     try:
@@ -103,7 +99,7 @@ def check(root: etree._Element, now: int, options: argparse.Namespace, request: 
                 raise Undecided(Exit.NO_SUCH_OBJECT, "Rule not found")
             code = judge(rules[wanted], now)
             satisfied = code == Exit.OK and rules[wanted].find(".//date_spec") is not None
-            lines.append(f"Rule {wanted} satisfies conditions" if satisfied else SAYS[code].format(rule=wanted))
+            lines.append(f"Rule {wanted} satisfies conditions" if satisfied else MESSAGES[code].format(rule=wanted))
         except Undecided as undecided:
             code = undecided.code
             errors.append(f"Could not determine whether rule {wanted} is in effect: {undecided}")
@@ -112,7 +108,7 @@ def check(root: etree._Element, now: int, options: argparse.Namespace, request: 
 
 
 def judge(rule: etree._Element, now: int) -> int:
-    """OK, EXPIRED, NOT_YET_IN_EFFECT or UNSATISFIED. Raises Undecided."""
+    """Evaluate a rule at `now`, and return Exit.OK, EXPIRED, NOT_YET_IN_EFFECT or UNSATISFIED. Raises Undecided."""
     dates = list(rule.iter("date_expression"))
     if not dates:
         raise Undecided(Exit.UNIMPLEMENTED, "Rule does not have a date expression")
@@ -120,17 +116,17 @@ def judge(rule: etree._Element, now: int) -> int:
         raise Undecided(Exit.UNIMPLEMENTED, "Rule has more than one date expression")
     date = dates[0]
     if (date.get("operation") or "in_range").lower() == "date_spec":
-        return _specified(date.find("date_spec"), now)
+        return _evaluate_date_spec(date.find("date_spec"), now)
     start, end = _limits(date, now)
     if start is not None and now < start:
         return Exit.NOT_YET_IN_EFFECT
     if end is not None and now > end:
         return Exit.EXPIRED
-    return Exit.OK if evaluate(_alone(date), RuleInput(now, lambda element: element)) else Exit.UNSATISFIED
+    return Exit.OK if evaluate(_as_rule(date), RuleInput(now, lambda element: element)) else Exit.UNSATISFIED
 
 
-def _specified(specification: etree._Element | None, now: int) -> int:
-    """Of a date specification: the first part that does not fit decides whether it is over or still to come."""
+def _evaluate_date_spec(specification: etree._Element | None, now: int) -> int:
+    """Evaluate a <date_spec> into an exit code. The first field that does not match decides between past and future."""
     if specification is None or specification.get("years") is None or specification.get("moon") is not None:
         raise Undecided(
             Exit.UNIMPLEMENTED, "Rule must either not use date_spec, or use date_spec with years= but not moon="
@@ -150,15 +146,15 @@ def _specified(specification: etree._Element | None, now: int) -> int:
     return Exit.OK
 
 
-def _alone(date: etree._Element) -> etree._Element:
-    """A rule of this one condition."""
+def _as_rule(date: etree._Element) -> etree._Element:
+    """Return a new rule that contains only this date expression."""
     rule = etree.Element("rule", id="checked")
     rule.append(copy.deepcopy(date))
     return rule
 
 
 def _limits(date: etree._Element, now: int) -> tuple[int | None, int | None]:
-    """First and last second at which the condition can hold, None for open. Raises Undecided."""
+    """Return the first and last second at which a date expression can hold; None means unbounded. Raises Undecided."""
     operation = (date.get("operation") or "in_range").lower()
     start, end = parse_moment(date.get("start"), now), parse_moment(date.get("end"), now)
     for name, parsed in (("start", start), ("end", end)):

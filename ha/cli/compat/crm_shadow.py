@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_shadow`: copies of the configuration to try changes on. With CIB_shadow=NAME every tool works on the copy.
+"""`crm_shadow`: manage copies of the CIB on which to try changes. With CIB_shadow=NAME, every tool uses that copy.
 
-Options, exit codes and file names are those of Pacemaker 2.1's, which crmsh and Hawk use.
+Options, exit codes and file names are those of Pacemaker 2.1, which crmsh and Hawk rely on.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from lxml import etree
 
@@ -24,21 +23,16 @@ from ha.cli.compat.tool_options import ToolParser
 from ha.cli.render.result import add_version
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import open_cib, shadow_file
+from ha.client.source.cib import CibSource, open_cib, shadow_file
 from ha.client.source.xml_input import read_file
 from ha.escaping import printable
 from ha.root import Root, RootError
-
-if TYPE_CHECKING:
-    from lxml import etree
-
-    from ha.client.source.cib import CibSource
 
 PROGRAM = "crm_shadow"
 
 
 class ShadowError(Exception):
-    """Nothing was changed. `code` is the exit code."""
+    """The command failed and changed nothing. `code` is the exit code."""
 
     def __init__(self, code: int, text: str) -> None:
         super().__init__(text)
@@ -49,7 +43,7 @@ def parser() -> argparse.ArgumentParser:
     p = ToolParser(PROGRAM, "Try changes on a shadow copy of the configuration.")
     add_version(p)
     p.add_root()
-    order = p.add_argument_group("command (one of)").add_mutually_exclusive_group(required=True)
+    command = p.add_argument_group("command (one of)").add_mutually_exclusive_group(required=True)
     for short, name, text in (
         ("-w", "which", "print the name of the active shadow copy"),
         ("-F", "file", "print the path of the active shadow copy"),
@@ -57,7 +51,7 @@ def parser() -> argparse.ArgumentParser:
         ("-E", "edit", "open the active shadow copy in $EDITOR"),
         ("-d", "diff", "print its differences from the cluster's configuration; exit 1 if there are any"),
     ):
-        order.add_argument(short, f"--{name}", action="store_true", help=text)
+        command.add_argument(short, f"--{name}", action="store_true", help=text)
     for short, name, text in (
         ("-c", "create", "create a shadow copy of the cluster's configuration"),
         ("-e", "create-empty", "create an empty shadow copy"),
@@ -66,7 +60,7 @@ def parser() -> argparse.ArgumentParser:
         ("-D", "delete", "delete a shadow copy (needs --force)"),
         ("-s", "switch", "switch to another shadow copy"),
     ):
-        order.add_argument(short, f"--{name}", metavar="NAME", help=text)
+        command.add_argument(short, f"--{name}", metavar="NAME", help=text)
     p.add_argument("-f", "--force", action="store_true", help="confirm an overwrite, --commit or --delete")
     p.add_argument("-b", "--batch", action="store_true", help="do not start a shell that uses the shadow copy")
     p.add_argument("-a", "--all", action="store_true", help="with --commit: also replace the status section")
@@ -82,9 +76,9 @@ def main(argv: Sequence[str] | None = None) -> int:
         options = parser().parse_args(argv)
     except SystemExit as ended:
         return Exit.USAGE if ended.code else Exit.OK
-    order = next(name for name in ORDERS if getattr(options, name) not in (None, False))
+    command = next(name for name in COMMANDS if getattr(options, name) not in (None, False))
     try:
-        return ORDERS[order](options)
+        return COMMANDS[command](options)
     except (ShadowError, SourceError) as error:
         print(f"{PROGRAM}: {error}", file=sys.stderr)
         return error.code
@@ -119,7 +113,7 @@ def diff(options: argparse.Namespace) -> int:
 
 
 def diff_lines(patch: etree._Element) -> Iterator[str]:
-    """A patch as people read it: -- what goes, ++ what comes, + and - for attributes, > for what moves."""
+    """Yield a CIB patch as readable lines: `--` and `++` for elements, `-` and `+` for attributes, `+~` for moves."""
     for change in patch.iterfind("change"):
         path = change.get("path", "")
         match change.get("operation"):
@@ -204,7 +198,7 @@ def _file(name: str) -> Path:
 
 
 def _require_existing(name: str) -> None:
-    """Its content is not read: a damaged copy can still be edited or reset."""
+    """Raise ShadowError if the copy does not exist. It is not parsed, so a damaged copy can be edited or reset."""
     if not _file(name).exists():
         raise ShadowError(Exit.NO_SUCH_OBJECT, f"there is no shadow copy '{name}': {_file(name)} is missing")
 
@@ -218,12 +212,12 @@ def _read(name: str) -> bytes:
 
 
 def _write(name: str, data: bytes) -> None:
-    """In one step, readable by its owner alone: it holds what the CIB holds."""
+    """Write a shadow copy atomically, readable only by its owner, because a CIB can contain passwords."""
     whole_file.replace(_file(name), data)
 
 
 def _source(options: argparse.Namespace) -> CibSource:
-    """The cluster's CIB (or CIB_file's), not the shadow copy that may be in use."""
+    """Return the cluster's CIB, or that of CIB_file, ignoring any active shadow copy."""
     return open_cib(Root.choose(options.root), PROGRAM, shadow=False)
 
 
@@ -243,7 +237,7 @@ def _require_force(options: argparse.Namespace) -> None:
 
 
 def _enter(name: str, options: argparse.Namespace, *, new: bool) -> int:
-    """Say how to use the copy; without --batch, at a terminal, start a shell that does."""
+    """Start a shell that uses the shadow copy. With --batch or without a terminal, print instructions instead."""
     print(f"Shadow copy '{name}' is ready" if new else f"Switching to shadow copy '{name}'")
     if not options.batch and sys.stdin.isatty():
         shell = os.environ.get("SHELL") or "/bin/sh"
@@ -267,7 +261,7 @@ def _print(text: str) -> int:
     return Exit.OK
 
 
-ORDERS: dict[str, Callable[[argparse.Namespace], int]] = {
+COMMANDS: dict[str, Callable[[argparse.Namespace], int]] = {
     "which": lambda options: _print(_active()),
     "file": lambda options: _print(str(_file(_active()))),
     "display": lambda options: _print(_read(_active()).decode().rstrip("\n")),

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_standby`: take a node out of service and back."""
+"""`crm_standby`: put a node into standby, or take it out."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _lacks_permanent_value(options: argparse.Namespace) -> bool:
-    """Any other failure of this query is reported by the query that follows."""
+    """Return True if the node has no permanent standby attribute. Other errors are left to the following query."""
     with contextlib.redirect_stderr(io.StringIO()):
         return _call(options, "forever", "query", output_as="none") == Exit.NO_SUCH_OBJECT
 

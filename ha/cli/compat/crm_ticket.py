@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_ticket`: the tickets of this site of a multi-site cluster: show, grant, revoke, make standby, attributes.
+"""`crm_ticket`: show, grant, revoke and edit this site's tickets in a multi-site cluster.
 
-Options, outputs and exit codes are those of Pacemaker 2.1's, which booth, crmsh and pcs use: several --set-attr, each
-with its --attr-value, are one change of the CIB.
+Options, parsed output and exit codes are those of Pacemaker 2.1, which booth, crmsh and pcs rely on. Several --set-attr
+options, each with its --attr-value, make one change of the CIB.
 """
 
 from __future__ import annotations
@@ -12,7 +12,6 @@ import re
 import sys
 import time
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from lxml import etree
 
@@ -21,25 +20,21 @@ from ha.cib.language.refusal import Refusal
 from ha.cib.language.values import is_true
 from ha.cib.language.web_tokens import is_token
 from ha.cib.language.xml_text import quoteattr
+from ha.cib.msg import Operation
 from ha.cli.compat.tool_options import HIDDEN, ToolParser, exit_code_of
 from ha.cli.render.result import add_version
 from ha.client.errors import SourceError
 from ha.client.exit_codes import Exit
-from ha.client.source.cib import open_cib
+from ha.client.source.cib import CibSource, open_cib
 from ha.client.source.xml_input import read_file
 from ha.escaping import printable, printable_lines
 from ha.root import Root, RootError
 
-if TYPE_CHECKING:
-    from lxml import etree
-
-    from ha.cib.msg import Operation
-    from ha.client.source.cib import CibSource
-
 PROGRAM = "crm_ticket"
 DATES = ("last-granted", "expires")
 STATE_FIRST = ("granted", "standby", *DATES)
-"""Attributes of a ticket that have a meaning of their own; others are the site's (booth's)."""
+"""The ticket attributes that the cluster interprets, listed first. Others belong to the site's software, such as booth.
+"""
 
 GRANT_WARNING = """\
 If another site holds '{ticket}', its resources would run at both sites, and crm_ticket cannot check that.
@@ -50,7 +45,7 @@ List them with --constraints, or stop the resources first with --standby. Then r
 
 
 class TicketError(Exception):
-    """The order cannot be carried out. `code` is the exit code; `advice` is printed below."""
+    """The command cannot be carried out. `code` is the exit code, and `advice` is printed after the message."""
 
     def __init__(self, code: int, text: str, advice: str = "") -> None:
         super().__init__(text)
@@ -59,7 +54,7 @@ class TicketError(Exception):
 
 
 class Change(argparse.Action):
-    """Collects grants, attributes to set and to delete in the order of the command line."""
+    """Collects the requested changes of a ticket in command-line order, as (attribute, value or None to delete)."""
 
     def __call__(self, parser, namespace, values, option_string=None):  # type: ignore[no-untyped-def]
         if self.dest in ("set_attr", "attr_value"):  # either may come first
@@ -121,7 +116,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         return exit_code_of(ended)
     try:
         _check(options)
-        return carry_out(open_cib(Root.choose(options.root), PROGRAM), options, int(time.time()))
+        return run_command(open_cib(Root.choose(options.root), PROGRAM), options, int(time.time()))
     except TicketError as error:
         print(printable(f"{PROGRAM}: {error}"), file=sys.stderr)
         if error.advice:
@@ -150,7 +145,7 @@ def _check(options: argparse.Namespace) -> None:
         raise TicketError(code, "name the ticket with --ticket")
 
 
-def carry_out(cib: CibSource, options: argparse.Namespace, now: int) -> int:
+def run_command(cib: CibSource, options: argparse.Namespace, now: int) -> int:
     if options.changes:
         return change(cib, _parsed(cib.read()), options, now)
     if options.command == "cleanup":
@@ -174,7 +169,7 @@ def _parsed(data: bytes) -> etree._Element:
 
 def constraints(root: etree._Element, options: argparse.Namespace) -> int:
     """Print one constraint bare, and several inside <xpath-query>."""
-    found = [c for c in root.iterfind("configuration/constraints/rsc_ticket") if _meant(c.get("ticket"), options)]
+    found = [c for c in root.iterfind("configuration/constraints/rsc_ticket") if _is_selected(c.get("ticket"), options)]
     if not found:
         raise TicketError(Exit.NO_SUCH_OBJECT, f"no constraint depends on {options.ticket or 'a ticket'}")
     several = etree.Element("xpath-query")
@@ -185,12 +180,12 @@ def constraints(root: etree._Element, options: argparse.Namespace) -> int:
     return Exit.OK
 
 
-def _meant(ticket: str | None, options: argparse.Namespace) -> bool:
+def _is_selected(ticket: str | None, options: argparse.Namespace) -> bool:
     return not options.ticket or ticket == options.ticket
 
 
 def states(root: etree._Element) -> dict[str, dict[str, str]]:
-    """Ticket -> its attributes. Those that only a constraint names have none."""
+    """Return the attributes of each ticket, by ticket id. A ticket that only a constraint names has no attributes."""
     found: dict[str, dict[str, str]] = {}
     for state in root.iterfind("status/tickets/ticket_state"):
         if not is_token(state.get("id")):
@@ -201,7 +196,7 @@ def states(root: etree._Element) -> dict[str, dict[str, str]]:
 
 
 def listing(root: etree._Element, options: argparse.Namespace) -> int:
-    found = {ticket: state for ticket, state in states(root).items() if _meant(ticket, options)}
+    found = {ticket: state for ticket, state in states(root).items() if _is_selected(ticket, options)}
     if options.ticket and not found:
         raise TicketError(Exit.NO_SUCH_OBJECT, f"ticket '{options.ticket}' is not in the CIB")
     for ticket, state in found.items():
@@ -250,7 +245,7 @@ def get_attribute(root: etree._Element, options: argparse.Namespace) -> int:
 
 
 def change(cib: CibSource, root: etree._Element, options: argparse.Namespace, now: int) -> int:
-    """All changes of the call in one write. Granting and revoking by hand need --force."""
+    """Apply all requested changes of a ticket in one CIB write. Granting and revoking need --force."""
     state = states(root).get(options.ticket, {})
     was_granted = is_true(state.get("granted"))
     for name, value in options.changes:
@@ -286,7 +281,7 @@ def cleanup(cib: CibSource, root: etree._Element, options: argparse.Namespace) -
 
 
 def _replace(cib: CibSource, root: etree._Element, ticket: str, state: dict[str, str]) -> None:
-    """The ticket's state as a whole: an attribute that is absent now is gone."""
+    """Replace a ticket's whole state in the CIB, which deletes the attributes that are not in `state`."""
     attributes = "".join(f" {name}={quoteattr(value)}" for name, value in state.items())
     element = f"<ticket_state id={quoteattr(ticket)}{attributes}/>"
     if root.find(f"status/tickets/ticket_state[@id={_literal(ticket)}]") is not None:

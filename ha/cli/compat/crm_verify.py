@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_verify`: is a CIB valid, and what would the policy engine complain of?"""
+"""`crm_verify`: validate a CIB, and show the scheduler's errors and warnings about it."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from ha.root import Root, RootError
 PROGRAM = "crm_verify"
 WARNINGS_FROM = 2
 NOTICES_FROM = 3
-"""So many -V show warnings and notices."""
+"""The number of -V options from which warnings, and notices, are shown."""
 
 
 def parser() -> argparse.ArgumentParser:
@@ -70,7 +70,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def check(options: argparse.Namespace) -> tuple[int, list[str], Findings]:
-    """(exit code, why it could not be checked, what is wrong)."""
+    """Check the CIB, and return (exit code, errors that prevented the check, findings)."""
     try:
         data = read(options)
         found = examine(data, int(time.time()), decide=options.verbose >= NOTICES_FROM)
@@ -89,8 +89,10 @@ def check(options: argparse.Namespace) -> tuple[int, list[str], Findings]:
 
 
 def report(options: argparse.Namespace, found: Findings) -> Sequence[str]:
-    """The lines for people, which all go to standard error. pcs takes a line with "-V" and "more detail" for the advice
-    to ask again, and leaves it out."""
+    """Return the findings as lines for standard error.
+
+    pcs recognizes the hint to use -V by the words "-V" and "more detail", and filters it out.
+    """
     lines = [f"error: {text}" for text in found.errors]
     lines += [f"warning: {text}" for text in _shown_warnings(options, found)]
     lines += [f"notice: {text}" for text in found.notices]
@@ -106,7 +108,7 @@ def _shown_warnings(options: argparse.Namespace, found: Findings) -> Sequence[st
 
 
 def read(options: argparse.Namespace) -> bytes:
-    """Raises SourceError, RootError."""
+    """Return the CIB that the options select. Raises SourceError, RootError."""
     if options.live_check:
         return read_cib(Root.choose(options.root), PROGRAM)
     if options.xml_file is None and options.xml_text is not None:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crmadmin`: the state of a node's crmd, who is DC, and the nodes of the cluster.
+"""`crmadmin`: show the state of a node's crmd, the DC, or the cluster's nodes.
 
-Options and outputs are those of Pacemaker 2.1's, which crmsh and agents read: `crmadmin -S NODE` matches
-`S_IDLE.*ok` when the DC is idle, and the last word of `crmadmin -D` is the DC's name.
+Options and output are those of Pacemaker 2.1, which crmsh and agents parse: `crmadmin -S NODE` matches `S_IDLE.*ok`
+when the DC is idle, and the last word of `crmadmin -D` is the DC's name.
 """
 
 from __future__ import annotations
@@ -58,7 +58,6 @@ def parser() -> argparse.ArgumentParser:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The command; returns its exit code."""
     arguments = list(sys.argv[1:] if argv is None else argv)
     try:
         options = parser().parse_args(arguments)
@@ -158,7 +157,7 @@ def _running(root: Root, timeout_ms: int, quiet: bool) -> Report:
 
 
 def _milliseconds(text: str) -> int | None:
-    """Plain numbers are ms here, as in Pacemaker's crmadmin; with a unit they are what it says."""
+    """Parse a timeout into ms, or return None if it is invalid. As in Pacemaker, a number without a unit is in ms."""
     if text.isdecimal() and len(text) < 10:
         return int(text)
     try:

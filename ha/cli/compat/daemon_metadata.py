@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`pacemaker-schedulerd metadata` and its like: the cluster options, as pcs and crmsh learn them.
+"""`pacemaker-schedulerd metadata` and similar commands, from which pcs and crmsh learn the cluster options.
 
 The metadata is generated from the tables in `ha.cib.language`, so clients can set exactly what the cluster reads.
 """
@@ -24,7 +24,7 @@ TYPES = {"boolean": "boolean", "duration": "time", "count": "integer", "score": 
 
 
 def scheduler() -> Iterator[Parameter]:
-    """The policy engine's options, under their older names, too, which clients of Pacemaker 2.1 know."""
+    """Yield the scheduler's options, including the older names that clients of Pacemaker 2.1 use."""
     for option in OPTIONS.values():
         words = tuple(getattr(option.allows, "words", ()))
         meaning = option.meaning[0].upper() + option.meaning[1:]
@@ -34,7 +34,7 @@ def scheduler() -> Iterator[Parameter]:
 
 
 def fence_devices() -> Iterator[Parameter]:
-    """What every fence device may be told, whatever its agent."""
+    """Yield the parameters that every fence device accepts, whatever its agent."""
     yield from DEVICE
     for action in FENCE_ACTIONS:
         yield Parameter(f"pcmk_{action}_action", "string", action, f"Agent action to run instead of '{action}'")
@@ -45,7 +45,7 @@ def fence_devices() -> Iterator[Parameter]:
 
 
 def metadata(daemon: str, text: str, parameters: Iterator[Parameter]) -> str:
-    """The document that `DAEMON metadata` prints."""
+    """Return the XML document that `DAEMON metadata` prints."""
     root = etree.Element("resource-agent", name=daemon, version=VERSION)
     _text(root, "version", VERSION, language=False)
     _text(root, "longdesc", text)

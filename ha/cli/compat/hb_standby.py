@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`hb_standby`: hand groups of haresources over to the other node."""
+"""`hb_standby`: hand resource groups over to the other node, in haresources mode."""
 
 from __future__ import annotations
 

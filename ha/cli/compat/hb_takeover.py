@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`hb_takeover`: take groups of haresources from the other node."""
+"""`hb_takeover`: take over resource groups from the other node, in haresources mode."""
 
 from __future__ import annotations
 

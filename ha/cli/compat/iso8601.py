@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`iso8601`: how the cluster understands a date, a period or a duration. pcs uses its exit status."""
+"""`iso8601`: show how the cluster parses a date, a period or a duration. pcs uses its exit code."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from ha.client.exit_codes import Exit
 
 PROGRAM = "iso8601"
 YEAR_ZERO_S = 62_135_596_800
-"""What Pacemaker calls seconds since the year 0 counts from 0001-01-01; these are until 1970."""
+"""Seconds from 0001-01-01 to 1970. Pacemaker's "seconds since the year 0" count from that date."""
 
 
 class DateError(ValueError):
-    """A text that is no date, period or duration."""
+    """The text is not a valid date, period or duration."""
 
 
 def parser() -> argparse.ArgumentParser:
@@ -65,24 +65,24 @@ def show(options: argparse.Namespace, now: int) -> int:
     if options.date is not None:
         is_now = options.date.lower() == "now"
         result = datetime.fromtimestamp(now).astimezone() if is_now else date(options.date, now)
-        print(f"{'Current date/time' if is_now else 'Date'}: {written(result, options)}")
+        print(f"{'Current date/time' if is_now else 'Date'}: {format_date(result, options)}")
     components = None if options.duration is None else duration(options.duration)
     if components is not None:
         print(f"Duration: {duration_words(components)}")
     if options.period is not None:
         start, end = period(options.period, now)
-        print(f"Period: {written(start, options)} to {written(end, options)}")
+        print(f"Period: {format_date(start, options)} to {format_date(end, options)}")
     if result is None:
         return Exit.OK
     if components is not None:
         result = _add(result, components)
-        print(f"Duration ends at: {written(result, options, with_zone=True)}")
-    is_expected = options.expected is None or options.expected.lower() == written(result, options).lower()
+        print(f"Duration ends at: {format_date(result, options, with_zone=True)}")
+    is_expected = options.expected is None or options.expected.lower() == format_date(result, options).lower()
     return Exit.OK if is_expected else Exit.ERROR
 
 
 def date(text: str, now: int) -> datetime:
-    """Raises DateError."""
+    """Parse an ISO 8601 date. Raises DateError."""
     found = parse_date(text, now)
     if found is None:
         raise DateError(f"Invalid date/time specified: {text}")
@@ -90,7 +90,7 @@ def date(text: str, now: int) -> datetime:
 
 
 def duration(text: str) -> dict[str, Fraction]:
-    """Raises DateError."""
+    """Parse an ISO 8601 duration into its amount per unit. Raises DateError."""
     components = duration_components(text.strip())
     if components is None:
         raise DateError(f"Invalid duration specified: {text}")
@@ -98,7 +98,7 @@ def duration(text: str) -> dict[str, Fraction]:
 
 
 def duration_words(components: Mapping[str, Fraction]) -> str:
-    """As `1 year 2 months 3 days`."""
+    """Return a duration as text, such as `1 year 2 months 3 days`."""
     return " ".join(
         f"{float(amount):.15g} {unit[:-1] if abs(amount) == 1 else unit}" for unit, amount in components.items()
     )
@@ -126,7 +126,7 @@ def _add(start: datetime, components: Mapping[str, Fraction]) -> datetime:
     return end
 
 
-def written(moment: datetime, options: argparse.Namespace, *, with_zone: bool = False) -> str:
+def format_date(moment: datetime, options: argparse.Namespace, *, with_zone: bool = False) -> str:
     """Return a date in the form that the options ask for: in UTC, unless `with_zone` or --local keeps its zone."""
     if options.seconds:
         return str(int(moment.timestamp()) + YEAR_ZERO_S)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`pacemakerd`: what its callers ask of it: version, features, an orderly stop. The daemon's own place is rmd's.
+"""`pacemakerd`: print the version or the features, or shut the node down. It is not a daemon here; rmd has that role.
 
-Source: pcsd and Hawk read the version, pcs the features.
+pcsd and Hawk read the version, and pcs reads the features.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ def features(options: argparse.Namespace, request: Sequence[str], build: str) ->
 
 
 def shutdown(options: argparse.Namespace, request: Sequence[str]) -> int:
-    """Ask rmd to stop, which moves the resources first. It does not wait for the end, as Pacemaker's does not."""
+    """Ask rmd to shut down, which first moves the resources away. Like Pacemaker's, it does not wait for completion."""
     try:
         pid = pidfile.holder(Root.choose(options.root).run_dir / "rmd.pid")
         if pid is None:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`stonith_admin`: fence devices, fencing by hand, the history of fences.
+"""`stonith_admin`: query fence devices, fence a node manually, and show the fencing history.
 
-Options and outputs are those of Pacemaker 2.1's that clients rely on: `-L` ends in "N fence devices found".
+Options and the output that clients parse are those of Pacemaker 2.1: `-L` ends in "N fence devices found".
 """
 
 from __future__ import annotations
@@ -15,7 +15,8 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from subprocess import CompletedProcess
+from typing import TypeVar
 
 from lxml import etree
 
@@ -34,17 +35,20 @@ from ha.client.source.nodes import node_entries
 from ha.client.workers import ask
 from ha.escaping import printable, printable_lines
 from ha.lrm.msg import GetMetadata, Metadata
+from ha.machine import Message
 from ha.root import Root, RootError
 from ha.runner.places import AgentPlaces, agent_environment, find, list_agents
 from ha.stonith.io.plugins import list_external
-from ha.stonith.msg import Devices, DrillDevices, DrillsBegun, FencingStatus, GetFencingStatus, ListDevices
-
-if TYPE_CHECKING:
-    from subprocess import CompletedProcess
-
-    from ha.machine import Message
-    from ha.root import Root
-    from ha.stonith.msg import FenceAction, FenceEvent, FencingStatus
+from ha.stonith.msg import (
+    Devices,
+    DrillDevices,
+    DrillsBegun,
+    FenceAction,
+    FenceEvent,
+    FencingStatus,
+    GetFencingStatus,
+    ListDevices,
+)
 
 T = TypeVar("T")
 
@@ -60,7 +64,7 @@ DEFINITIONS = {
     "deregister_level": "levels are part of the configuration: use ha fencing level, or pcs stonith level remove",
 }
 POLL_S = 0.2
-DEEDS = {"off": "turn off", "on": "turn on", "reboot": "reboot"}
+ACTION_VERBS = {"off": "turn off", "on": "turn on", "reboot": "reboot"}
 
 
 def parser() -> argparse.ArgumentParser:
@@ -131,12 +135,11 @@ def _seconds(text: str) -> int:
 
 
 def _delay(text: str) -> int:
-    """Pacemaker's -1 asks for no delay at all. The delays that devices configure still apply here."""
+    """Parse --delay into seconds. Pacemaker's -1 means 0 here: the delays configured on devices still apply."""
     return 0 if text == "-1" else _seconds(text)
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The command; returns its exit code."""
     options = parser().parse_args(argv)
     if options.output_to == "-":
         return _run(options, argv)
@@ -166,7 +169,7 @@ def _run(options: argparse.Namespace, argv: Sequence[str] | None) -> int:
 
 
 class _Command:
-    """One run of the command. `xml` collects the answer when it is to be XML."""
+    """One run of stonith_admin. With XML output, `xml` is the element that collects the result."""
 
     def __init__(self, options: argparse.Namespace, root: Root, xml: object) -> None:
         self.options = options
@@ -205,12 +208,12 @@ class _Command:
                 raise ClientError(Exit.UNIMPLEMENTED, f"--{name.replace('_', '-')}: {remedy}")
         raise ClientError(Exit.USAGE, "give a command, such as --list-registered or --history '*'; see --help")
 
-    def say(self, text: str) -> None:
+    def print_line(self, text: str) -> None:
         if self.options.output_as == "text":
             print(text)
 
     def _ask(self, kind: type[T], message_of: Callable[[str], Message], worker: str = "stonithd") -> T:
-        """The answer, of type `kind`; `message_of` makes the question from a request id."""
+        """Send a request to a worker, and return its reply of type `kind`. `message_of` builds it from an id."""
         return ask(self.root, worker, kind, message_of, timeout_ms=self.options.timeout * 1000, program=self.program)
 
     # Fencing ---------------------------------------------------------------------------------------------------------
@@ -241,7 +244,7 @@ class _Command:
         return Exit.OK
 
     def _targets(self, device: str) -> int:
-        """Nodes that the device reaches, or may reach where only trying would tell."""
+        """Print the nodes that a device can fence, including those for which only an attempt would show it."""
 
         def known(target: str) -> list[str]:
             return self._ask(Devices, lambda number: ListDevices(request_id=number, target=target)).devices
@@ -256,7 +259,7 @@ class _Command:
         return self._ask(FencingStatus, lambda number: GetFencingStatus(request_id=number))
 
     def _query(self, device: str) -> int:
-        """A drill of the device, as far as this node does it."""
+        """Test a fence device from this node. Raises ClientError if the test fails or times out."""
         begun = self._ask(DrillsBegun, lambda number: DrillDevices(request_id=number, device=device))
         here = (begun.order, device, self.root.node_name())
         if here[1:] not in begun.expected:
@@ -277,16 +280,16 @@ class _Command:
         return Exit.OK
 
     def _installed(self) -> int:
-        """Fence agents, and Linux-HA plug-ins where cluster-glue is installed."""
+        """Print the installed fence agents, and the Linux-HA plug-ins if cluster-glue is installed."""
         agents = list_agents(AgentPlaces.choose(self.root).fence, prefix="fence_")
         self._print_list([*agents, *list_external(self.root)], "fence device", "Installed fence devices", "device")
         return Exit.OK
 
     def _print_list(self, names: Sequence[str], what: str, title: str, item: str = "") -> None:
         for name in names:
-            self.say(name if self.options.quiet else f" {printable(name)}")
+            self.print_line(name if self.options.quiet else f" {printable(name)}")
         if not self.options.quiet:
-            self.say(f"{len(names) or 'No'} {what}{'' if len(names) == 1 else 's'} found")
+            self.print_line(f"{len(names) or 'No'} {what}{'' if len(names) == 1 else 's'} found")
         if self.xml is not None:
             listed = etree.SubElement(self.xml.root, "list", {"name": title, "count": str(len(names))})
             for name in names:
@@ -302,7 +305,7 @@ class _Command:
             if done.returncode != 0:
                 raise ClientError(Exit.ERROR, f"{self.options.agent}: metadata failed: {done.stderr.strip()}") from None
             xml = done.stdout
-        self.say(xml.rstrip("\n"))
+        self.print_line(xml.rstrip("\n"))
         if self.xml is not None:
             etree.SubElement(self.xml.root, "metadata").text = as_xml(xml)
         return Exit.OK
@@ -343,8 +346,8 @@ class _Command:
         done = self._run_agent(["action=validate-all", *given])
         valid = done.returncode == 0
         if not self.options.quiet:
-            self.say(f"Validation of {agent} {'succeeded' if valid else 'failed'}")
-            self.say(printable_lines(done.stdout + done.stderr).rstrip("\n"))
+            self.print_line(f"Validation of {agent} {'succeeded' if valid else 'failed'}")
+            self.print_line(printable_lines(done.stdout + done.stderr).rstrip("\n"))
         if self.xml is not None:
             _validation(self.xml.root, agent, valid, done)
         return Exit.OK if valid else Exit.ERROR
@@ -358,18 +361,20 @@ class _Command:
     def _history(self, target: str) -> int:
         if self.options.cleanup:
             self._events(target, forget=True)
-            self.say(f"cleaned up the fencing history of {'all nodes' if target == '*' else target} on every node")
+            self.print_line(
+                f"cleaned up the fencing history of {'all nodes' if target == '*' else target} on every node"
+            )
             return Exit.OK
         events = self._events(target)
         if not self.options.verbose and self.xml is None:
             events = [event for event in events if event.state == "success"][-1:]
         if self.options.quiet:
             for event in events:
-                self.say(str(event.at_s))
+                self.print_line(str(event.at_s))
             return Exit.OK
         for event in events:
-            self.say(printable(_sentence(event)))
-        self.say(f"{len(events) or 'No'} event{'' if len(events) == 1 else 's'} found")
+            self.print_line(printable(_sentence(event)))
+        self.print_line(f"{len(events) or 'No'} event{'' if len(events) == 1 else 's'} found")
         if self.xml is not None:
             _events_as_xml(self.xml.root, events)
         return Exit.OK
@@ -378,9 +383,9 @@ class _Command:
         name = self._name_for_id(target) if self.options.as_node_id else target
         done = [event for event in self._events(name) if event.state == "success" and event.action != "on"]
         if not done:
-            self.say(printable(f"Node {target} has never been fenced"))
+            self.print_line(printable(f"Node {target} has never been fenced"))
             return Exit.OK
-        self.say(printable(f"Node {target} last fenced at: {moment(done[-1].at_s)}"))
+        self.print_line(printable(f"Node {target} last fenced at: {moment(done[-1].at_s)}"))
         if self.xml is not None:
             etree.SubElement(self.xml.root, "last-fenced", target=target, when=moment(done[-1].at_s))
         return Exit.OK
@@ -396,12 +401,14 @@ def _sentence(event: FenceEvent) -> str:
     whom = f"node {event.target} on behalf of {event.client} from {event.origin}"
     match event.state:
         case "pending":
-            return f"{event.executor or event.origin} wishes to {DEEDS[event.action]} {whom}"
+            return f"{event.executor or event.origin} wishes to {ACTION_VERBS[event.action]} {whom}"
         case "success":
             by = f" (device {event.device})" if event.device else ""
-            return f"{event.executor} was able to {DEEDS[event.action]} {whom} at {moment(event.at_s)}{by}"
+            return f"{event.executor} was able to {ACTION_VERBS[event.action]} {whom} at {moment(event.at_s)}{by}"
         case "failed":
-            return f"{event.origin} failed to {DEEDS[event.action]} {whom} at {moment(event.at_s)}: {event.reason}"
+            return (
+                f"{event.origin} failed to {ACTION_VERBS[event.action]} {whom} at {moment(event.at_s)}: {event.reason}"
+            )
 
 
 def _events_as_xml(root: object, events: Sequence[FenceEvent]) -> None:

@@ -16,7 +16,7 @@ HIDDEN = argparse.SUPPRESS
 
 
 class ToolParser(Parser):
-    """`help_groups` are the NAMEs of Pacemaker's `--help-NAME`. Each prints the whole help."""
+    """The argument parser of a compatible tool. Each NAME in `help_groups` adds a --help-NAME that prints all help."""
 
     def __init__(
         self, program: str, description: str, help_groups: Sequence[str] = (), usage_code: int = Exit.USAGE,

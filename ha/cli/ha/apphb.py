@@ -30,7 +30,7 @@ ASK_TIMEOUT_MS = 5_000
 EVENT_WAIT_MS = 3_600_000
 
 BEATS_DESCRIPTOR = 3
-"""In the command of `run`. A fixed one, and below 10: no other can be named in a POSIX shell's redirection."""
+"""The descriptor to which the command of `run` writes its beats. A POSIX shell can only redirect those below 10."""
 
 REFUSALS = {
     errno.EPERM: ("only root may ask for --boot", Exit.NO_PRIVILEGE),
@@ -100,7 +100,7 @@ def watch(prefix: str | None, output_as: str) -> None:
 
 
 def registration_options(command: Callable[..., None]) -> Callable[..., None]:
-    """What `_register` takes."""
+    """Add the argument and options that describe an apphbd client, which the command passes on to `_register`."""
     time_ms = click.IntRange(1, MAX_MS)
     for add in reversed((
         click.argument("name"),
@@ -153,18 +153,18 @@ def run(command: tuple[str, ...], **registration: Any) -> None:
     time, 4 for --boot without root, 5 when it cannot be executed, 69 when too many are watched, 102 without
     apphbd.
     """
-    heard, said = os.pipe()
-    relay = Relay(heard, _warn)
+    read_end, write_end = os.pipe()
+    relay = Relay(read_end, _warn)
     application = _register(**registration)
     try:
-        script = _start(command, said)
+        script = _start(command, write_end)
     except OSError as error:
         _unregister(application)  # a typing error must not reset the machine
         _fail(f"{command[0]}: {error.strerror}", Exit.NOT_INSTALLED)
-    life = system_calls.pidfd_open(script.pid)
-    while (outcome := relay.follow(application, life)) is not Outcome.PROCESS_ENDED:
+    pidfd = system_calls.pidfd_open(script.pid)
+    while (outcome := relay.follow(application, pidfd)) is not Outcome.PROCESS_ENDED:
         if outcome is Outcome.STOPPED:
-            os.kill(script.pid, relay.stop_signal)  # not reaped yet, so its number is still its own
+            os.kill(script.pid, relay.stop_signal)  # not reaped yet, so its pid cannot have been reused
     ended = script.wait()
     if ended == 0 or relay.stop_signal:
         _unregister(application)
@@ -195,12 +195,12 @@ def _unregister(application: Application) -> bool:
     return True
 
 
-def _start(command: tuple[str, ...], said: int) -> subprocess.Popen[bytes]:
-    """With every descriptor of the caller, and `said` for its beats. Raises OSError."""
+def _start(command: tuple[str, ...], write_end: int) -> subprocess.Popen[bytes]:
+    """Start the command with the caller's descriptors, and the pipe end `write_end` as descriptor 3. Raises OSError."""
 
     def prepare(parent: int) -> None:
-        os.dup2(said, BEATS_DESCRIPTOR)
-        os.set_inheritable(BEATS_DESCRIPTOR, True)  # should it have had that number already
+        os.dup2(write_end, BEATS_DESCRIPTOR)
+        os.set_inheritable(BEATS_DESCRIPTOR, True)  # dup2 does nothing if it had that number already
         bind_to_parent(parent)
 
     return subprocess.Popen(command, close_fds=False, preexec_fn=partial(prepare, os.getpid()))  # noqa: PLW1509 (no threads)
@@ -214,8 +214,8 @@ def _event(event: ClientEvent, output_as: str) -> str:
 
 def _row(line: ClientLine) -> str:
     limit = f"{line.deadline_ms} ms" if line.deadline_ms else "for ever"
-    says = f"  {line.status}" if line.status else ""
-    return f"{line.module:<24}{line.pid:>8}  {line.state:<9}{f'{line.silent_ms} ms':>12}{limit:>15}{says}"
+    status_text = f"  {line.status}" if line.status else ""
+    return f"{line.module:<24}{line.pid:>8}  {line.state:<9}{f'{line.silent_ms} ms':>12}{limit:>15}{status_text}"
 
 
 def _connect(prefix: str | None) -> Connection:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""For `ha apply`, `ha config edit` and `ha config restore`: show a plan, ask, write it, report the outcome."""
+"""The steps that `ha apply`, `ha config edit` and `ha config restore` share: show a plan, confirm, write, wait."""
 
 from __future__ import annotations
 
@@ -61,7 +61,10 @@ def wait(root: Root, plan: Plan, mode: Mode) -> None:
 
 
 def _confirm(root: Root, plan: Plan) -> None:
-    """Ask if the plan deletes anything, or interrupts a service that the cluster would otherwise leave alone."""
+    """Ask for confirmation if the plan deletes or unsets anything, or itself causes a stop, demotion or fencing.
+
+    Raises ClientError if the user declines, or if there is no terminal to ask on.
+    """
     pending = set(changes.plan_edit(root, lambda _: None).interruptions) if plan.interruptions else set()
     caused = [step for step in plan.interruptions if step not in pending]
     harm = {

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How a verb shows its plan, or makes its change and reports the outcome."""
+"""The steps that the changing verbs of `ha` share: show the plan, or commit the change and report its outcome."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ WAITING = "waiting for the cluster"
 
 
 def carry_out(root: Root, proposal: Proposal, mode: Mode, done: str, *, unchanged: str = "") -> None:
-    """Show the proposal or commit it. `done` is printed once it is written; `unchanged` if nothing needs writing."""
+    """Commit a proposal and report the outcome; in a dry run, only print its plan.
+
+    The message `done` is printed after the write, or `unchanged` if there was nothing to write.
+    """
     for warning in proposal.warnings:
         terminal.warn(warning)
     if mode.dry_run:
@@ -41,7 +44,7 @@ def carry_out(root: Root, proposal: Proposal, mode: Mode, done: str, *, unchange
 
 
 def await_recovery(root: Root, mode: Mode) -> None:
-    """Wait until the cluster is idle. A busy cluster is only a warning: the command's own work is done."""
+    """Wait until the cluster is idle. A timeout is only a warning, because the command's own change has been made."""
     try:
         with waiting():
             if not await_idle(root, time.monotonic() + mode.timeout_s, unless_stalled=True):
@@ -70,7 +73,7 @@ def show_actions(plan: Plan) -> None:
 
 
 def deleted(proposal: Proposal) -> str:
-    """Return the sentence that names all that a proposal deletes."""
+    """Return a message that lists the objects that a proposal deletes."""
     by_kind: dict[str, list[str]] = {}
     for each in proposal.plan.deletions:
         by_kind.setdefault(each.kind, []).append(each.name)

@@ -54,7 +54,7 @@ _dry = click.option("--dry-run", is_flag=True, help="Show the files, write nothi
 
 
 class Failed(Exception):
-    """A command failed: its message and exit code."""
+    """A command failed. `code` is the exit code."""
 
     def __init__(self, text: str, code: int) -> None:
         super().__init__(text)
@@ -62,7 +62,7 @@ class Failed(Exception):
 
 
 class Group(Verbs):
-    """Prints the message of a failed command, and exits with its code."""
+    """A command group that turns Failed into a message and an exit code."""
 
     def invoke(self, context: click.Context) -> object:
         try:
@@ -120,7 +120,7 @@ def init(
             raise PlanError(f"invalid cluster name {name!r}: expected up to 64 letters, digits, '-', '_' and '.'")
         members = tuple(plan.read_node(text) for text in nodes)
         plan.check_nodes(members)
-        own = _own(members, self_name or root.node_name())
+        own = _own_node(members, self_name or root.node_name())
         ha_cf = plan.render_ha_cf(members, own, interface_of, name, profile or "default", directives)
         initial = _read(root, cib_file, members)
         cib = plan.first_cib(name, initial.xml.decode(), load_schema(), members)
@@ -156,7 +156,7 @@ def init(
 
 
 def _suggest_vm_profile(root: Root, dry_run: bool) -> None:
-    """A root directory that has its own /sys describes a machine of its own."""
+    """Suggest `profile vm` on a virtual machine. If the root directory has its own /sys, that one is examined."""
     platform = virtual_platform(root.path("/") if root.path("/sys").is_dir() else Path("/"))
     if platform:
         remedy = "add --profile vm" if dry_run else f"write 'profile vm' in {root.ha_cf} before other nodes join"
@@ -167,7 +167,7 @@ def _suggest_vm_profile(root: Root, dry_run: bool) -> None:
         )
 
 
-def _own(members: Sequence[Node], name: str) -> Node:
+def _own_node(members: Sequence[Node], name: str) -> Node:
     own = next((node for node in members if node.name == node_key(name)), None)
     if own is None:
         known = " ".join(node.name for node in members)
@@ -179,7 +179,7 @@ def _own(members: Sequence[Node], name: str) -> Node:
 
 
 def _read(root: Root, path: Path | None, members: Sequence[Node]) -> configuration.Initial:
-    """Read the first configuration, and check that its secrets can be read before any file is written."""
+    """Read the initial configuration, and check that its secrets are readable before any file is written."""
     if path is None:
         return configuration.Initial(b"")
     try:
@@ -246,8 +246,8 @@ def join(
         raise Failed("name the file with the invitation, or --from HOST", Exit.USAGE)
     try:
         root = Root.choose(prefix)
-        invitation = read_invitation(_asked(host) if host is not None else _given(str(file)))
-        _compare(invitation, fingerprint, by_ssh=host is not None, has_stdin=file != "-")
+        invitation = read_invitation(_fetch_invitation(host) if host is not None else _read_invitation_file(str(file)))
+        _verify_fingerprint(invitation, fingerprint, by_ssh=host is not None, has_stdin=file != "-")
         content = invitation.content
         ha_cf = parse(content.ha_cf, "the invitation's ha.cf")
         name = node_key(self_name or root.node_name())
@@ -270,7 +270,7 @@ def join(
                    "ha config check && systemctl enable --now heartbeat")  # fmt: skip
 
 
-def _given(file: str) -> str:
+def _read_invitation_file(file: str) -> str:
     try:
         if file == "-":
             return decoded(sys.stdin.buffer.read(MAX_TEXT_BYTES + 1), "standard input", MAX_TEXT_BYTES)
@@ -281,7 +281,7 @@ def _given(file: str) -> str:
         raise Failed(f"{file} cannot be read: {error}", Exit.NO_INPUT) from error
 
 
-def _asked(host: str) -> str:
+def _fetch_invitation(host: str) -> str:
     if host.startswith("-"):
         raise Failed(f"invalid host name {host!r}", Exit.USAGE)
     try:
@@ -295,7 +295,7 @@ def _asked(host: str) -> str:
     return done.stdout
 
 
-def _compare(invitation: Invitation, given: str | None, *, by_ssh: bool, has_stdin: bool) -> None:
+def _verify_fingerprint(invitation: Invitation, given: str | None, *, by_ssh: bool, has_stdin: bool) -> None:
     known = invitation.fingerprint
     if given is not None:
         if not same_fingerprint(given, known):
@@ -312,7 +312,7 @@ def _compare(invitation: Invitation, given: str | None, *, by_ssh: bool, has_std
 
 
 def _node_files(root: Root, name: str, ha_cf: str, keys: str) -> list[NewFile]:
-    """Return the files of every node. ha.cf comes last, so that its presence means that all were written."""
+    """Return the files that every node needs. ha.cf comes last, so its presence means that all were written."""
     files = [NewFile(root.authkeys, keys.encode(), 0o600, is_secret=True)]
     try:
         is_known = root.node_name() == name

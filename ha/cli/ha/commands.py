@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha commands`: who provides crm_mon, cibadmin and the other compatible commands on this machine."""
+"""`ha commands`: choose whether Heartbeat or another package provides crm_mon, cibadmin and the other commands."""
 
 from __future__ import annotations
 

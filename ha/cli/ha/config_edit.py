@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha config edit`: export, editor, plan, apply."""
+"""`ha config edit`: export the configuration, open it in an editor, and apply the result."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def edit(root: Root, yes: bool, mode: Mode) -> None:
 
 
 def _edited_plan(root: Root, cib: Element, file: Path, exported: bytes) -> Plan | None:
-    """Run the editor until the file is valid. Return None if the file is unchanged."""
+    """Run the editor until the file is valid, and return the plan for it. Return None if the file is unchanged."""
     while True:
         run_editor(file)
         try:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha constraint`."""
+"""`ha constraint`: add, list and delete location, colocation and ordering constraints."""
 
 from __future__ import annotations
 

@@ -47,7 +47,7 @@ class Verbs(click.Group):
 
 
 class Mode(msgspec.Struct, frozen=True):
-    """How a changing command was asked to run."""
+    """The values of --dry-run, --no-wait and --timeout for a command that changes the cluster."""
 
     dry_run: bool
     wait: bool

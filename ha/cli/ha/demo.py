@@ -112,7 +112,7 @@ def example(port: int) -> str:
 
 
 def served_by(url: str) -> str:
-    """The node that serves the page, "" when nobody does."""
+    """Return the name of the node that serves the page, or "" if the request fails."""
     try:
         with urllib.request.urlopen(url, timeout=FETCH_TIMEOUT_S) as page:
             return str(page.headers.get("X-Node", ""))
@@ -121,7 +121,7 @@ def served_by(url: str) -> str:
 
 
 def await_served(url: str, not_by: str = "") -> str:
-    """The node that serves the page, as soon as one other than `not_by` does."""
+    """Wait until a node other than `not_by` serves the page, and return its name."""
     answered: list[str] = []
 
     def answers() -> bool:
@@ -142,7 +142,7 @@ def show_phases(place: Layout, node: str, failed_at: float) -> None:
 
 
 def command(place: Layout, node: str, line: str) -> None:
-    """Run a command as an operator on a node would, and show it with its output."""
+    """Run a command line in a playground node's environment, and print it with its output."""
     terminal.line(terminal.Styled(f"[{node}]$ {line}", "bold"), indent=4)
     done = subprocess.run(
         line.split(), env=control.environment(place, node), cwd=place.folder, text=True, stdout=subprocess.PIPE,

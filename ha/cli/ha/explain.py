@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha explain`."""
+"""`ha explain`: show why a resource runs where it does, or why it is stopped."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How a failed request ends a command of `ha`."""
+"""Turn the errors of `ha.client` into a message and an exit code."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha fencing`."""
+"""`ha fencing`: configure and test fence devices, fence a node manually, and suspend fencing."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha keys`."""
+"""`ha keys`: create and rotate the keys in authkeys."""
 
 from __future__ import annotations
 

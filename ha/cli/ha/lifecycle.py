@@ -22,7 +22,7 @@ from ha.root import Root
 
 
 class _Playground:
-    """The nodes of a playground, which start when they get power."""
+    """Starts and stops the nodes of a playground. A node is started by powering it on."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder

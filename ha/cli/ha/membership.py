@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha membership`."""
+"""`ha membership`: show why a node was declared dead, or restore quorum without lost nodes."""
 
 from __future__ import annotations
 

@@ -16,7 +16,7 @@ from ha.client.metrics.reading import read_metrics
 from ha.root import Root, RootError
 
 FILE_MODE = 0o644
-"""The collector that reads the file is another user."""
+"""The metrics file is world-readable, because the collector runs as another user."""
 
 
 @click.command(epilog=examples("ha metrics", "ha metrics --output-to /var/lib/prometheus/node-exporter/ha.prom"))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha node`."""
+"""`ha node`: standby, maintenance, node attributes, and adding and deleting nodes."""
 
 from __future__ import annotations
 

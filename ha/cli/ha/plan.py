@@ -60,7 +60,9 @@ def plan(
     warnings: tuple[str, ...] = ()
     if yaml is not None:
         content = configuration.read(yaml)
-        made, warnings = (changes.refresh(root, content), ()) if isinstance(content, Plan) else _of(root, content, yaml)
+        made, warnings = (
+            (changes.refresh(root, content), ()) if isinstance(content, Plan) else _plan_of_form(root, content, yaml)
+        )
     else:
         cib = read_cib(root, changes.PROGRAM)
         if command:
@@ -82,7 +84,7 @@ def plan(
         terminal.line(f"To apply it, run: ha apply {save}")
 
 
-def _of(root: Root, content: Form | bytes, file: Path) -> configuration.Proposal:
+def _plan_of_form(root: Root, content: Form | bytes, file: Path) -> configuration.Proposal:
     if isinstance(content, bytes):
         remedy = "Plan a whole CIB with 'ha plan --cib FILE', or convert it with 'CIB_file=FILE ha config export'"
         raise ClientError(Exit.DATA_ERROR, f"{file} is XML, not YAML. {remedy}")
@@ -119,7 +121,7 @@ def apply(root: Root, yes: bool, dry_run: bool, no_wait: bool, timeout: str, fil
         raise ClientError(Exit.USAGE, f"--timeout: {error}") from error
     content = configuration.read(file)
     if not isinstance(content, Plan):
-        made, warnings = _of(root, content, file)
+        made, warnings = _plan_of_form(root, content, file)
         for warning in warnings:
             terminal.warn(warning)
         applying.carry_out(root, made, mode, approved=yes)
@@ -133,7 +135,10 @@ def apply(root: Root, yes: bool, dry_run: bool, no_wait: bool, timeout: str, fil
 
 
 def _apply_exactly(root: Root, made: Plan, mode: Mode) -> None:
-    """Apply the plan of a command. As scripts for release 0.1.0 expect, failed resources do not fail the command."""
+    """Apply a saved plan that was made from a command, rather than from a YAML file.
+
+    A failed resource causes only a warning, because scripts written for release 0.1.0 expect that.
+    """
     if mode.dry_run:
         show_plan(made)
     elif made.is_empty:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha playground ...`: N whole nodes on this machine, without privileges."""
+"""`ha playground`: run a cluster of complete nodes on this machine, without privileges."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ folder_option = click.option(
 
 
 class Group(click.Group):
-    """Turns what went wrong into one sentence and exit status 1."""
+    """A command group that turns PlaygroundError into a one-line message and exit code 1."""
 
     def invoke(self, context: click.Context) -> object:
         try:

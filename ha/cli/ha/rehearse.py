@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha rehearse`."""
+"""`ha rehearse`: simulate the loss of each node and the failure of each resource."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def rehearse(root: Root, file: Path | None, lose: int, everything: bool, as_json
                 root, content, lose=lose, on_progress=lambda done, total: show(f"rehearsing: {done} of {total} cases")
             )
     except KeyboardInterrupt:
-        raise SystemExit(128 + signal.SIGINT) from None  # click would exit with 1, which is a verdict here
+        raise SystemExit(128 + signal.SIGINT) from None  # click would exit with 1, which here means "failed"
     if as_json:
         terminal.print_json(report)
     else:

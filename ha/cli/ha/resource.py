@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha resource`."""
+"""`ha resource`: create, list, start, stop, move and delete resources."""
 
 from __future__ import annotations
 

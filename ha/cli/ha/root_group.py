@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha`: the command for people."""
+"""The top-level command group of `ha`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ha.cli.ha.failure import exit_on_error
 
 
 class LazyGroup(click.Group):
-    """Imports a command only when it is called, which keeps `ha --help` quick."""
+    """A command group that imports a subcommand only when it is called, so that it loads no other's libraries."""
 
     COMMANDS = {
         "agent": ("ha.cli.ha.agent", "agent", "List the installed agents, and describe their parameters."),

@@ -54,7 +54,7 @@ def status(root: Root, as_json: bool, watch: bool, check: bool, full: bool) -> N
 
 
 def _status_or_error(root: Root) -> Status | ClientError:
-    """A watch goes on while the node is stopped or restarts."""
+    """Return the status, or the error instead of raising it, so that --watch continues while the node is down."""
     try:
         return read_status(root)
     except ClientError as error:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha web certificate`."""
+"""`ha web certificate`: create a self-signed TLS certificate for mgmtd."""
 
 from __future__ import annotations
 

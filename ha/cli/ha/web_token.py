@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha web token`."""
+"""`ha web token`: create, list and revoke mgmtd's access tokens."""
 
 from __future__ import annotations
 

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Man pages and shell completion, made from the commands' own parsers: `ha docs`, which `make install` calls.
+"""Generate man pages and shell completion from the commands' own parsers, for `ha docs` and `make install`.
 
-content      every command with its options and words, from argparse or click
-man_page     as troff, see man(7)
-completion   as functions for bash
-overview     as one Markdown page
+content      each command's options and operands, from argparse or click
+man_page     troff, see man(7)
+completion   bash functions
+overview     one Markdown page
 
-One layout for the parsers of two libraries; argparse-manpage, click-man and shtab would be three, with three layouts.
+argparse-manpage, click-man and shtab are not used, because pages from argparse and from click would look different.
 """

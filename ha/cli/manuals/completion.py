@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Completion for bash: options, sub-commands, and the values an option chooses from."""
+"""Generate bash completion for options, subcommands and option values."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Every command with its options and words, as its parser knows them."""
+"""Extract each command's options, operands and subcommands from its argparse or click parser."""
 
 from __future__ import annotations
 
@@ -19,27 +19,28 @@ CLICK = {
     "ha": ("ha.cli.ha.root_group", "main"),
     "haresources2cib": ("ha.cli.compat.haresources2cib", "main"),
 }
-"""Commands whose parser is click's."""
+"""Command -> (module, attribute), for the commands that use click."""
 PARSERS = {
     "crm_mon": "ha.cli.compat.crm_mon.command",
     "crm_resource": "ha.cli.compat.crm_resource.command",
     "crm_simulate": "ha.cli.compat.crm_simulate.options",
     "rmd": "ha.rmd.daemon",
 }
-"""Where a command's `parser` is, if not in the module of its name."""
+"""Command -> the module with its `parser` function, where that is not ha.cli.compat.COMMAND."""
 
 
 class Item(Struct, frozen=True):
-    """One option or word: how it is written, what it takes ("" for nothing), what it means."""
+    """One option, operand or subcommand in a manual."""
 
     names: tuple[str, ...]
     value: str
+    """The placeholder of its value, or "" if it takes none."""
     text: str
     choices: tuple[str, ...] = ()
 
 
 class Manual(Struct, frozen=True):
-    """`words` are what a command takes without a dash: sub-commands with their texts. `parts`: their own manuals."""
+    """The documentation of one command or subcommand."""
 
     name: str
     summary: str
@@ -47,7 +48,9 @@ class Manual(Struct, frozen=True):
     usage: str
     options: tuple[Item, ...] = ()
     words: tuple[Item, ...] = ()
+    """Its operands and subcommand names."""
     parts: tuple[Manual, ...] = ()
+    """The manuals of its subcommands."""
 
 
 def commands() -> list[str]:
@@ -118,10 +121,10 @@ def _of_click(command: click.Command, name: str, context: click.Context) -> Manu
             options.append(Item(names, value, f"{parameter.help or ''}{default}".strip(), choices))
         else:
             words.append(Item((_metavar(parameter, context),), "", ""))
-    parts = [_of_click(sub, f"{name} {each}", inner) for each, sub, inner in _below(command, context)]
+    parts = [_of_click(sub, f"{name} {each}", inner) for each, sub, inner in _subcommands(command, context)]
     words += [Item((part.name.rsplit(" ", 1)[-1],), "", part.summary) for part in parts]
-    summary, text = _split(_flowing(command.help or ""))
-    text = "\n\n".join(filter(None, (text, _flowing(command.epilog or ""))))
+    summary, text = _split(_unwrap(command.help or ""))
+    text = "\n\n".join(filter(None, (text, _unwrap(command.epilog or ""))))
     usage = " ".join([name, *command.collect_usage_pieces(context)])
     return Manual(name, summary, text, usage, tuple(options), tuple(words), tuple(parts))
 
@@ -132,7 +135,7 @@ def _metavar(parameter: click.Parameter, context: click.Context) -> str:
     return parameter.make_metavar(*arguments)
 
 
-def _below(command: click.Command, context: click.Context) -> Iterator[tuple[str, click.Command, click.Context]]:
+def _subcommands(command: click.Command, context: click.Context) -> Iterator[tuple[str, click.Command, click.Context]]:
     if not isinstance(command, click.Group):
         return
     for name in command.list_commands(context):
@@ -142,14 +145,14 @@ def _below(command: click.Command, context: click.Context) -> Iterator[tuple[str
             yield name, found, click.Context(found, info_name=name, parent=context)
 
 
-def _flowing(text: str) -> str:
-    """Each paragraph as one line, but for those that click leaves as they are: they begin with a backspace."""
+def _unwrap(text: str) -> str:
+    """Return the text with each paragraph joined into one line, except those that click marks as preformatted."""
     paragraphs = re.split(r"\n\s*\n", text.strip())
     return "\n\n".join(p.replace("\b\n", "") if "\b" in p else " ".join(p.split()) for p in paragraphs)
 
 
 def _split(text: str) -> tuple[str, str]:
-    """The first sentence, and all of it."""
+    """Return (first sentence, whole text) of a help text."""
     whole = "\n".join(line.strip() for line in text.strip().splitlines())
     first = whole.split("\n\n", 1)[0].replace("\n", " ")
     return re.split(r"(?<=[a-z)])\.(?: |$)", first, maxsplit=1)[0].rstrip("."), whole

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A manual as troff with the macros of man(7), section 8."""
+"""Format a manual as a section 8 man page, with the troff macros of man(7)."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ def _lines(manual: Manual) -> Iterator[str]:
     yield f'.TH "{manual.name.upper()}" "{SECTION}" "" "Heartbeat {__version__}" "Heartbeat"'
     yield '.\\" Made from the command\'s own parser by "ha docs man".'
     yield ".SH NAME"
-    yield f"{_plain(manual.name)} \\- {_plain(manual.summary) or 'a command of Heartbeat'}"
+    yield f"{_escape(manual.name)} \\- {_escape(manual.summary) or 'a command of Heartbeat'}"
     yield ".SH SYNOPSIS"
-    yield f"\\fB{_plain(manual.usage)}\\fR"
+    yield f"\\fB{_escape(manual.usage)}\\fR"
     if manual.text:
         yield ".SH DESCRIPTION"
         yield from _paragraphs(manual.text)
@@ -38,8 +38,8 @@ def _lines(manual: Manual) -> Iterator[str]:
 
 
 def _part(manual: Manual) -> Iterator[str]:
-    yield f".SH {_plain(manual.name).upper()}"
-    yield f"\\fB{_plain(manual.usage)}\\fR"
+    yield f".SH {_escape(manual.name).upper()}"
+    yield f"\\fB{_escape(manual.usage)}\\fR"
     yield ".PP"
     yield from _paragraphs(manual.text)
     yield from _items((*manual.words, *manual.options))
@@ -50,20 +50,20 @@ def _part(manual: Manual) -> Iterator[str]:
 def _items(items: tuple[Item, ...]) -> Iterator[str]:
     for item in items:
         yield ".TP"
-        value = f" \\fI{_plain(item.value)}\\fR" if item.value else ""
-        yield ", ".join(f"\\fB{_plain(name)}\\fR" for name in item.names) + value
-        yield _plain(item.text) or "\\&"
+        value = f" \\fI{_escape(item.value)}\\fR" if item.value else ""
+        yield ", ".join(f"\\fB{_escape(name)}\\fR" for name in item.names) + value
+        yield _escape(item.text) or "\\&"
 
 
 def _paragraphs(text: str) -> Iterator[str]:
     for number, paragraph in enumerate(text.split("\n\n")):
         if number:
             yield ".PP"
-        lines = [_plain(line) for line in paragraph.splitlines()]
+        lines = [_escape(line) for line in paragraph.splitlines()]
         yield from lines if len(lines) < 2 else [".nf", *lines, ".fi"]
 
 
-def _plain(text: str) -> str:
-    """Text that troff leaves as it is: no line of it is a request, no backslash an escape, no dash a hyphen."""
+def _escape(text: str) -> str:
+    """Escape text for troff: backslashes, dashes, and a leading dot or quote that would start a request."""
     text = text.replace("\\", "\\e").replace("-", "\\-")
     return f"\\&{text}" if text.startswith((".", "'")) else text

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the commands print: lines for people, elements for programs, in the forms that Pacemaker's clients know."""
+"""The commands' output as text, XML and JSON, including the formats that Pacemaker's clients parse."""

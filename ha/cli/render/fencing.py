@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The readiness of fencing as text, XML and JSON."""
+"""Print the fencing status, which shows whether each node can be fenced, as text, XML or JSON."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from ha.client.fencing.document import as_document
 from ha.stonith.msg import DeviceDrill, FencingStatus, NodeFencing
 
 WATCHDOG = "watchdog"
-"""The device that stands for a node's own watchdog. The node reports it as active; there is nothing to test."""
+"""The pseudo-device for a node's own watchdog. It is not tested; the node only reports that it is active."""
 
 
 def narrowed(answer: FencingStatus, device: str) -> FencingStatus:
@@ -77,7 +77,10 @@ def _lacks_sbd(answer: FencingStatus, node: str, level: Sequence[str]) -> bool:
 
 
 def proved_s(level: Sequence[str], drills: Sequence[DeviceDrill], target: str) -> int:
-    """Return when another node last tested all devices of a level successfully; 0 if never, or if one fails now."""
+    """Return the Unix time at which all devices of a level had last passed a test by a node other than `target`.
+
+    Return 0 if a device has never passed such a test, or fails it now.
+    """
     moments = []
     for device in level:
         well = [d.proved_at_s for d in drills if d.device == device and d.ok and d.node != target]
@@ -101,7 +104,7 @@ def _ago(seconds: float) -> str:
 
 
 def _takes(node: NodeFencing, level: Sequence[str], drills: Sequence[DeviceDrill]) -> str:
-    """Return how long the last real fencing and the slowest test took."""
+    """Return a table cell with the durations of the last real fencing and of the slowest device test."""
     longest = max((drill.exec_ms for drill in drills), default=0)
     words = [f"drill {longest / 1000:.1f} s"] if drills else []
     last = node.last_fence

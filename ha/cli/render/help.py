@@ -1,19 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Command lines and help texts by argparse, where its own ways do not serve. Its own formatter is made for each option
-that is added, and imports a module to ask for the terminal's width each time: a quarter of a small tool's start."""
+"""Adjustments to argparse for the compatible tools: help without colours, and getopt's handling of option values."""
 
 from __future__ import annotations
 
 import argparse
-import os
 import sys
 from collections.abc import Iterable, Iterator
 from typing import Any
-
-DEFAULT_COLUMNS = 80
-argparse._ = str  # type: ignore[attr-defined]
-"""Its own words stay English, as ours are. It would look for translations, which Python does not come with, and load
-`locale` for it: a twentieth of a small tool's start."""
 
 
 class _NoColours:
@@ -22,21 +15,20 @@ class _NoColours:
 
 
 class Help(argparse.HelpFormatter):
-    """As wide as the terminal, or as COLUMNS says, and without colours."""
+    """A help formatter that never uses colours, which argparse does by default since Python 3.14."""
 
     _theme = _NoColours()
     _decolor = str
 
-    def __init__(self, prog: str) -> None:
-        super().__init__(prog, width=_columns() - 2)
-
     def _set_color(self, *_: object, **__: object) -> None:
-        """Python 3.14 loads its colours here, which takes longer than all else that a small tool does."""
+        """Do nothing, so that the colourless theme stays in effect."""
 
 
 class Parser(argparse.ArgumentParser):
-    """Takes the word after an option for its value, as getopt does, also one that looks like an option: agents say
-    `-v -INFINITY`, which argparse refuses."""
+    """An argument parser that takes the word after an option as its value even if it starts with a dash, like getopt.
+
+    Agents pass `-v -INFINITY`, which argparse would reject.
+    """
 
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
         return super().parse_known_args(list(self._joined(sys.argv[1:] if args is None else args)), namespace)
@@ -55,13 +47,3 @@ class Parser(argparse.ArgumentParser):
                 yield f"{word}={value}"
             else:
                 yield from (word, value)
-
-
-def _columns() -> int:
-    given = os.environ.get("COLUMNS", "")
-    if given.isdecimal() and int(given):
-        return int(given)
-    try:
-        return os.get_terminal_size(1).columns or DEFAULT_COLUMNS
-    except OSError:
-        return DEFAULT_COLUMNS

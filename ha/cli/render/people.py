@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Printing of lines for people."""
+"""Print lines of text that people read, with control characters escaped."""
 
 import sys
 

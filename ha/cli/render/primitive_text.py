@@ -26,17 +26,17 @@ _AGENT_WORDS = {
     4: "Insufficient privileges", 6: "Not configured", 8: "Promoted", 9: "Failed in promoted role",
     190: "Service is active but might fail soon", 191: "Service is promoted but might fail soon",
 }  # fmt: skip
-"""Exit codes that agents have and commands have not."""
+"""Descriptions of the exit codes that have a special meaning for resource agents."""
 _WITH_PROVIDER = ("ocf",)
 
 
 def is_internal(resource: Resource) -> bool:
-    """The connection to a guest: nobody has configured it."""
+    """Return True for a resource that the cluster created itself, such as the connection to a guest node."""
     return resource.meta.get("internal_rsc") == "true"
 
 
 def primitive_text(resource: Resource, name: str, node: Node | None, style: Style = EVERYTHING) -> str:
-    """One instance: agent, role, place and what is special."""
+    """Return a primitive's status line: its name, agent, role, node, and flags such as "unmanaged"."""
     if not style.places:
         node = None
     elif node is None:
@@ -72,8 +72,8 @@ def _role_words(resource: Resource, pending: bool) -> str:
     role = displayed_role(resource)
     if resource.failed:
         return f"FAILED {role.text}" if role > Role.UNPROMOTED else "FAILED"
-    under_way = _PENDING_STATES.get(resource.pending_action or "") if pending else None
-    return under_way or role.text
+    in_flight = _PENDING_STATES.get(resource.pending_action or "") if pending else None
+    return in_flight or role.text
 
 
 def _flag_words(resource: Resource, node: Node | None, pending: bool) -> Iterator[str]:
@@ -114,7 +114,10 @@ def _is_held_by_lost_node(resource: Resource) -> bool:
 
 
 def failed_probe(resource: Resource, node_name: str | None) -> int | None:
-    """The exit code of a probe that says that the resource cannot run on a node (None: on some node) at all."""
+    """Return the exit code of a probe that found the resource unable to run on a node, or None if there is none.
+
+    If `node_name` is None, a probe on any node counts.
+    """
     id = resource.id
     if isinstance(resource.top, Clone):
         id = resource.top.child_id
@@ -130,5 +133,5 @@ def failed_probe(resource: Resource, node_name: str | None) -> int | None:
 
 
 def code_words(code: int) -> str:
-    """The exit code of an agent in words."""
+    """Return the description of a resource agent's exit code."""
     return _AGENT_WORDS.get(code) or words(code)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The report of `ha rehearse` for people. Resources with the same outcome share a row, and long lists are cut."""
+"""The text report of `ha rehearse`. Resources with the same outcome share a row, and long lists are shortened."""
 
 from __future__ import annotations
 

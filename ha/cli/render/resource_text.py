@@ -19,11 +19,11 @@ from ha.pe.model.roles import Role, parse_role
 
 
 def resource_lines(resource: Resource, style: Style = EVERYTHING) -> Iterator[str]:
-    """A resource and what is in it."""
+    """Yield the status lines of a resource and of its members, indented."""
     if resource.is_clone or resource.is_bundle:
         yield from _instance_lines(resource, style)
     elif resource.is_group:
-        # Of a removed group all members are shown, also those that are stopped.
+        # Stopped members are listed only if the style includes inactive resources.
         members = [c for c in resource.children if style.shows(c) and (style.inactive or c.is_active(False))]
         if members:
             yield f"* {group_title(resource, style.inactive)}:"
@@ -36,7 +36,7 @@ def resource_lines(resource: Resource, style: Style = EVERYTHING) -> Iterator[st
 
 
 def _instance_lines(resource: Resource, style: Style) -> Iterator[str]:
-    """A clone or a bundle and what is in it."""
+    """Yield the status lines of a clone or a bundle, and of its instances."""
     if isinstance(resource, Clone):
         yield from _clone_lines(resource, style)
     elif isinstance(resource, Bundle):
@@ -103,7 +103,7 @@ def _clone_lines(clone: Clone, style: Style) -> Iterator[str]:
     for child in clone.children:
         if not style.shows(child):
             continue
-        if style.detail or _needs_lines(clone, child, style.pending):
+        if style.detail or _needs_own_line(clone, child, style.pending):
             listed = is_listed(child, style) or clone.unique or child.is_active(False)
             lines.extend(resource_lines(child, style) if listed else ())
         elif not child.is_active(False):
@@ -132,8 +132,8 @@ def _clone_lines(clone: Clone, style: Style) -> Iterator[str]:
         yield f"  {line}"
 
 
-def _needs_lines(clone: Clone, child: Resource, pending: bool) -> bool:
-    """Whether an instance is shown by itself, not in a list of nodes."""
+def _needs_own_line(clone: Clone, child: Resource, pending: bool) -> bool:
+    """Return True if a clone instance needs its own line, instead of an entry in a list of nodes."""
     active = child.is_active(False)
     if clone.unique:
         return active or not clone.removed
@@ -165,7 +165,7 @@ def _started_words(clone: Clone) -> str:
 
 
 def _where_stopped(clone: Clone, style: Style) -> dict[str, str]:
-    """The nodes that have no instance, with the reason."""
+    """Return the state to show, by node name, for each allowed node that runs no instance of the clone."""
     candidates = [entry.node for entry in clone.allowed.values()] or list(clone.probed.values())
     state = "Stopped (disabled)" if _configured_role(clone) is Role.STOPPED else "Stopped"
     active = {id(node) for node in clone.active}

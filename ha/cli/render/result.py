@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""--output-as and --output-to, which the small tools share: lines for people, elements of the result for programs."""
+"""Print a small tool's result as text or XML, following --output-as and --output-to."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ha.client.exit_codes import Exit, words
 from ha.escaping import printable_lines
 
 Item = tuple[str, Mapping[str, str]] | etree._Element
-"""An element of the XML form: tag and attributes, or the element itself."""
+"""An element of the XML result, either as (tag, attributes) or already built."""
 
 
 def add_version(parser: argparse.ArgumentParser) -> None:
@@ -23,7 +23,7 @@ def add_version(parser: argparse.ArgumentParser) -> None:
 
 
 def add_output_options(parser: argparse.ArgumentParser, *forms: str) -> None:
-    """--output-as (one of `forms`, the first is the default) and --output-to."""
+    """Add --output-as, with the choices `forms` of which the first is the default, and --output-to."""
     group = parser.add_argument_group("output")
     group.add_argument("--output-as", choices=forms, default=forms[0], help=f"default: {forms[0]}")
     group.add_argument("--output-to", metavar="FILE", default="-", help='"-" is standard output')
@@ -37,8 +37,10 @@ def emit(
     code: int = Exit.OK,
     errors: Sequence[str] = (),
 ) -> int:
-    """Print the result in the form that was asked for; errors of the text form go to standard error. Returns the exit
-    code: `code`, or CANNOT_CREATE when --output-to cannot be written."""
+    """Print a result: `lines` as text, or `items` as XML. In the text form, `errors` go to standard error.
+
+    Return `code`, or CANNOT_CREATE if the file of --output-to cannot be written.
+    """
     if options.output_as == "xml":
         result = XmlResult(request)
         for item in items:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Lines for a terminal as strings, without rich.
+"""Colour and wrap text for a terminal, without rich.
 
-toolsd serves `ha status` from rmd's preloaded image, which rich must not enter, and importing rich takes longer than
-the whole command. So this module colours and wraps the few shapes that the status needs.
+toolsd serves `ha status` from rmd's shared image, which must not contain rich. So this module implements the few
+layouts that the status needs.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _DEFAULT_WIDTH = 80
 
 
 class Screen(Struct, frozen=True):
-    """How output is shown. The default is plain and unwrapped, as for a pipe."""
+    """The width and colour support of the output. The default is plain and unwrapped, as for a pipe."""
 
     width: int | None = None
     colour: bool = False
@@ -77,7 +77,7 @@ class Screen(Struct, frozen=True):
 
 
 def standard_output() -> Screen:
-    """Return how standard output shows text, honouring COLUMNS, NO_COLOR and TERM=dumb on a terminal."""
+    """Return the Screen for standard output. On a terminal, it honours COLUMNS, NO_COLOR and TERM=dumb."""
     if not sys.stdout.isatty():
         return Screen()
     columns = os.environ.get("COLUMNS", "")

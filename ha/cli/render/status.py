@@ -11,10 +11,10 @@ from ha.cli.render.terminal import Part, Style, Styled
 from ha.client.status.model import NodeStatus, Problem, ResourceStatus, Status
 
 MAX_RESOURCES = 40
-"""With more resources, those that run as they should are only counted, and at most this many others are listed."""
+"""With more resources than this, healthy ones are only counted, and at most this many others are listed."""
 MAX_PROBLEMS = 15
 MAX_NAMED_NODES = 8
-"""A resource that runs on every one of more nodes than this is shown with their number."""
+"""In a larger cluster, a resource that runs on every node is shown as "all N nodes"."""
 
 
 def status_lines(status: Status, screen: Screen, *, full: bool = False) -> Iterator[str]:

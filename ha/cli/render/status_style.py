@@ -13,29 +13,30 @@ from ha.pe.model.resource import Resource
 
 
 class Style(Struct, kw_only=True):
-    """How nodes and resources are listed.
-
-    `detail`: with ids of nodes, and each instance of a clone by itself. `places`: where a resource runs; not in a list
-    that belongs to a node. `nodes` and `resources` are names; only what is called so is shown, and what runs on such a
-    node or nowhere. None means all.
-    """
+    """The filters and the level of detail for listing nodes and resources."""
 
     inactive: bool = True
+    """Include stopped resources."""
     pending: bool = True
+    """Show operations in flight, as states such as "Starting"."""
     detail: bool = False
+    """Show node ids, and each clone instance on its own line."""
     places: bool = True
+    """Show the node on which a resource runs."""
     nodes: frozenset[str] | None = None
+    """Show only these nodes, and resources that run on them or nowhere. None means all."""
     resources: frozenset[str] | None = None
+    """Show only the resources with these ids. None means all."""
 
     def shows(self, resource: Resource) -> bool:
-        """Whether anything of it is to be seen."""
+        """Return True if the resource passes both the resource filter and the node filter."""
         return self.is_named(resource) and self.is_placed(resource)
 
     def shows_node(self, node: Node) -> bool:
         return self.nodes is None or node.name in self.nodes
 
     def is_named(self, resource: Resource) -> bool:
-        """Whether it, what it belongs to, or a part of it is among the resources to be seen."""
+        """Return True if the resource filter selects this resource, one of its parents or one of its members."""
         if self.resources is None:
             return True
         above: Resource | None = resource
@@ -58,7 +59,7 @@ EVERYTHING = Style()
 
 
 def is_listed(resource: Resource, style: Style = EVERYTHING) -> bool:
-    """Whether a list of resources has this one."""
+    """Return True if the resource belongs in the resource list: it passes the filters and is not a stopped orphan."""
     if (resource.removed and not resource.is_active(True)) or not style.shows(resource):
         return False
     return style.inactive or resource.is_active(False)

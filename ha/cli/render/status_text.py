@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Nodes and resources as text, line by line, exactly as the clients of Pacemaker's tools know them.
+"""The node and resource lists as text, in the exact format that clients of Pacemaker's tools parse.
 
-Every line begins with its bullet; a nested list is indented by two blanks.
+Every line starts with a bullet, and a nested list is indented by two spaces.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from ha.pe.view import is_in_maintenance, is_there
 
 
 def status_lines(cluster: Cluster, *, pending: bool = True) -> Iterator[str]:
-    """Node list and resource list."""
+    """Yield the node list, followed by the full resource list."""
     style = Style(pending=pending)
     if cluster.nodes:
         yield "* Node List:"
@@ -42,18 +42,18 @@ def status_lines(cluster: Cluster, *, pending: bool = True) -> Iterator[str]:
 
 
 def node_lines(cluster: Cluster, style: Style = EVERYTHING) -> Iterator[str]:
-    """Nodes about which there is something to say one by one, then the others by state."""
+    """Yield a line for each node in a special state, such as standby, and then the other nodes grouped by state."""
     plain: dict[str, list[str]] = {
         "Online": [], "OFFLINE": [], "RemoteOnline": [], "RemoteOFFLINE": [], "GuestOnline": [], "": [],
     }  # fmt: skip
     for node in filter(style.shows_node, cluster.nodes):
-        if style.detail or _is_remarkable(cluster, node):
+        if style.detail or _has_special_state(cluster, node):
             yield f"* {node_text(cluster, node, detail=style.detail)}"
         elif is_there(node):
             title = "GuestOnline" if node.is_guest else "RemoteOnline" if node.is_remote_kind else "Online"
             plain[title].append(node.name)
         else:
-            # A guest that is down is its resource's matter.
+            # An offline guest node is not listed; its resource shows that it is stopped.
             title = "RemoteOFFLINE" if node.is_remote else "" if node.is_guest else "OFFLINE"
             plain[title].append(node.name)
     for title, names in plain.items():
@@ -62,7 +62,7 @@ def node_lines(cluster: Cluster, style: Style = EVERYTHING) -> Iterator[str]:
 
 
 def node_text(cluster: Cluster, node: Node, *, detail: bool = False) -> str:
-    """One node with its state."""
+    """Return one node's status line: its kind, name, state and health."""
     features = ""
     if detail and node.online and not node.is_remote_kind:
         features = f", feature set {printable(feature_set(node))}"
@@ -78,7 +78,7 @@ def feature_set(node: Node) -> str:
 
 
 def node_state(node: Node) -> str:
-    """The state in words."""
+    """Return a node's state as crm_mon shows it, such as "online" or "UNCLEAN (offline)"."""
     if node.out_of_reach:
         if is_in_maintenance(node):
             return "OFFLINE (maintenance)"
@@ -98,7 +98,7 @@ def node_state(node: Node) -> str:
     return "online" if node.online else "OFFLINE"
 
 
-def _is_remarkable(cluster: Cluster, node: Node) -> bool:
+def _has_special_state(cluster: Cluster, node: Node) -> bool:
     special = node.unclean or node.pending or (node.fail_standby and node.online)
     return special or node.standby or node.maintenance or health_grade(cluster, node) <= 0
 
@@ -116,7 +116,7 @@ def _health(cluster: Cluster, node: Node) -> str:
 
 
 def resource_counts(cluster: Cluster) -> tuple[int, int, int]:
-    """How many instances there are, how many are disabled, and how many blocked."""
+    """Return the numbers of (all, disabled, blocked) resource instances."""
     counted = [
         resource
         for top in cluster.resources

@@ -36,7 +36,7 @@ _spinning: list[Console] = []
 
 
 class Styled(msgspec.Struct, frozen=True):
-    """Text with a meaning that a terminal shows as a colour."""
+    """A piece of text with a style, which a terminal shows as a colour."""
 
     text: str
     style: Style

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The time line as text for people."""
+"""The text of `ha timeline`."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ha.client.timeline.release_0_1 import WorkerReplaced
 from ha.logd.model import stamp
 
 DETAIL_CHARACTERS = 160
-"""A longer detail is cut in the text; JSON has all of it."""
+"""An event's detail is truncated to this length in the text output. JSON has the whole text."""
 
 WORDS: dict[Kind, str] = {
     "worker": "worker", "silent": "node silent", "in-doubt": "view in doubt", "loss-seen": "loss seen",
@@ -28,7 +28,7 @@ _STYLES: dict[State, Style] = {"recovered": "good", "not-recovered": "bad", "unk
 
 
 def print_timeline(timeline: Timeline, total: int) -> None:
-    """Print each incident, then which logs were read. `total` counts the incidents that are not shown, too."""
+    """Print each incident, and then which logs were read. `total` also counts the incidents that are not shown."""
     for incident in timeline.incidents:
         _print_incident(incident)
         terminal.line()

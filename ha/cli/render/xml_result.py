@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The XML answer of a command: `<pacemaker-result>` with a `<status>` at its end, also when it failed.
+"""A command's XML output: a `<pacemaker-result>` that always ends with a `<status>`, even after a failure.
 
-Source: the API schema that pcs validates against (api-version 2.25 is what Debian 12's clients know).
+Source: the API schema that pcs validates against. Debian 12's clients know api-version 2.25.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ API_VERSION = "2.25"
 
 
 class XmlResult:
-    """Collects what a command has to say and prints it once."""
+    """A `<pacemaker-result>` under construction. A command appends its elements to `root`, and then calls finish()."""
 
     def __init__(self, request: Sequence[str]) -> None:
         asked = as_xml(shlex.join(request))
         self.root = etree.Element("pacemaker-result", {"api-version": API_VERSION, "request": asked})
 
     def finish(self, code: int, message: str, errors: Sequence[str] = ()) -> str:
-        """The whole document. To be called once, as the last thing."""
+        """Append the <status> element, and return the document as text. Call this only once."""
         status = etree.SubElement(self.root, "status", {"code": str(code), "message": message})
         if errors:
             listed = etree.SubElement(status, "errors")

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha report` (and `crm_report`): the evidence of an incident in one file, with no secret in it.
+"""`ha report` and `crm_report`: collect the logs and configuration of an incident into one archive, without secrets.
 
-masking   which values are secret, and texts without them     pure
-evidence  what a node has to show
-making    the report of a whole cluster
+masking   find and mask secrets                    pure
+evidence  collect one node's files
+making    collect from all nodes, and write the report
 
-The tar file is `ha.client.source.report_archive`; `ha.client.source.member_evidence` fetches the other nodes' parts.
+The archive format is `ha.client.source.report_archive`; `ha.client.source.member_evidence` fetches other nodes' files.
 """

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a node has to show: configuration, logs, the CIB and what the policy engine was given, and how it all stands.
+"""Collect one node's files for a report: configuration, logs, the CIB, scheduler inputs and the current status.
 
-Nothing here waits for a dead worker: files and shared memory are read, and what cannot be had is named in the manifest.
+A dead worker must not block the report. So files and shared memory are read directly, and anything unavailable is noted
+in the manifest.
 """
 
 from __future__ import annotations
@@ -36,17 +37,18 @@ from ha.runner.secrets import SecretError, all_secrets
 from ha.whole_file import exists
 
 MAX_LOG_BYTES = 8 * 1024 * 1024
-"""The end of each log; what lies before it is left out, and the manifest says so."""
+"""Only this much of the end of each log is included. The manifest notes the truncation."""
 MAX_INPUTS = 20
-"""The newest inputs of the policy engine, which `crm_simulate` replays."""
+"""How many of the newest scheduler inputs are included. `crm_simulate` can replay them."""
 MAX_FILE_BYTES = 64 * 1024 * 1024
 CONFIGURATION = ("nodeinfo", "apphbd.cf", "rmd.cf", "logd.cf", "recoverymgrd.conf")
 
 
 def collect(root: Root, since_s: float, *, logs_only: bool = False, more_logs: Sequence[Path] = ()) -> Evidence:
-    """Everything of the node below `root`; of logs and inputs what was written after `since_s` (Unix seconds).
+    """Collect the report files of the node at `root`, with secrets masked.
 
-    With `logs_only` what `ha timeline` reads: the cluster's own log.
+    Logs and scheduler inputs are included if they were written after `since_s` (Unix seconds). With `logs_only`, only
+    the cluster's own log is collected, which is what `ha timeline` reads.
     """
     try:
         name = root.node_name()
@@ -54,7 +56,7 @@ def collect(root: Root, since_s: float, *, logs_only: bool = False, more_logs: S
         name = "unknown"
     found = Evidence(name)
     secrets = _keys(root, found) | _ha_cf(root, found) | _cib(root, found, shown=not logs_only)
-    secrets |= _kept_secrets(root, found) | _secrets_of_stanzas(root, found)
+    secrets |= _cibsecret_values(root, found) | _secrets_of_stanzas(root, found)
     if logs_only:
         found.files = {}  # they were read for their secrets
     _logs(root, found, since_s, secrets, own_only=logs_only)
@@ -67,14 +69,14 @@ def collect(root: Root, since_s: float, *, logs_only: bool = False, more_logs: S
     for stanza in sorted(root.supervisor_dir.glob("*.conf")):
         _configuration_file(found, stanza, f"configuration/supervisor.d/{stanza.name}", secrets)
     _inputs(root, found, since_s)
-    for file, tell in (("status.txt", _status), ("crm_mon.txt", _crm_mon), ("config-check.txt", _check),
+    for file, produce in (("status.txt", _status), ("crm_mon.txt", _crm_mon), ("config-check.txt", _check),
                        ("machine.txt", _machine)):  # fmt: skip
-        _told(found, file, root, tell, secrets)
+        _add_output(found, file, root, produce, secrets)
     return found
 
 
 def mask_parameters(evidence: Sequence[Evidence], names: re.Pattern[str]) -> None:
-    """Mask the values of further parameters in all files of finished evidence."""
+    """Mask the values of the additional parameters that match `names`, in all files already collected."""
     cibs = [(each, name) for each in evidence for name in each.files if name.startswith(("cib", "pengine/"))]
     secrets = {secret for each, name in cibs for secret in secrets_of(each.files[name], names)} - {MASK}
     for each in evidence:
@@ -84,7 +86,7 @@ def mask_parameters(evidence: Sequence[Evidence], names: re.Pattern[str]) -> Non
 
 
 def _logs(root: Root, found: Evidence, since_s: float, secrets: set[str], *, own_only: bool) -> None:
-    """The cluster's own log, wherever ha.cf puts it, and the others of its modules."""
+    """Add the cluster's log, from where ha.cf puts it, and unless `own_only` the other files in the log directory."""
     try:
         own = list(own_logs(root))
     except (ConfigError, OSError) as error:
@@ -97,7 +99,7 @@ def _logs(root: Root, found: Evidence, since_s: float, secrets: set[str], *, own
 
 
 def _written_since(path: Path, since_s: float) -> bool:
-    """False for what is gone: logs are rotated, and inputs dropped, while they are collected."""
+    """Return True if the file was modified after `since_s`. Return False if it has vanished, as rotated logs do."""
     try:
         return path.is_file() and path.stat().st_mtime >= since_s
     except OSError:
@@ -134,8 +136,8 @@ def _secrets_of_stanzas(root: Root, found: Evidence) -> set[str]:
     return secrets
 
 
-def _kept_secrets(root: Root, found: Evidence) -> set[str]:
-    """What `cibsecret` keeps out of the CIB: an agent may have written it into a log."""
+def _cibsecret_values(root: Root, found: Evidence) -> set[str]:
+    """Return the values stored with `cibsecret`. They must be masked too, because an agent may have logged them."""
     try:
         return {value for _, _, value in all_secrets(root)}
     except SecretError as error:
@@ -144,7 +146,9 @@ def _kept_secrets(root: Root, found: Evidence) -> set[str]:
 
 
 def _cib(root: Root, found: Evidence, *, shown: bool) -> set[str]:
-    """The CIB as it is shown, and as it is on the disk; and its secrets, which are all there is if not `shown`."""
+    """Add the live CIB and the one on disk, masked, and return their secrets. Unless `shown`, only secrets are
+    collected.
+    """
     secrets: set[str] = set()
     for name in ("cib.xml", "cib-on-disk.xml"):
         try:
@@ -154,7 +158,7 @@ def _cib(root: Root, found: Evidence, *, shown: bool) -> set[str]:
             continue
         masked = mask_cib(data) if shown else b""
         if masked is None:
-            found.remarks.append(f"{name} is no XML, so its secrets cannot be told: left out")
+            found.remarks.append(f"{name} is left out: it is not valid XML, so its secrets cannot be masked")
             continue
         secrets |= secrets_of(data)
         found.add(name, masked)
@@ -218,9 +222,11 @@ def _text(found: Evidence, path: Path, name: str, secrets: set[str]) -> None:
     found.add(name, mask_text(data.decode(errors="replace"), secrets).encode())
 
 
-def _told(found: Evidence, name: str, root: Root, tell: Callable[[Root], Iterator[str]], secrets: set[str]) -> None:
+def _add_output(
+    found: Evidence, name: str, root: Root, produce: Callable[[Root], Iterator[str]], secrets: set[str]
+) -> None:
     try:
-        lines = list(tell(root))
+        lines = list(produce(root))
     except (ClientError, CibError, RootError, OSError) as error:
         found.remarks.append(f"{name}: {error}")
         return
@@ -250,6 +256,6 @@ def _machine(root: Root) -> Iterator[str]:
         try:
             title = Path(f"/proc/{entry}/cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
         except OSError:
-            continue  # it ended meanwhile
+            continue  # the process has exited
         if title.startswith("ha-"):
             yield f"process {entry}: {title}"

@@ -29,17 +29,19 @@ MAX_AT_ONCE = 100
 
 
 class Wanted(Struct, frozen=True):
-    """What is to be in a report: of the last `seconds`, of this node, and of whom else.
-
-    `only` names members; empty means all. `hosts` are asked by ssh, `given` are files that somebody brought.
-    """
+    """What a report should contain, and from which nodes."""
 
     seconds: float
+    """How far back the report goes."""
     logs_only: bool = False
     is_of_all: bool = True
+    """Also collect from the other cluster members."""
     only: frozenset[str] = frozenset()
+    """If not empty, collect only from these members."""
     hosts: tuple[str, ...] = ()
+    """Hosts to collect from through ssh."""
     given: tuple[Path, ...] = ()
+    """Existing report files to merge into this one."""
     more_logs: tuple[Path, ...] = ()
     """Further log files of this node."""
     secret_names: re.Pattern[str] | None = None
@@ -74,9 +76,9 @@ def make(target: str, roots: list[Root], wanted: Wanted) -> None:
 
 
 def _gather(roots: list[Root], wanted: Wanted, now_s: int) -> list[Evidence]:
-    """Everybody is asked at once."""
+    """Collect from this node, the other members and the ssh hosts in parallel. Return one result per node."""
     with ThreadPoolExecutor(MAX_AT_ONCE) as asking:
-        asked = [asking.submit(_ask, host, int(wanted.seconds)) for host in wanted.hosts]
+        asked = [asking.submit(_fetch_by_ssh, host, int(wanted.seconds)) for host in wanted.hosts]
         if wanted.is_of_all:
             asked.append(asking.submit(_members, roots[0], wanted))
         since_s = now_s - wanted.seconds
@@ -86,7 +88,7 @@ def _gather(roots: list[Root], wanted: Wanted, now_s: int) -> list[Evidence]:
                 evidence += _read(str(path), file.read())
         for answer in asked:
             evidence += answer.result()
-    # Of a node that was asked twice the answer with more in it counts.
+    # If a node was collected twice, keep the result with more files.
     best = {each.node: each for each in sorted(evidence, key=lambda each: len(each.files))}
     return [best[node] for node in sorted(best)]
 
@@ -103,13 +105,15 @@ def _private(path: str, flags: int) -> int:
     return os.open(path, flags, 0o600)
 
 
-def _ask(host: str, seconds: int) -> list[Evidence]:
-    """A node's own report by ssh; when it cannot be had, its place with the reason."""
+def _fetch_by_ssh(host: str, seconds: int) -> list[Evidence]:
+    """Fetch a host's own report through ssh. On failure, return an empty entry that gives the reason."""
     try:
         if host.startswith("-"):
             raise ArchiveError(f"invalid host name {host!r}")
-        order = ["ssh", "-oBatchMode=yes", host, "ha", "report", "-", "--here", "--since", f"{seconds}s"]
-        done = subprocess.run(order, stdin=subprocess.DEVNULL, capture_output=True, timeout=SSH_TIMEOUT_S, check=False)
+        command = ["ssh", "-oBatchMode=yes", host, "ha", "report", "-", "--here", "--since", f"{seconds}s"]
+        done = subprocess.run(
+            command, stdin=subprocess.DEVNULL, capture_output=True, timeout=SSH_TIMEOUT_S, check=False
+        )
         if done.returncode:
             raise ArchiveError(f"ssh: exit status {done.returncode}: {done.stderr.decode(errors='replace').strip()}")
         return read_archive(io.BytesIO(done.stdout))

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which values are secret, and texts without them.
+"""Find the secrets in a node's configuration, and mask them.
 
-A CIB tells where its secrets are: in values named like passwords, and in those that an agent declared private
-(op-secure-params in the history). What is secret there is taken out of every text, wherever an agent repeated it; but
-not what nodes, resources and agents are called too: mysql, run by the user mysql, has to be found in the logs.
+In a CIB, a value is secret if its name looks like a password's, or if its agent declares it private (op-secure-params
+in the history). Such values are masked in every file, because agents may log them. A value that is also the name of a
+node, resource or agent is masked only in its own attribute: a resource mysql, run by user mysql, must stay readable in
+the logs.
 """
 
 from __future__ import annotations
@@ -26,13 +27,13 @@ DEVICE = re.compile(r"(?P<head>[#\s]*stonith_host\s+\S+\s+\S+)(?P<given>.*)", re
 
 
 def secrets_of(cib: bytes, names: re.Pattern[str] = SECRET_NAME) -> set[str]:
-    """The values of a CIB that no text may have; of what is no XML, none: it has to be left out."""
+    """Return the values in a CIB that must be masked in every file. Invalid XML gives none, and must be left out."""
     root = _parsed(cib)
     return set() if root is None else _without_names(root, _secret_pairs(root, names))
 
 
 def mask_cib(cib: bytes, names: re.Pattern[str] = SECRET_NAME) -> bytes | None:
-    """The same CIB with every secret value masked; None for what is no XML: nobody knows what is secret in it."""
+    """Return the CIB with every secret masked. Return None for invalid XML, whose secrets cannot be identified."""
     root = _parsed(cib)
     if root is None:
         return None
@@ -42,7 +43,7 @@ def mask_cib(cib: bytes, names: re.Pattern[str] = SECRET_NAME) -> bytes | None:
         pair.set("value", MASK)
     for token in token_entries(root):
         token.set("sha256", MASK)
-    # A large CIB has half a million values, most of them many times: each is looked through once, all in one text.
+    # A large CIB has half a million values, mostly duplicates. Mask each distinct value once, in one joined text.
     given = {str(value) for element in root.iter(etree.Element) for value in element.attrib.values()}
     texts = ["", *(given - {""})]
     masked = dict(zip(texts, mask_text("\0".join(texts), known).split("\0"), strict=True))
@@ -68,7 +69,7 @@ def _secret_pairs(root: Element, names: re.Pattern[str]) -> list[Element]:
 
 
 def _without_names(root: Element, pairs: Iterable[Element]) -> set[str]:
-    """The values of these pairs and the credentials of alerts, but for what something configured is called."""
+    """Return the values of `pairs` and the credentials in alert URLs, except names of configured objects."""
     named = root.iterfind("configuration//*")
     names = {element.get(name) for element in named for name in ("id", "uname", "type", "provider")}
     recipients = " ".join(each.get("value", "") for each in root.iterfind("configuration/alerts/alert/recipient"))
@@ -76,19 +77,19 @@ def _without_names(root: Element, pairs: Iterable[Element]) -> set[str]:
 
 
 def secrets_of_stanza(stanza: str) -> set[str]:
-    """What is given by a name like a password's, in `environment=` or in a command. `user=` is none."""
+    """Return a stanza's secrets: password-like variables in its environment or command, and URL credentials."""
     return assigned_secrets(stanza, SECRET_NAME) | secrets_in_urls(stanza)
 
 
 def masked_ha_cf(ha_cf: str) -> tuple[str, set[str]]:
-    """ha.cf without its secrets, and these: what fence devices of stonith_host are given, and who a URL says to be."""
+    """Return (masked ha.cf, its secrets). The secrets are stonith_host parameters and the credentials in URLs."""
     lines, secrets = [], set()
     known = [line.split() for line in ha_cf.splitlines()]
     nodes = {name.lower() for words in known if words[:1] == ["node"] for name in words[1:]}
     for line in ha_cf.splitlines():
         if device := DEVICE.match(line):
             given = device["given"].split()
-            if "#" not in device["head"]:  # a comment may be prose: its words are not looked for elsewhere
+            if "#" not in device["head"]:  # a comment may be prose, whose words must not be masked elsewhere
                 secrets |= {word for word in given if not ADDRESS.fullmatch(word) and word.lower() not in nodes}
             line = " ".join([device["head"], *(MASK for _ in given)])
         secrets |= secrets_in_urls(line) | _misplaced_credentials(line)
@@ -116,7 +117,7 @@ def masked_keys(authkeys: str) -> tuple[str, set[str]]:
     lines, secrets = [], set()
     for line in authkeys.splitlines():
         words = line.split(None, 2)
-        uncommented = line.partition("#")[0]  # a comment may be the key of yesterday, or of tomorrow
+        uncommented = line.partition("#")[0]  # a comment may hold an old or a future key
         if len(words) == 3 and words[0].isdigit():
             secrets |= {words[2].split()[0], words[2].partition("#")[0].strip()} - {"", "#"}
             lines.append(f"{words[0]} {words[1]} {MASK}")

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The calling process: gives its work to the node's toolsd, if there is one, and waits for the exit code.
+/* The client of toolsd: passes a command to the node's toolsd, if one runs, and waits for the exit code.
  *
- * It is the interpreter of the served commands, whose first line is `#!.../toolsd-client .../python`. Where there is no
- * toolsd, or it refuses, or does not answer at once, the command is executed by Python, as if that stood there alone.
+ * It is the interpreter of the served commands, whose first line is `#!.../toolsd-client .../python`. If toolsd is
+ * absent, slow or refuses the call, this program executes Python to run the command as usual.
  *
- * In C, because Python alone takes longer to start than most of these commands have to do.
+ * It is written in C because Python takes longer to start than most of these commands take to run.
  *
- * Source: execve(2), interpreter scripts; unix(7), SCM_RIGHTS. What is said: ha/cli/server/request.py.
+ * Source: execve(2), interpreter scripts; unix(7), SCM_RIGHTS. The request format: ha/toolsd/request.py.
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -25,15 +25,15 @@
 #error "VERSION is that of the package: see init/quick-commands"
 #endif
 
-enum { PYTHON = 1, SCRIPT = 2, ARGUMENTS = 3 }; /* places in argv, by the command's first line */
+enum { PYTHON = 1, SCRIPT = 2, ARGUMENTS = 3 }; /* indexes into argv, which follow from the script's first line */
 enum { NOT_DONE = -1, KILLED = 128 + SIGKILL };
 
-static const struct timeval ANSWER = {.tv_usec = 250000}; /* a toolsd that is not so fast is of no use */
+static const struct timeval ANSWER = {.tv_usec = 250000}; /* beyond this, running Python directly is faster */
 static const struct timeval FOR_EVER = {0};
 
-static volatile sig_atomic_t worker; /* the process that does the work */
+static volatile sig_atomic_t worker; /* the pid of the forked process that runs the command */
 
-/* Ctrl-C goes to whoever does the work; that ends by itself when this process has ended. */
+/* Forward Ctrl-C to the forked process. It also exits by itself when this process does. */
 static void interrupt(int sort)
 {
     int before = errno;
@@ -41,14 +41,14 @@ static void interrupt(int sort)
     errno = before;
 }
 
-/* The request, its length in `size`; NULL without memory. */
+/* Return the request, and its length in `size`. Return NULL if out of memory. */
 static char *request(const char *command, int count, char **arguments, size_t *size)
 {
     char *data = NULL;
     FILE *out = open_memstream(&data, size);
     if (!out)
         return NULL;
-    fprintf(out, "size%s%c%s%c%d", VERSION, 0, command, 0, count); /* the size takes the word's place */
+    fprintf(out, "size%s%c%s%c%d", VERSION, 0, command, 0, count); /* "size" is overwritten below */
     for (int i = 0; i < count; i++)
         fprintf(out, "%c%s", 0, arguments[i]);
     for (char **pair = environ; *pair; pair++)
@@ -62,7 +62,7 @@ static char *request(const char *command, int count, char **arguments, size_t *s
     return data;
 }
 
-/* Returns whether it could. */
+/* Send all bytes. Return nonzero on success. */
 static int send_all(int connection, const char *data, size_t size)
 {
     ssize_t sent = 1;
@@ -73,7 +73,7 @@ static int send_all(int connection, const char *data, size_t size)
     return sent > 0;
 }
 
-/* Says GO, and gives this process's streams away. Returns whether it could. */
+/* Send GO together with this process's standard streams. Return nonzero on success. */
 static int send_go(int connection)
 {
     int streams[] = {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO};
@@ -92,7 +92,7 @@ static int send_go(int connection)
     return sendmsg(connection, &message, MSG_NOSIGNAL) == 1;
 }
 
-/* A connection to this node's toolsd, or -1. */
+/* Return a connection to this node's toolsd, or -1. */
 static int dial(void)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -111,10 +111,10 @@ static int dial(void)
     return -1;
 }
 
-/* From GO on the work is done there, and nowhere else. Returns the exit code, or NOT_DONE.
+/* Hand the command over and return its exit code, or NOT_DONE if GO was not sent. After GO there is no fallback.
  *
- * Only who has answered is given the streams: in the queue of a frozen toolsd they would stay open, and whoever reads
- * this command's output would wait for its end. */
+ * The streams are sent only after the fork has answered. Queued at a frozen toolsd they would stay open, and the
+ * reader of this command's output would never see its end. */
 static int await_work(int connection)
 {
     uint32_t number;
@@ -125,7 +125,7 @@ static int await_work(int connection)
     sigset_t ctrl_c, mask;
     sigemptyset(&ctrl_c);
     sigaddset(&ctrl_c, SIGINT);
-    sigprocmask(SIG_BLOCK, &ctrl_c, &mask); /* one that comes just now is forwarded, too */
+    sigprocmask(SIG_BLOCK, &ctrl_c, &mask); /* so that a Ctrl-C during the handover is forwarded too */
     int begun = send_go(connection);
     sigaction(SIGINT, NULL, &before);
     if (begun && before.sa_handler != SIG_IGN)

@@ -18,7 +18,7 @@ import pytest
 
 from ha.client.exit_codes import Exit
 from ha.root import Root
-from ha.toolsd import desk
+from ha.toolsd import listener
 from tests.real.commands.test_start_up import BIN, CALLS, one_node
 from tests.real.support.waiting import wait_for
 
@@ -181,7 +181,7 @@ def test_garbage_does_not_hurt_it(node: dict[str, str]) -> None:
 
 def test_those_who_say_nothing_keep_nobody_out(node: dict[str, str]) -> None:
     with contextlib.ExitStack() as stack:
-        silent = [stack.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(2 * desk.MAX_SILENT)]
+        silent = [stack.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(2 * listener.MAX_SILENT)]
         for link in silent:
             link.connect(Root(node["HA_ROOT"]).socket_address("toolsd"))
         wait_for(lambda: is_served(node), "a call is served all the same")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Clusters for crm_simulate: one with something of every kind that it tells, and one that has a demotion to do."""
+"""CIBs for crm_simulate's tests: one that produces every kind of report item, and one that needs a demotion."""
 
 from __future__ import annotations
 

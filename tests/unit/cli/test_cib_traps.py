@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What `ha config check` says of valid configurations, and that the scheduler does what is said."""
+"""The warnings of `ha config check` about valid configurations, checked against the scheduler's behaviour."""
 
 from __future__ import annotations
 

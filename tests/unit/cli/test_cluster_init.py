@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha cluster init`, `invite` and `join`: what is written, what is refused, and what never shows."""
+"""`ha cluster init`, `invite` and `join`: the files written, the input refused, and the secrets never printed."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha config convert`: each input with what becomes of it, and nothing dropped silently."""
+"""`ha config convert`: the result for each input. Nothing is dropped without a remark."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Conversion of files as they lie on disk: their forms, names in capitals, and messages that point into them."""
+"""Conversion of real-world files: their encodings, upper-case names, and error messages with line numbers."""
 
 from __future__ import annotations
 

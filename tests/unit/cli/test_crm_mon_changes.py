@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""crm_mon without -1 on a CIB in a file: drawn again when the file changes, long before the interval is over."""
+"""crm_mon without -1 redraws as soon as its CIB file changes, without waiting for the interval."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""crm_mon --external-agent: called for what is new, with what happened in its environment."""
+"""crm_mon --external-agent calls the program for each new result, with the details in its environment."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def test_it_hears_of_a_failure_and_not_of_what_was_there(tmp_path: Path) -> None
     failed = operation("A", "monitor", "n1", interval_ms=10_000, call=3, rc=7)
     for history in (started, started + watched, started + failed):
         text = cib(resources=primitive("A"), history=({"n1": {"A": history}},))
-        agent.look(read(text, NOW))
+        agent.on_cluster(read(text, NOW))
     wait_for(told.exists, "the agent was called")
     assert told.read_text().splitlines() == [
         "CRM_notify_desc=not running",
@@ -60,7 +60,7 @@ def test_watch_fencing_reports_a_fencing_that_ended_since_the_last_look(tmp_path
     pending = FenceEvent("n2", "reboot", "crmd", "n1", "ipmi", "n1", "pending", NOW)
     done = FenceEvent("n2", "reboot", "crmd", "n1", "ipmi", "n1", "success", NOW)
     for events in ([old], [pending, old], [done, old]):
-        agent.look_at_fencing(events)
+        agent.on_fencing_events(events)
     wait_for(told.exists, "the agent was called")
     assert {"CRM_notify_node=n2", "CRM_notify_rc=0", "CRM_notify_task=st_notify_fence"} < set(
         told.read_text().splitlines()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_resource --restart`: what is stopped, and what the operator is told. The policy engine decides on a file."""
+"""`crm_resource --restart` on a CIB file: which resources are stopped, and the messages printed."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""crm_simulate's two forms: what programs read, what people read, and that bad input is told in either."""
+"""crm_simulate's text and XML reports, and its errors for bad input in both forms."""
 
 from __future__ import annotations
 

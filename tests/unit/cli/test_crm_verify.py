@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""crm_verify: what makes a CIB invalid, what is merely doubtful, and what the clients of its text look for."""
+"""crm_verify's errors and warnings, and the phrases that clients look for in its output."""
 
 from __future__ import annotations
 

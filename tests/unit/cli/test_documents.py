@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the documents show can be typed: every block is of a known kind, every option that is named exists."""
+"""The manual's examples are valid: every code block is of a known kind, and every option named exists."""
 
 from __future__ import annotations
 

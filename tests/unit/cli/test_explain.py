@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha explain`: what it says, and that what it suggests, typed in as printed, has the effect."""
+"""The output of `ha explain`. Its suggested commands, run as printed, have the stated effect."""
 
 from __future__ import annotations
 

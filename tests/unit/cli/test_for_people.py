@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha`: what it finds, and that each finding names its remedy."""
+"""The problems that `ha` reports, each with its remedy."""
 
 from __future__ import annotations
 

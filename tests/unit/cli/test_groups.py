@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha status` and `ha metrics` of nodes without a CRM, by what the worker of a simulated pair says."""
+"""`ha status` and `ha metrics` in haresources mode, on a simulated pair of nodes."""
 
 from __future__ import annotations
 

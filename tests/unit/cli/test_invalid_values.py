@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A value that cannot be read is reported, wherever it stands."""
+"""An invalid value is reported, wherever it is in the CIB."""
 
 from __future__ import annotations
 

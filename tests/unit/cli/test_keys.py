@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha keys`: what it writes can be used, is secret, and can be changed step by step."""
+"""`ha keys` writes usable, private key files, and rotates keys step by step."""
 
 from __future__ import annotations
 

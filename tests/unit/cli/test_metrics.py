@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha metrics`: that what it writes is OpenMetrics, whatever the cluster is like; the names are the exporter's."""
+"""`ha metrics` writes valid OpenMetrics for any cluster, with the exporter's metric names."""
 
 from __future__ import annotations
 

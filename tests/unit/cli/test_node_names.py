@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A cluster has its nodes in lower case; `uname -n`, which agents and people give, may say it otherwise."""
+"""Node names are stored in lower case, but the tools accept any case, such as that of `uname -n`."""
 
 from __future__ import annotations
 

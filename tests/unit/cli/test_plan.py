@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha plan`: what a change leads to, told before it is made; and what is no plan."""
+"""`ha plan` predicts the effect of a change, and rejects invalid plans."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The playground's parts: its description, its switch, its hub's orders. Whole nodes are in tests/real."""
+"""The playground's parts: its layout, its network switch and its control commands. Whole nodes are in tests/real."""
 
 from __future__ import annotations
 

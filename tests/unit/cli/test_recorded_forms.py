@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""crm_mon and crm_resource print what Pacemaker's print, form by form; as a page crm_mon says the same."""
+"""crm_mon and crm_resource print the same as Pacemaker's in every form. crm_mon's HTML has the same content."""
 
 from __future__ import annotations
 

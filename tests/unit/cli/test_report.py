@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha report`: what is in it, and what never is."""
+"""`ha report`: the files that it includes, and the secrets that it masks."""
 
 from __future__ import annotations
 
@@ -96,7 +96,7 @@ def test_old_logs_are_left_out(root: Root) -> None:
 def test_a_cib_that_is_no_xml_is_left_out(root: Root) -> None:
     (root.cib_dir / "cib.xml").write_bytes(CIB[:-9])
     found = collect(root, 0)
-    assert "cib-on-disk.xml" not in found.files and any("is no XML" in remark for remark in found.remarks)
+    assert "cib-on-disk.xml" not in found.files and any("not valid XML" in remark for remark in found.remarks)
 
 
 def test_reports_of_other_nodes_are_put_into_one(root: Root, short_path: Path) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`ha status` on clusters in trouble: each thing is named once, with what to do about it."""
+"""`ha status` on clusters with problems: each is reported once, with its remedy."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Deadlines that do not go together are named; those that do are left alone."""
+"""Timeouts that conflict with each other are reported, and consistent ones are not."""
 
 from __future__ import annotations
 

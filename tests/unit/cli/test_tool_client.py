@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The compiled client of toolsd: says all that it was given; whatever goes wrong, the work is done once."""
+"""toolsd's C client sends its whole command line, and runs the command exactly once whatever fails."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a tool says to toolsd: garbage and other versions are refused. What the client says: test_tool_client."""
+"""toolsd rejects malformed requests and those of other versions. The client's side is in test_tool_client."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a dialler calls itself counts for nothing against the kernel's word on its user."""
+"""A client is admitted by its kernel credentials, not by the name that it claims."""
 
 from __future__ import annotations
 

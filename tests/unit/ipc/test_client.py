@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A program that asks in the moment in which a worker is replaced: it meets the successor."""
+"""A request sent while a worker is being restarted reaches the new worker."""
 
 from __future__ import annotations
 

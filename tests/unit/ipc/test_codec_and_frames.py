@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Messages and frames: whole ones come through, garbage gets one error type and costs no memory."""
+"""Valid messages and frames round-trip. Invalid data raises one error type and uses no extra memory."""
 
 from __future__ import annotations
 

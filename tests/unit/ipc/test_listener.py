@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A listener takes its predecessor's place, and lets in a crowd a few at a time."""
+"""A listener replaces a dead worker's socket, and accepts many connections in small batches."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A flood neither fills the log nor hides that it was one."""
+"""A flood of log lines is limited, and the number suppressed is reported."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""--daemonize: keep a file up to date in the background. The agent ClusterMon runs it, and ends it by the pid file."""
+"""`crm_mon --daemonize`: keep a file up to date in the background. The ClusterMon agent stops it by its pid file."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ha.root import Root
 
 
 class PidFile:
-    """Names the background process for as long as it lives; what another one left there is replaced."""
+    """A context manager that writes this process's pid file, replacing a stale one, and removes it on exit."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -28,7 +28,7 @@ class PidFile:
 
 
 def keep_up_to_date(root: Root, pid: str | None, interval_s: float, write: Callable[[], int]) -> NoReturn:
-    """The process that called ends; another goes on. `write` brings the file up to date. `pid` is the pid file."""
+    """Detach into the background, and call `write` after each CIB change or interval. `pid` is the pid file's path."""
     pid_file = PidFile(Path(pid).absolute()) if pid else None
     with DaemonContext(pidfile=pid_file, umask=0o022, working_directory=os.getcwd()):  # type: ignore[no-untyped-call]
         for _ in changes_of_cluster(root, interval_s):

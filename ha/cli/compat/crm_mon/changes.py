@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""When the state has to be drawn again: each change of the CIB, and every interval at least.
+"""Endless generators that yield when crm_mon must redraw: after each CIB change, and at least once per interval.
 
-Both generators end only with the program. What they yield is why the state cannot be had, or nothing.
+They yield "", or the reason why the cluster's state is unavailable.
 """
 
 from __future__ import annotations
@@ -35,7 +35,10 @@ def changes_of_cluster(root: Root, interval_s: float) -> Iterator[str]:
 
 
 def changes_of_file(path: Path, interval_s: float) -> Iterator[str]:
-    """The folder is watched: editors and our own tools put a new file in the place of the old one."""
+    """Yield "" after each change of a CIB file, and at least once per interval.
+
+    The directory is watched, because editors and tools often replace the file with a new one.
+    """
     # Imported here to keep watchdog out of rmd's image: toolsd never serves a display that follows a file.
     from watchdog.events import EVENT_TYPE_CREATED, EVENT_TYPE_MODIFIED, EVENT_TYPE_MOVED, FileSystemEvent
     from watchdog.events import FileSystemEventHandler as Handler

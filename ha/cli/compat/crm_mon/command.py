@@ -107,13 +107,13 @@ def parser() -> argparse.ArgumentParser:
     )  # fmt: skip
     show.add_argument("-V", "--verbose", action="count", default=0)
     show.add_argument("-Q", "--quiet", action="store_true", help="leave out the times in the summary")
-    # crmsh's `cluster wait_for_startup` gives a word too many, and Pacemaker's takes no notice.
+    # crmsh's `cluster wait_for_startup` passes an extra argument, which Pacemaker's crm_mon ignores.
     p.add_argument("ignored", nargs="*", help=argparse.SUPPRESS)
     return p
 
 
 class _TimingDetails(argparse.Action):
-    """Include the operations at this point of the command line, so that a later --exclude still applies."""
+    """The action of --timing-details. It includes the operations in order, so a later --exclude overrides it."""
 
     def __call__(self, parser: object, namespace: argparse.Namespace, values: object, option: object = None) -> None:
         namespace.timing_details = True
@@ -121,7 +121,7 @@ class _TimingDetails(argparse.Action):
 
 
 def _add_sections(group: argparse._ArgumentGroup) -> None:
-    """Each of them adds (is included, names) to `changes`."""
+    """Add the options that select sections. Each appends (is included, section names) to `changes`."""
     group.add_argument("-I", "--include", dest="changes", action="append", metavar="NAMES", default=[],
                        type=lambda names: (True, names), help="all, none, default, summary, fencing, "
                        f"{', '.join(sorted(ALL))}; separated by commas")  # fmt: skip
@@ -144,9 +144,9 @@ def _add_sections(group: argparse._ArgumentGroup) -> None:
 
 
 def sections_of(options: argparse.Namespace, form: str) -> Sections:
-    """What is to be shown, but for the names of --node and --resource: only the cluster knows its tags.
+    """Return the sections and style that the options select. Raises SectionError.
 
-    Raises SectionError.
+    --node and --resource are applied later, because they may name tags, which only the CIB can resolve.
     """
     implied = [(False, "times")] if options.quiet else []
     if options.fence_history == "0" or options.watch_fencing:
@@ -164,8 +164,8 @@ def sections_of(options: argparse.Namespace, form: str) -> Sections:
     )
 
 
-def narrowed(sections: Sections, options: argparse.Namespace, cluster: Cluster) -> Sections:
-    """With what --node and --resource name, each itself or the members of a tag (which are ids, also of nodes)."""
+def filter_sections(sections: Sections, options: argparse.Namespace, cluster: Cluster) -> Sections:
+    """Return `sections` restricted to --node and --resource. Each may name one object or a tag."""
     if options.node is None and options.resource is None:
         return sections
     nodes = resources = None
@@ -208,7 +208,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         os.environ["CIB_file"] = options.xml_file
         os.environ.pop("CIB_shadow", None)
         options.one_shot = True
-    options.caller = _caller(options)
+    options.caller = _external_agent(options)
     if options.simple_status:
         return simple_status(root)
     request = list(argv if argv is not None else sys.argv[1:])
@@ -225,35 +225,35 @@ def main(argv: Sequence[str] | None = None) -> int:
     return show_once(root, options, form, request)
 
 
-def _caller(options: argparse.Namespace) -> ExternalAgent | None:
+def _external_agent(options: argparse.Namespace) -> ExternalAgent | None:
     if not options.external_agent:
         return None
     return ExternalAgent(os.path.abspath(options.external_agent), options.external_recipient)
 
 
 def fences_of(root: Root, options: argparse.Namespace) -> Fences:
-    """Ask stonithd if its history is to be shown or watched, and pass new events to the external agent."""
+    """Fetch the fencing history from stonithd if it is shown or watched, and pass new events to the external agent."""
     is_watched = options.watch_fencing and options.caller is not None
     if chosen_file() is not None or not (is_watched or options.sections.parts & FENCING):
         return Fences()
     fences = Fences.ask(root)
     if is_watched and fences.events is not None:
-        options.caller.look_at_fencing(fences.events)
+        options.caller.on_fencing_events(fences.events)
     return fences
 
 
-def looked_at(root: Root, options: argparse.Namespace) -> Cluster:
-    """The cluster as it is now; the external agent hears what is new. Raises SourceError, CibError."""
+def read_cluster(root: Root, options: argparse.Namespace) -> Cluster:
+    """Read the cluster's current state, and pass new results to the external agent. Raises SourceError, CibError."""
     cluster = view_of(read_cib(root, PROGRAM), int(time.time()))
     if options.caller is not None:
-        options.caller.look(cluster)
+        options.caller.on_cluster(cluster)
     return cluster
 
 
 def show_once(root: Root, options: argparse.Namespace, form: str, request: list[str]) -> int:
     code, errors, cluster = Exit.OK, [], None
     try:
-        cluster = looked_at(root, options)
+        cluster = read_cluster(root, options)
     except SourceError as error:
         code, errors = error.code, [str(error)]
     except CibError as error:
@@ -267,7 +267,7 @@ def show_once(root: Root, options: argparse.Namespace, form: str, request: list[
             with open(target, "w") as out:
                 print_result(out, cluster, options, form, request, code, errors, fences)
     except BrokenPipeError:
-        raise  # the entry's: whoever read us has seen enough
+        raise  # ha.cli.entry handles a closed pipe
     except OSError as error:
         print(f"{PROGRAM}: {target}: {error.strerror}", file=sys.stderr)
         return Exit.CANNOT_CREATE
@@ -281,7 +281,7 @@ def print_result(
     out: TextIO, cluster: Cluster | None, options: argparse.Namespace, form: str, request: list[str], code: int,
     errors: list[str], fences: Fences,
 ) -> None:  # fmt: skip
-    sections = options.sections if cluster is None else narrowed(options.sections, options, cluster)
+    sections = options.sections if cluster is None else filter_sections(options.sections, options, cluster)
     if form == "xml":
         result = XmlResult([PROGRAM, *request])
         if cluster is not None:
@@ -308,7 +308,7 @@ def _text(cluster: Cluster, sections: Sections, options: argparse.Namespace, fen
 
 
 def simple_status(root: Root) -> int:
-    """One line for nagios: 0 all online, 1 something is offline, 2 the cluster cannot be asked."""
+    """Print a one-line status for Nagios. Return 0 if all nodes are online, 1 if not, and 2 without a CIB."""
     try:
         cluster = view_of(read_cib(root, PROGRAM), int(time.time()))
     except (SourceError, CibError) as error:
@@ -332,7 +332,7 @@ def simple_status(root: Root) -> int:
 
 
 def watch(root: Root, options: argparse.Namespace, interval_s: float) -> None:
-    """Draw the state again on each change of the CIB, and each `interval_s` at least, until interrupted."""
+    """Redraw the status after each CIB change, and at least every `interval_s`, until interrupted."""
     path = chosen_file()
     for trouble in changes_of_cluster(root, interval_s) if path is None else changes_of_file(path, interval_s):
         if trouble:
@@ -343,9 +343,9 @@ def watch(root: Root, options: argparse.Namespace, interval_s: float) -> None:
 
 def draw(root: Root, options: argparse.Namespace) -> None:
     try:
-        cluster = looked_at(root, options)
+        cluster = read_cluster(root, options)
         fences = fences_of(root, options)
-        text = "\n".join(_text(cluster, narrowed(options.sections, options, cluster), options, fences))
+        text = "\n".join(_text(cluster, filter_sections(options.sections, options, cluster), options, fences))
     except (SourceError, CibError) as error:
         text = printable(f"{PROGRAM}: {error}")
     print(f"{CLEAR_SCREEN}{text}", flush=True)

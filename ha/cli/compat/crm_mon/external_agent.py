@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""--external-agent: a program of the user's is called for each operation that is seen to have ended.
+"""`crm_mon --external-agent`: call a user's program for each completed operation that crm_mon sees.
 
-Not for monitors that find what was expected. One call at a time, in the order in which the results are found; what the
-program prints is nobody's. Source: Pacemaker Explained 1.1, "Configuring Notifications via External-Agent". Alerts in
-the CIB tell more, and of every node.
+Monitors with the expected result are skipped. Calls run one at a time, in the order in which the results were found,
+and their output is discarded. CIB alerts are the more complete alternative.
+
+Source: Pacemaker Explained 1.1, "Configuring Notifications via External-Agent".
 """
 
 from __future__ import annotations
@@ -32,11 +33,11 @@ FENCING_FAILED = "-201"
 """Pacemaker's generic error."""
 
 Result = tuple[str, str, str, str]
-"""Node, operation key, call id and magic: the same in each entry that tells of one result."""
+"""(node, operation key, call id, transition magic): equal in all history entries for the same result."""
 
 
 class ExternalAgent:
-    """Calls the program for what is new since the last look; the first one only sees what there is."""
+    """Calls the user's program for each result that is new since the previous CIB. The first CIB causes no calls."""
 
     def __init__(self, path: str, recipient: str) -> None:
         self._path = path
@@ -46,7 +47,7 @@ class ExternalAgent:
         self._calls: queue.SimpleQueue[dict[str, str]] = queue.SimpleQueue()
         self._caller: threading.Thread | None = None
 
-    def look(self, cluster: Cluster) -> None:
+    def on_cluster(self, cluster: Cluster) -> None:
         found = dict(_results(cluster))
         if self._seen is not None:
             for result in [result for result in found if result not in self._seen]:
@@ -54,8 +55,8 @@ class ExternalAgent:
         self._seen = set(found)
         self._start_calling()
 
-    def look_at_fencing(self, events: Sequence[FenceEvent]) -> None:
-        """Call the program for each fencing that has ended since the last look. `events` are newest first."""
+    def on_fencing_events(self, events: Sequence[FenceEvent]) -> None:
+        """Call the program for each fencing operation completed since the previous call. `events` are newest first."""
         ended = [event for event in reversed(events) if event.state != "pending"]
         if self._seen_fencing is not None:
             for event in ended:
@@ -71,11 +72,11 @@ class ExternalAgent:
 
     def _call(self) -> None:
         while True:
-            says = self._calls.get()
+            variables = self._calls.get()
             quiet = subprocess.DEVNULL
             try:
                 subprocess.run(
-                    [self._path], env={**os.environ, **says}, stdin=quiet, stdout=quiet, stderr=quiet,
+                    [self._path], env={**os.environ, **variables}, stdin=quiet, stdout=quiet, stderr=quiet,
                     timeout=TIMEOUT_S, check=False,
                 )  # fmt: skip
             except (OSError, subprocess.TimeoutExpired) as error:
@@ -91,21 +92,23 @@ def _fencing_variables(event: FenceEvent, events: Sequence[FenceEvent]) -> dict[
 
 
 def _results(cluster: Cluster) -> Iterator[tuple[Result, dict[str, str]]]:
-    """With what the program is told."""
+    """Yield each reportable operation result, with the CRM_notify_* environment variables that describe it."""
     for node, state in states_online(cluster):
         for resource in state.iterfind("lrm/lrm_resources/lrm_resource"):
             for entry in resource.iterfind("lrm_rsc_op"):
-                told = _told(entry)
-                is_expected = told["task"] == "monitor" and told["status"] == DONE and told["rc"] == told["target_rc"]
-                if told["status"] != PENDING and not is_expected:
-                    told |= {"node": node.name, "rsc": resource.get("id", "")}
+                values = _describe(entry)
+                is_expected = (
+                    values["task"] == "monitor" and values["status"] == DONE and values["rc"] == values["target_rc"]
+                )
+                if values["status"] != PENDING and not is_expected:
+                    values |= {"node": node.name, "rsc": resource.get("id", "")}
                     key, call, magic = (
                         entry.get(name, "") for name in ("operation_key", "call-id", "transition-magic")
                     )
-                    yield (node.name, key, call, magic), {f"CRM_notify_{name}": text for name, text in told.items()}
+                    yield (node.name, key, call, magic), {f"CRM_notify_{name}": text for name, text in values.items()}
 
 
-def _told(entry: Element) -> dict[str, str]:
+def _describe(entry: Element) -> dict[str, str]:
     status, rc = entry.get("op-status") or DONE, entry.get("rc-code") or "0"
     words = RC_WORDS.get(integer(rc) or 0) if status == DONE else STATUS_WORDS.get(integer(status) or 0)
     wanted = str(expected_exit_code(entry))

@@ -1,20 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_resource`: look at resources, move them, change their parameters, clean up after them.
+"""`crm_resource`: query resources, move them, change their parameters, and clear their failures.
 
-command      options, and which order they amount to
-session      the CIB, the model made of it, and the other workers, as an order needs them
-listing      what there is and where it runs
-relations    what ties it to nodes and to others
-in_xml       what these tell, for programs
-constraints  move, ban, clear
+command      options, and the dispatch to a handler
+session      the options and the CIB, as passed to each handler
+listing      resources, definitions, locations and operation history
+relations    the constraints that affect a resource
+in_xml       the XML output of the queries
+constraints  --move, --ban, --clear
 parameters   instance attributes, meta-attributes, utilization
-orders       cleanup, refresh, delete, fail, wait
-restart      stop and start again
-agents       classes, providers, agents, meta-data
-manual       --validate, --force-start and its like: the agent is run here and now
+operations   --cleanup, --refresh, --delete, --fail, --wait
+restart      --restart
+agents       classes, providers, agents, metadata
+manual       --validate and --force-*, which run the agent directly
 agent_run    one run of an agent, and its report
-digests      by which a changed definition is noticed
-why          why a resource is where it is
+digests      --digests
+why          --why
 """
 
 from ha.cli.compat.crm_resource.command import main

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One run of a resource agent by crm_resource itself, and its report as text and XML."""
+"""Run a resource agent directly from crm_resource, and report the result as text and XML."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from lxml import etree
 from msgspec import Struct
 
 from ha.cib.language.xml_text import as_xml
-from ha.cli.compat.crm_resource.session import OrderError
+from ha.cli.compat.crm_resource.session import CommandError
 from ha.client.exit_codes import Exit
 from ha.escaping import printable, printable_lines
 from ha.lrm.msg import Resource as Agent
@@ -35,7 +35,7 @@ class Outcome(Struct, frozen=True):
 
 
 def execute(command: Sequence[str], environment: Mapping[str, str], timeout_s: float) -> Outcome:
-    """Run an agent to its end or its timeout. Raises OrderError if it cannot be started.
+    """Run an agent to its end or its timeout. Raises CommandError if it cannot be started.
 
     The output goes to files: a service that the agent starts may keep a pipe open for ever.
     """
@@ -45,7 +45,7 @@ def execute(command: Sequence[str], environment: Mapping[str, str], timeout_s: f
                 command, env=dict(environment), stdin=subprocess.DEVNULL, stdout=out, stderr=err, start_new_session=True
             )
         except OSError as error:
-            raise OrderError(Exit.NOT_INSTALLED, f"{command[0]} cannot be run: {error.strerror}") from error
+            raise CommandError(Exit.NOT_INSTALLED, f"{command[0]} cannot be run: {error.strerror}") from error
         try:
             code = agent.wait(timeout_s)
         except subprocess.TimeoutExpired:
@@ -77,7 +77,7 @@ def report_lines(action: str, resource: str | None, agent: Agent, outcome: Outco
 def report_element(
     action: str, resource: str | None, agent: Agent, overrides: Mapping[str, str], outcome: Outcome
 ) -> etree._Element:
-    """Return <resource-agent-action>, as pcs reads it."""
+    """Return the <resource-agent-action> element that pcs parses."""
     rsc = {"rsc": resource} if resource else {}
     provider = {"provider": agent.provider} if agent.provider else {}
     named = {"action": action, "class": agent.agent_class, "type": agent.agent_type, **provider, **rsc}

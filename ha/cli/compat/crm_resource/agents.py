@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Lists the classes, providers and agents of this node, and prints their metadata. It needs no running cluster."""
+"""List this node's agent classes, providers and agents, and print their metadata. No running cluster is needed."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from pathlib import Path
 
-from ha.cli.compat.crm_resource.session import OrderError, Session
+from ha.cli.compat.crm_resource.session import CommandError, Session
 from ha.client.exit_codes import Exit
 from ha.config.agent_files import CLASSES, AgentFiles
 from ha.config.agent_metadata import Agent, AgentError
@@ -38,7 +38,7 @@ def alternatives(session: Session) -> list[str]:
     wanted, ocf = session.options.list_ocf_alternatives, AgentPlaces.choose(session.root).ocf
     found = [provider for provider in list_providers(ocf) if find(ocf, wanted, provider)]
     if not found:
-        raise OrderError(Exit.NO_SUCH_OBJECT, f"no provider has an agent {wanted!r}")
+        raise CommandError(Exit.NO_SUCH_OBJECT, f"no provider has an agent {wanted!r}")
     return found
 
 
@@ -47,14 +47,14 @@ def list_of_class(session: Session) -> int:
 
 
 def of_class(session: Session) -> list[str]:
-    """Return the agents of --list-agents CLASS[:PROVIDER]."""
+    """Return the names of the installed agents that --list-agents CLASS[:PROVIDER] selects."""
     agent_class, _, provider = session.options.list_agents.partition(":")
     if agent_class not in CLASSES:
-        raise OrderError(Exit.ERROR, f"unknown class {agent_class!r}; see --list-standards")
+        raise CommandError(Exit.ERROR, f"unknown class {agent_class!r}; see --list-standards")
     installed = AgentFiles(session.root).installed(agent_class)
     found = sorted({each.type for each in installed if not provider or each.provider in ("", provider)})
     if not found:
-        raise OrderError(Exit.ERROR, f"no agents of {session.options.list_agents} are installed")
+        raise CommandError(Exit.ERROR, f"no agents of {session.options.list_agents} are installed")
     return found
 
 
@@ -64,25 +64,25 @@ def show_metadata(session: Session) -> int:
 
 
 def metadata(session: Session) -> str:
-    """Return the metadata of --show-metadata CLASS[:PROVIDER]:TYPE."""
+    """Return the metadata XML of the agent that --show-metadata CLASS[:PROVIDER]:TYPE names."""
     parts = session.options.show_metadata.split(":")
     if len(parts) not in (2, 3):
-        raise OrderError(Exit.NO_SUCH_OBJECT, "name the agent as CLASS:TYPE or CLASS:PROVIDER:TYPE")
+        raise CommandError(Exit.NO_SUCH_OBJECT, "name the agent as CLASS:TYPE or CLASS:PROVIDER:TYPE")
     agent, files = Agent(parts[0], parts[1] if len(parts) == 3 else "", parts[-1]), AgentFiles(session.root)
     try:
         return files.metadata_xml(agent)
     except AgentError as error:
-        raise OrderError(Exit.ERROR if files.has(agent) else Exit.NO_SUCH_OBJECT, str(error)) from error
+        raise CommandError(Exit.ERROR if files.has(agent) else Exit.NO_SUCH_OBJECT, str(error)) from error
 
 
 def agent_path(
     session: Session, agent_class: str, provider: str, agent_type: str, *, code: int = Exit.NOT_INSTALLED
 ) -> Path:
-    """Return the agent's executable. Raises OrderError with `code` if this node has none."""
+    """Return the agent's executable. Raises CommandError with `code` if this node has none."""
     agent = Agent(agent_class, provider, agent_type)
     path = AgentFiles(session.root).path(agent)
     if path is None:
-        raise OrderError(code, f"agent {agent} is not installed on this node")
+        raise CommandError(code, f"agent {agent} is not installed on this node")
     return path
 
 

@@ -16,14 +16,14 @@ from ha.cli.compat.crm_resource import (
     digests,
     listing,
     manual,
-    orders,
+    operations,
     parameters,
     relations,
     restart,
     why,
 )
 from ha.cli.compat.crm_resource.in_xml import FORMS
-from ha.cli.compat.crm_resource.session import OrderError, Session, tell
+from ha.cli.compat.crm_resource.session import CommandError, Session, print_note
 from ha.cli.render.help import Help, Parser
 from ha.cli.render.result import emit
 from ha.client.errors import ClientError
@@ -31,11 +31,11 @@ from ha.client.exit_codes import Exit, words
 from ha.escaping import printable
 from ha.root import Root, RootError
 
-Order = Callable[[Session], int]
+Handler = Callable[[Session], int]
 
 RUNS_AGENT = ("validate", "force_start", "force_stop", "force_check", "force_promote", "force_demote")
 
-ORDERS: dict[str, Order] = {
+COMMANDS: dict[str, Handler] = {
     "list": listing.list_resources,
     "list_raw": listing.list_raw,
     "list_cts": listing.list_raw,
@@ -59,12 +59,12 @@ ORDERS: dict[str, Order] = {
     "move": constraints.move,
     "ban": constraints.ban,
     "clear": constraints.clear,
-    "cleanup": orders.cleanup,
-    "refresh": orders.refresh,
-    "delete": orders.delete,
-    "fail": orders.fail,
+    "cleanup": operations.cleanup,
+    "refresh": operations.refresh,
+    "delete": operations.delete,
+    "fail": operations.fail,
     "restart": restart.restart,
-    "wait": orders.wait,
+    "wait": operations.wait,
     "why": why.why,
     "digests": digests.digests,
     **dict.fromkeys(RUNS_AGENT, manual.run),
@@ -75,13 +75,13 @@ SILENT = (
     "set_parameter", "delete_parameter", "set_property", "move", "ban", "clear", "cleanup", "refresh", "delete", "fail",
     "restart", "wait",
 )  # fmt: skip
-"""Orders whose answer to a program is their exit code."""
+"""The commands that have no XML result besides their exit code."""
 IN_XML = ("digests", *RUNS_AGENT, *SILENT)
-"""Orders that see to their XML themselves, or have nothing to say; of the others `in_xml` has the elements."""
+"""The commands that need no element from `in_xml`, because they print their own XML or none."""
 
 
 def parser() -> argparse.ArgumentParser:
-    p = Parser(prog="crm_resource", description="Look at resources and give orders about them.",
+    p = Parser(prog="crm_resource", description="Query and control the cluster's resources.",
                formatter_class=Help)  # fmt: skip
     p.add_argument("--version", "-$", action="version", version=f"crm_resource (Heartbeat) {__version__}")
     p.add_argument("--root", help="the node's root directory (default: HA_ROOT, else this machine's own)")
@@ -112,7 +112,7 @@ def parser() -> argparse.ArgumentParser:
     look.add_argument("--list-agents", metavar="CLASS[:PROVIDER]", help="the agents of a class")
     look.add_argument("--show-metadata", metavar="CLASS[:PROVIDER]:TYPE", help="an agent's meta-data")
     _parameter_options(p)
-    _order_options(p)
+    _command_options(p)
     _check_options(p)
     _output_options(p)
     return p
@@ -132,8 +132,8 @@ def _parameter_options(p: argparse.ArgumentParser) -> None:
     group.add_argument("-S", "--set-property", metavar="NAME", help="needs --parameter-value and --resource-type")
 
 
-def _order_options(p: argparse.ArgumentParser) -> None:
-    group = p.add_argument_group("orders")
+def _command_options(p: argparse.ArgumentParser) -> None:
+    group = p.add_argument_group("commands")
     for name, short, text in (
         ("move", "-M", "make --resource prefer --node, or leave the node it runs on"),
         ("ban", "-B", "keep --resource away from --node, or from the node it runs on"),
@@ -194,8 +194,8 @@ def _output_options(p: argparse.ArgumentParser) -> None:
 
 
 def chosen(options: argparse.Namespace) -> list[str]:
-    """The orders given on the command line."""
-    return [name for name in ORDERS if getattr(options, name) not in (None, False)]
+    """Return the names of the commands given on the command line."""
+    return [name for name in COMMANDS if getattr(options, name) not in (None, False)]
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -216,12 +216,12 @@ def main(argv: Sequence[str] | None = None) -> int:
         with open(target, "w") as file, redirect_stdout(file):
             return _run(options, request)
     except OSError as error:
-        tell(f"crm_resource: {error.filename or target}: {error.strerror}")
+        print_note(f"crm_resource: {error.filename or target}: {error.strerror}")
         return Exit.CANNOT_CREATE
 
 
-def _checked_order(options: argparse.Namespace) -> str:
-    """Return the one order of the command line. Raises OrderError for options that do not fit it."""
+def _checked_command(options: argparse.Namespace) -> str:
+    """Return the one command given. Raises CommandError if there are several, or an option does not fit it."""
     order, *others = chosen(options) or ["list"]
     names_agent = bool(options.agent_class or options.agent or options.provider)
     if others:
@@ -238,19 +238,19 @@ def _checked_order(options: argparse.Namespace) -> str:
         fault = "--xml-file is for queries; to change a file, name it in CIB_file"
     else:
         return order
-    raise OrderError(Exit.USAGE, fault)
+    raise CommandError(Exit.USAGE, fault)
 
 
 def _run(options: argparse.Namespace, request: list[str]) -> int:
     try:
-        name = options.order = _checked_order(options)
+        name = options.order = _checked_command(options)
         if options.xml_file is not None:
             os.environ["CIB_file"] = options.xml_file
             os.environ.pop("CIB_shadow", None)
         session = Session(Root.choose(options.root), options, request)
         if options.output_as == "xml" and name not in IN_XML:
             return emit(options, request, [], [FORMS[name](session)])
-        code = ORDERS[name](session)
+        code = COMMANDS[name](session)
         return emit(options, request, []) if options.output_as == "xml" and name in SILENT else code
     except ClientError as error:
         code, text = error.code, str(error)
@@ -258,7 +258,7 @@ def _run(options: argparse.Namespace, request: list[str]) -> int:
         code, text = Exit.DATA_ERROR, str(error)
     if options.output_as == "xml":
         return emit(options, request, [], code=code, errors=[text])
-    tell(f"crm_resource: {text}")
+    print_note(f"crm_resource: {text}")
     if code != Exit.USAGE:
-        tell(f"Error performing operation: {words(code)}")
+        print_note(f"Error performing operation: {words(code)}")
     return code

@@ -3,14 +3,14 @@
 
 from __future__ import annotations
 
-from ha.cli.compat.crm_resource.session import OrderError, Session
+from ha.cli.compat.crm_resource.session import CommandError, Session
 from ha.client.editing import moves
 from ha.client.exit_codes import Exit
 from ha.client.source.durations import DurationError
 
 
 def move(session: Session) -> int:
-    """--move: to --node if given, else away from where it runs. With --force, also ban the node that it leaves."""
+    """Run --move: prefer --node, or else ban the current node. With --node and --force, do both."""
     options = session.options
     if options.node is None:
         return ban(session)
@@ -22,7 +22,7 @@ def move(session: Session) -> int:
     here = moves.current_nodes(resource, promoted=options.promoted)
     if here == [target] and not options.force:
         state = "promoted" if moves.current_nodes(resource, promoted=True) else "active"
-        raise OrderError(Exit.EXISTS, f"{name} is already {state} on {target}")
+        raise CommandError(Exit.EXISTS, f"{name} is already {state} on {target}")
     end = end_of_lifetime(session)
     moves.prefer(session.editor, name, target, promoted=options.promoted, end=end)
     if options.force and len(here) == 1 and here != [target]:
@@ -31,7 +31,7 @@ def move(session: Session) -> int:
 
 
 def ban(session: Session) -> int:
-    """--ban: never on --node (by default where it runs now, or is promoted)."""
+    """Run --ban: ban the resource from --node, or by default from the node where it runs or is promoted."""
     resource, name, node = session.whole_resource(), session.options.resource, session.options.node
     target = moves.only_node(resource, name, "Name a node with --node") if node is None else session.require_node(node)
     _ban(session, name, target, end_of_lifetime(session))
@@ -52,9 +52,10 @@ def _ban(session: Session, name: str, node: str, end: str | None) -> None:
 
 
 def clear(session: Session) -> int:
-    """--clear: drop what --move and --ban left, for --node alone if given; --force drops a move to any node too.
+    """Run --clear: remove the constraints made by --move and --ban, only those for --node if it is given.
 
-    With --expired, drop only constraints whose lifetime is over, of all resources if none is named.
+    --force also removes a move to any other node. --expired removes only constraints whose lifetime is over, and
+    applies to all resources if none is named.
     """
     options, editor = session.options, session.editor
     if options.resource or not options.expired:
@@ -71,13 +72,13 @@ def clear(session: Session) -> int:
 
 
 def end_of_lifetime(session: Session) -> str | None:
-    """Return the date at which --lifetime ends, and report it. Return None without that option."""
+    """Print and return the date at which --lifetime ends. Return None without that option."""
     lifetime = session.options.lifetime
     if lifetime is None:
         return None
     try:
         end = moves.end_of_lifetime(lifetime)
     except DurationError as error:
-        raise OrderError(Exit.USAGE, f"--lifetime {lifetime!r}: {error}") from error
+        raise CommandError(Exit.USAGE, f"--lifetime {lifetime!r}: {error}") from error
     session.inform(f"Migration will take effect until: {end}", err=True)
     return end

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""--digests: the hashes by which the cluster notices that a definition has changed since an operation was done."""
+"""--digests: show the parameter hashes by which the cluster detects that a resource's definition has changed."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ha.cib.language.history import LAST_FAILURE
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.values import integer
 from ha.cib.language.xml_text import as_xml
-from ha.cli.compat.crm_resource.session import OrderError, Session
+from ha.cli.compat.crm_resource.session import CommandError, Session
 from ha.cli.render.result import emit
 from ha.client.exit_codes import Exit
 from ha.pe.core.configuration.digests import calculate
@@ -21,12 +21,12 @@ KINDS = {"all": "all parameters", "nonprivate": "non-private parameters", "nonre
 
 
 def digests(session: Session) -> int:
-    """Of --resource on --node; NAME=VALUE arguments count as if they were configured so (pcs tries new ones)."""
+    """Print the digests of --resource on --node. NAME=VALUE arguments override parameters, which pcs uses."""
     resource, options = session.resource(), session.options
     if not options.node:
-        raise OrderError(Exit.USAGE, "--digests needs --node")
+        raise CommandError(Exit.USAGE, "--digests needs --node")
     if not resource.is_primitive:
-        raise OrderError(Exit.UNIMPLEMENTED, f"--digests needs a primitive resource; {options.resource} is not one")
+        raise CommandError(Exit.UNIMPLEMENTED, f"--digests needs a primitive resource; {options.resource} is not one")
     node = session.cluster.node(session.require_node(options.node))
     assert node is not None, options.node
     overrides = dict(pair(word) for word in options.overrides)
@@ -50,12 +50,12 @@ def digests(session: Session) -> int:
 def pair(word: str) -> tuple[str, str]:
     name, equals, value = word.partition("=")
     if not name or not equals:
-        raise OrderError(Exit.USAGE, f"{word!r} is no NAME=VALUE")
+        raise CommandError(Exit.USAGE, f"invalid argument {word!r}: expected NAME=VALUE")
     return name, value
 
 
 def _last(session: Session, node: str, resource: str) -> Element | None:
-    """Return the history entry that says which parameters are private and which can be reloaded."""
+    """Return the resource's history entry on `node` that lists its private and reloadable parameters, or None."""
 
     def rank(operation: Element) -> tuple[bool, bool, int]:
         is_failure = str(operation.get("id")).endswith(LAST_FAILURE)

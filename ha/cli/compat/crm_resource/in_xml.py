@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What crm_resource tells, as elements for programs: those of its looks that have a form in Pacemaker's schema."""
+"""The XML output of crm_resource's queries, in the form of Pacemaker's API schema."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ha.cli.compat.crm_resource import agents
 from ha.cli.compat.crm_resource.listing import definition_text, entries_of, execution_words, operations_of, places
 from ha.cli.compat.crm_resource.parameters import definition, value_of
 from ha.cli.compat.crm_resource.relations import subject
-from ha.cli.compat.crm_resource.session import OrderError, Session
+from ha.cli.compat.crm_resource.session import CommandError, Session
 from ha.cli.render.monitor.xml_report import append_resource, append_resources
 from ha.cli.render.primitive_text import is_pending_recovery
 from ha.client.exit_codes import Exit
@@ -30,7 +30,7 @@ from ha.pe.view import moment, primitives, running_nodes
 def _element(
     tag: str, attributes: Mapping[str, str], children: Iterable[etree._Element | tuple[str, str]] = ()
 ) -> etree._Element:
-    """`children` are elements, or (tag, text)."""
+    """Build an element. Each child is an element or a (tag, text) pair."""
     element = etree.Element(tag, dict(attributes))
     for child in children:
         if isinstance(child, tuple):
@@ -94,7 +94,7 @@ def _each_operation(session: Session) -> Iterator[etree._Element]:
 
 
 def _agent(resource: Resource) -> str:
-    """Here the provider has its place even when there is none: `lsb::exim`."""
+    """Return CLASS:PROVIDER:TYPE, keeping the colon for an empty provider, as in `lsb::exim`."""
     return ":".join(resource.xml.get(name) or "" for name in ("class", "provider", "type"))
 
 
@@ -104,7 +104,7 @@ def _constraints(session: Session) -> etree._Element:
     recursive = session.options.recursive or session.options.stack
     found = [*_locations(resource)]
     for followers in (True, False):
-        found += _tied(resource, followers=followers, recursive=recursive, above=(resource,))
+        found += _colocations(resource, followers=followers, recursive=recursive, above=(resource,))
     return _element("constraints", {}, found)
 
 
@@ -115,24 +115,24 @@ def _locations(resource: Resource) -> Iterator[etree._Element]:
             yield _element("rsc_location", given)
 
 
-def _tied(
+def _colocations(
     resource: Resource, *, followers: bool, recursive: bool, above: tuple[Resource, ...]
 ) -> Iterator[etree._Element]:
-    """Yield the resource's own colocations; unlike the text, not those of its members."""
-    for tie in resource.with_this if followers else resource.this_with:
-        other = tie.dependent if followers else tie.primary
-        ends = {"id": tie.id, "rsc": tie.dependent.id, "with-rsc": tie.primary.id}
-        roles = {"rsc-role": tie.dependent_role, "with-rsc-role": tie.primary_role}
+    """Yield elements for a resource's own colocations. Unlike the text output, those of its members are left out."""
+    for colocation in resource.with_this if followers else resource.this_with:
+        other = colocation.dependent if followers else colocation.primary
+        ends = {"id": colocation.id, "rsc": colocation.dependent.id, "with-rsc": colocation.primary.id}
+        roles = {"rsc-role": colocation.dependent_role, "with-rsc-role": colocation.primary_role}
         named = {name: role.text for name, role in roles.items() if role is not Role.UNKNOWN}
-        yield _element("rsc_colocation", {**ends, "score": scores.readable(tie.score), **named})
+        yield _element("rsc_colocation", {**ends, "score": scores.readable(colocation.score), **named})
         if other not in above:
             yield from _locations(other)
             if recursive:
-                yield from _tied(other, followers=followers, recursive=True, above=(*above, other))
+                yield from _colocations(other, followers=followers, recursive=True, above=(*above, other))
 
 
 def _reason(session: Session) -> etree._Element:
-    """What keeps resources from where they would otherwise be; the text of --why tells more."""
+    """Return the <reason> element of --why: whether resources run, and what blocks them. The text form has more."""
     node = session.cluster.node(session.require_node(session.options.node)) if session.options.node else None
     if session.options.resource:
         resource = session.resource()
@@ -199,7 +199,7 @@ def _property(session: Session) -> etree._Element:
     name = session.options.get_property
     value = definition(session).get(name)
     if value is None:
-        raise OrderError(Exit.OK, f"Attribute '{name}' not found for '{session.options.resource}'")
+        raise CommandError(Exit.OK, f"Attribute '{name}' not found for '{session.options.resource}'")
     return _list("properties", [({"name": name}, str(value))])
 
 
@@ -207,7 +207,7 @@ def _parameter(session: Session) -> etree._Element:
     name = session.options.get_parameter
     value = value_of(session)
     if value is None:
-        raise OrderError(Exit.OK, f"Attribute '{name}' not found for '{session.options.resource}'")
+        raise CommandError(Exit.OK, f"Attribute '{name}' not found for '{session.options.resource}'")
     return _list("attributes", [({"name": name}, value)])
 
 
@@ -218,4 +218,4 @@ FORMS: dict[str, Callable[[Session], etree._Element]] = {
     "list_ocf_providers": _providers, "list_ocf_alternatives": _alternatives, "list_agents": _agents,
     "get_parameter": _parameter, "get_property": _property, "show_metadata": _metadata,
 }  # fmt: skip
-"""Order -> the element that answers it."""
+"""Command -> the function that builds its XML result."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What resources there are, and where they run."""
+"""The crm_resource commands that list resources, their definitions, locations and operation history."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from lxml import etree
 from ha.cib.language.element import Element, children
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.values import integer
-from ha.cli.compat.crm_resource.session import Session, tell
+from ha.cli.compat.crm_resource.session import Session, print_note
 from ha.cli.render.monitor.text_report import STATUS_WORDS
 from ha.cli.render.people import echo
 from ha.cli.render.primitive_text import primitive_text
@@ -23,7 +23,7 @@ from ha.pe.view import instances, moment, primitives
 
 
 def list_resources(session: Session) -> int:
-    """--list: as crm_mon prints them."""
+    """Run --list: print all resources in crm_mon's format."""
     if not session.cluster.resources:
         print("No resources")
         return Exit.OK
@@ -35,15 +35,17 @@ def list_resources(session: Session) -> int:
 
 
 def list_raw(session: Session) -> int:
-    """--list-raw: the ids of all primitives, one a line."""
+    """Run --list-raw: print the id of each primitive on its own line."""
     for resource in primitives(session.cluster.resources):
         print(resource.id)
     return Exit.OK
 
 
 def locate(session: Session) -> int:
-    """--locate: one line for each place, with --quiet the node alone; "NOT running" goes to standard error. The exit
-    code is 0 both ways."""
+    """Run --locate: print a line for each node where the resource runs; with --quiet, only the node's name.
+
+    "NOT running" goes to standard error. The exit code is 0 in both cases.
+    """
     name, found = session.options.resource, places(session)
     for node, is_promoted in found:
         if session.options.quiet:
@@ -51,7 +53,7 @@ def locate(session: Session) -> int:
         else:
             echo(f"resource {name} is running on: {node}{' Promoted' if is_promoted else ''}")
     if not found:
-        tell(f"resource {name} is NOT running")
+        print_note(f"resource {name} is NOT running")
     return Exit.OK
 
 
@@ -86,12 +88,12 @@ def _within(resource: Resource) -> Iterator[Resource]:
 
 
 def query_xml(session: Session) -> int:
-    """--query-xml: the definition with its template merged in."""
+    """Run --query-xml: print the resource's definition, merged with its template."""
     return _print_definition(session.resource(), session.resource().xml)
 
 
 def query_xml_raw(session: Session) -> int:
-    """--query-xml-raw: the definition as it is configured."""
+    """Run --query-xml-raw: print the resource's definition as it is configured."""
     return _print_definition(session.resource(), session.resource().orig_xml)
 
 
@@ -108,7 +110,7 @@ def definition_text(element: Element) -> str:
     """Return the XML with standard indentation, whatever its layout in the CIB."""
 
     def copy(element: Element) -> etree._Element:
-        copied = etree.Element(element.tag, dict(element.items()))
+        copied = etree.Element(element.tag, {str(name): str(value) for name, value in element.items()})
         copied.extend(map(copy, element))
         return copied
 
@@ -116,16 +118,16 @@ def definition_text(element: Element) -> str:
 
 
 def list_operations(session: Session) -> int:
-    """--list-operations: the history, one line an operation."""
+    """Run --list-operations: print the operation history, one line per operation."""
     for node, entry in entries_of(session):
         _print_operations(session, node, entry)
     return Exit.OK
 
 
 def entries_of(session: Session) -> Iterator[tuple[str, Element]]:
-    """Yield (node, history of one resource there), for --resource and --node if given.
+    """Yield (node name, <lrm_resource> history) for each resource and node, filtered by --resource and --node.
 
-    --resource may be one that is no longer configured.
+    --resource may name a resource that is no longer configured.
     """
     options = session.options
     wanted_node = session.require_node(options.node) if options.node else None
@@ -186,6 +188,6 @@ def _print_operations(session: Session, node: str, entry: Element) -> None:
 
 
 def execution_words(status: str | None) -> str:
-    """How an operation's execution ended, in the words that clients expect."""
+    """Return the text for an operation's execution status, as clients of Pacemaker expect it."""
     code = integer(status)
     return "UNKNOWN!" if code is None else STATUS_WORDS.get(code, "UNKNOWN!")

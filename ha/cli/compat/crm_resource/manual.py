@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ha.cli.compat.crm_resource.agent_run import COMPLETE, Outcome, execute, report_element, report_lines
 from ha.cli.compat.crm_resource.agents import agent_path
 from ha.cli.compat.crm_resource.digests import pair
-from ha.cli.compat.crm_resource.session import OrderError, Session
+from ha.cli.compat.crm_resource.session import CommandError, Session
 from ha.cli.render.result import emit
 from ha.client.exit_codes import Exit, words
 from ha.client.source.durations import DurationError, parse_duration
@@ -42,7 +42,9 @@ def run(session: Session) -> int:
     agent = _named_agent(session) if resource is None else _agent_of(resource)
     if operation == "validate-all" and agent.agent_class != "ocf":
         hint = "; stonith_admin --validate does it for fence devices" if agent.agent_class == "stonith" else ""
-        raise OrderError(Exit.UNIMPLEMENTED, f"agents of class {agent.agent_class} cannot validate: only ocf can{hint}")
+        raise CommandError(
+            Exit.UNIMPLEMENTED, f"agents of class {agent.agent_class} cannot validate: only ocf can{hint}"
+        )
     outcome = _call(session, resource, agent, operation, given)
     action = options.order.replace("_", "-")
     lines = [] if options.quiet else report_lines(action, options.resource, agent, outcome)
@@ -54,23 +56,23 @@ def run(session: Session) -> int:
 def _check_level(session: Session) -> dict[str, str]:
     level = session.options.validate or session.options.force_check
     if level and not (level.isascii() and level.isdecimal()):
-        raise OrderError(Exit.USAGE, f"invalid check level {level!r}: expected a number such as 0, 10 or 20")
+        raise CommandError(Exit.USAGE, f"invalid check level {level!r}: expected a number such as 0, 10 or 20")
     return {"OCF_CHECK_LEVEL": level} if level else {}
 
 
 def _primitive(session: Session, operation: str) -> Resource:
-    """Return --resource, or the primitive that it is a clone of. Refuse to activate a resource that runs."""
+    """Return the primitive that --resource names or clones. Refuse to start or promote one that is running already."""
     resource, name = session.resource(), session.options.resource
     if operation in ACTIVATES and not session.options.force and (here := running_nodes(resource)):
-        raise OrderError(
+        raise CommandError(
             Exit.UNSAFE,
-            f"the cluster runs {name} on {', '.join(here)}: another start could be a second copy. Stop it first "
-            f"(crm_resource -r {name} --meta --set-parameter target-role --parameter-value Stopped), or say --force",
+            f"the cluster runs {name} on {', '.join(here)}: starting it here could run it twice. Stop it first "
+            f"(crm_resource -r {name} --meta --set-parameter target-role --parameter-value Stopped), or add --force",
         )
     if resource.is_clone and resource.children:
         resource = resource.children[0]
     if not resource.is_primitive:
-        raise OrderError(Exit.UNIMPLEMENTED, f"{name} has no agent of its own: name one of its primitives")
+        raise CommandError(Exit.UNIMPLEMENTED, f"{name} has no agent of its own: name one of its primitives")
     return resource
 
 
@@ -86,7 +88,9 @@ def _agent_of(resource: Resource) -> Agent:
 def _named_agent(session: Session) -> Agent:
     options = session.options
     if not options.agent_class or not options.agent:
-        raise OrderError(Exit.USAGE, "name the resource with --resource, or an agent with --class, --provider, --agent")
+        raise CommandError(
+            Exit.USAGE, "name the resource with --resource, or an agent with --class, --provider, --agent"
+        )
     return Agent(id="test", agent_class=options.agent_class, agent_type=options.agent, provider=options.provider)
 
 
@@ -109,7 +113,7 @@ def _call(session: Session, resource: Resource | None, agent: Agent, operation: 
     try:
         made = call(agent, operation, substitute(session.root, agent.id, given), meta, around)
     except (CallError, SecretError) as error:
-        raise OrderError(Exit.NOT_CONFIGURED, str(error)) from error
+        raise CommandError(Exit.NOT_CONFIGURED, str(error)) from error
     exported = {name: value for name, value in os.environ.items() if name.startswith("OCF_")}
     environment = {**exported, **made.environment, **_debug_variables(session.options.verbose)}
     outcome = execute([str(path), *made.arguments], environment, timeout_s)
@@ -119,7 +123,7 @@ def _call(session: Session, resource: Resource | None, agent: Agent, operation: 
 
 
 def _debug_variables(verbosity: int) -> dict[str, str]:
-    """-V makes an agent log its debug messages, -VV trace its commands (`pcs resource debug-start --full`)."""
+    """Return the variables that make an agent log debug messages (-V) or also trace its commands (-VV)."""
     if verbosity > 1:
         return {"HA_debug": "1", "OCF_TRACE_RA": "1", "OCF_TRACE_FILE": "/dev/stderr"}
     return {"HA_debug": "1"} if verbosity else {}
@@ -134,4 +138,4 @@ def _timeout_s(session: Session, resource: Resource | None, operation: str) -> f
     try:
         return parse_duration(given)
     except DurationError as error:
-        raise OrderError(Exit.INVALID_PARAMETER, f"--timeout {given!r}: {error}") from error
+        raise CommandError(Exit.INVALID_PARAMETER, f"--timeout {given!r}: {error}") from error

@@ -1,35 +1,32 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Instance attributes, meta-attributes and utilization of a resource."""
+"""Get, set and delete a resource's instance attributes, meta-attributes and utilization."""
 
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING
 
 from ha.cib.language.element import Element
 from ha.cib.language.xml_text import quoteattr
-from ha.cli.compat.crm_resource.session import OrderError, Session, tell
+from ha.cli.compat.crm_resource.session import CommandError, Session, print_note
 from ha.client.editing.values import META, PARAMETERS, UTILIZATION, Values, find_pair
 from ha.client.exit_codes import Exit
 from ha.pe.core.configuration.operations import parameters
 from ha.pe.core.constraints.section import read_constraints
 from ha.pe.model.node import Candidate
-
-if TYPE_CHECKING:
-    from ha.pe.model.resource import Resource
+from ha.pe.model.resource import Resource
 
 NAME = re.compile(r"[A-Za-z_][\w.-]{0,255}")
 
 
 def block_tag(session: Session) -> str:
-    """The element that --meta, --utilization or neither mean."""
+    """Return the tag of the attribute set that the options select: meta-attributes, utilization or parameters."""
     if session.options.meta:
         return META
     return UTILIZATION if session.options.utilization else PARAMETERS
 
 
 def definition(session: Session) -> Element:
-    """The element that defines the resource. Instances of a clone are defined by its child."""
+    """Return the CIB element that defines --resource. For a clone's instance, that is the cloned resource."""
     return session.resource().orig_xml
 
 
@@ -38,10 +35,10 @@ def _values(session: Session) -> Values:
 
 
 def get_parameter(session: Session) -> int:
-    """--get-parameter: the value alone; nothing, and no error, when it is not set."""
+    """Run --get-parameter: print the value. If it is unset, print only a note on standard error, and return 0."""
     value = value_of(session)
     if value is None:
-        tell(f"Attribute '{session.options.get_parameter}' not found for '{session.options.resource}'")
+        print_note(f"Attribute '{session.options.get_parameter}' not found for '{session.options.resource}'")
         return Exit.OK
     print(value)
     return Exit.OK
@@ -63,11 +60,11 @@ def value_of(session: Session) -> str | None:
 
 
 def set_parameter(session: Session) -> int:
-    """--set-parameter with --parameter-value."""
+    """Run --set-parameter: write --parameter-value to the resource's definition."""
     options, tag, resource = session.options, block_tag(session), session.resource()
     name, value = options.set_parameter, options.parameter_value
     if value is None:
-        raise OrderError(Exit.USAGE, "--set-parameter needs --parameter-value")
+        raise CommandError(Exit.USAGE, "--set-parameter needs --parameter-value")
     if tag == PARAMETERS and not options.force:
         _refuse_meta_name(resource, name)
     holders = _holders(session, resource, name)
@@ -82,10 +79,10 @@ def set_parameter(session: Session) -> int:
 
 
 def _refuse_meta_name(resource: Resource, name: str) -> None:
-    """A parameter named like one of the meta-attributes has no effect on the cluster: --meta was forgotten."""
+    """Raise CommandError if the resource has a meta-attribute of this name, because --meta was probably forgotten."""
     pair = find_pair(resource.outermost.orig_xml, META, name)
     if pair is not None:
-        raise OrderError(
+        raise CommandError(
             Exit.MULTIPLE,
             f"{resource.outermost.id} has a meta-attribute {name!r} (id={pair.get('id')}): "
             "add --meta to change it, or --force to set a parameter of the same name",
@@ -102,15 +99,15 @@ def _dependents(session: Session, resource: Resource) -> list[Resource]:
     read_constraints(session.cluster)
     found, seen = [resource], {resource.id}
     for primary in found:
-        for tie in primary.with_this:
-            if tie.score > 0 and tie.dependent.id not in seen:
-                seen.add(tie.dependent.id)
-                found.append(tie.dependent)
+        for colocation in primary.with_this:
+            if colocation.score > 0 and colocation.dependent.id not in seen:
+                seen.add(colocation.dependent.id)
+                found.append(colocation.dependent)
     return found[1:]
 
 
 def delete_parameter(session: Session) -> int:
-    """--delete-parameter; nothing to delete is no error."""
+    """Run --delete-parameter. A parameter that is not set is not an error."""
     name = session.options.delete_parameter
     for element in _holders(session, session.resource(), name):
         if deleted := _values(session).delete(element, name):
@@ -119,7 +116,7 @@ def delete_parameter(session: Session) -> int:
 
 
 def get_property(session: Session) -> int:
-    """--get-property: an attribute of the element that defines the resource; nothing, and no error, without one."""
+    """Run --get-property: print an XML attribute of the resource's definition, or nothing if it is not set."""
     value = definition(session).get(session.options.get_property)
     if value is not None:
         print(value)
@@ -127,15 +124,15 @@ def get_property(session: Session) -> int:
 
 
 def set_property(session: Session) -> int:
-    """--set-property with --parameter-value, and --resource-type: the definition's kind, to be sure."""
+    """Run --set-property: set an XML attribute of the resource's definition, whose tag must equal --resource-type."""
     options, element = session.options, definition(session)
     if options.parameter_value is None or options.resource_type is None:
-        raise OrderError(Exit.NO_SUCH_OBJECT, "--set-property needs --parameter-value and --resource-type")
+        raise CommandError(Exit.NO_SUCH_OBJECT, "--set-property needs --parameter-value and --resource-type")
     if options.resource_type != element.tag or options.set_property == "id":
         what = "an id cannot be changed" if options.set_property == "id" else f"{element.get('id')} is a {element.tag}"
-        raise OrderError(Exit.NO_SUCH_OBJECT, what)
+        raise CommandError(Exit.NO_SUCH_OBJECT, what)
     if not NAME.fullmatch(options.set_property):
-        raise OrderError(Exit.USAGE, f"invalid attribute name {options.set_property!r}")
+        raise CommandError(Exit.USAGE, f"invalid attribute name {options.set_property!r}")
     changed = f"id={quoteattr(str(element.get('id')))} {options.set_property}={quoteattr(options.parameter_value)}"
     session.editor.write("modify", f"<{element.tag} {changed}/>", scope="resources")
     return Exit.OK

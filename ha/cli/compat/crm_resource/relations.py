@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which constraints tie a resource: to nodes, and to other resources and theirs."""
+"""--constraints and --stack: list the location and colocation constraints that affect a resource."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from ha.pe.model.roles import Role
 
 
 def direct(session: Session) -> int:
-    """--constraints: of --resource and of what it is tied to; with --recursive as --stack."""
+    """Run --constraints: print the constraints of --resource and its direct partners. --recursive acts as --stack."""
     return _constraints(session, recursive=session.options.recursive)
 
 
 def chained(session: Session) -> int:
-    """--stack: along the whole chain of colocations."""
+    """Run --stack: print the constraints along the whole chain of colocations."""
     return _constraints(session, recursive=True)
 
 
@@ -29,8 +29,8 @@ def _constraints(session: Session, *, recursive: bool) -> int:
     read_constraints(session.cluster)
     for line in (
         *_locations(resource),
-        *_tied(resource, followers=True, recursive=recursive, above=(resource,)),
-        *_tied(resource, followers=False, recursive=recursive, above=(resource,)),
+        *_colocation_lines(resource, followers=True, recursive=recursive, above=(resource,)),
+        *_colocation_lines(resource, followers=False, recursive=recursive, above=(resource,)),
     ):
         echo(line)
     return Exit.OK
@@ -52,28 +52,42 @@ def _locations(resource: Resource) -> Iterator[str]:
         yield from lines
 
 
-def ties_of(resource: Resource, *, followers: bool) -> list[tuple[Colocation, Resource]]:
-    """Configured colocations with those that follow `resource`, or with those that it follows; and who that is."""
+def colocations_of(resource: Resource, *, followers: bool) -> list[tuple[Colocation, Resource]]:
+    """Return (colocation, other resource) for the configured colocations of `resource`.
+
+    With `followers`, the others are the resources that depend on it; otherwise those that it depends on.
+    """
     found = []
-    for tie in resource.cluster.colocations:
-        near, far = (tie.primary, tie.dependent) if followers else (tie.dependent, tie.primary)
-        if tie.explicit and resource in (near, near.outermost) and far.outermost is not resource:
-            found.append((tie, far.outermost))
+    for colocation in resource.cluster.colocations:
+        near, far = (
+            (colocation.primary, colocation.dependent) if followers else (colocation.dependent, colocation.primary)
+        )
+        if colocation.explicit and resource in (near, near.outermost) and far.outermost is not resource:
+            found.append((colocation, far.outermost))
     return found
 
 
-def _tied(resource: Resource, *, followers: bool, recursive: bool, above: tuple[Resource, ...]) -> Iterator[str]:
-    """Those that follow `resource`, or those that it follows, each with what ties it in turn. `above` are the ones on
-    the way from the resource that was asked for: a ring of colocations ends there."""
-    ties = ties_of(resource, followers=followers)
+def _colocation_lines(
+    resource: Resource, *, followers: bool, recursive: bool, above: tuple[Resource, ...]
+) -> Iterator[str]:
+    """Yield lines for the colocations of `resource`, each followed by the other resource's own constraints.
+
+    `followers` selects its dependents instead of its primaries. `above` holds the resources on the path so far, so that
+    a cycle of colocations ends.
+    """
+    colocations = colocations_of(resource, followers=followers)
     word = "needs" if followers else "with"
-    if ties:
+    if colocations:
         yield f"Resources colocated with {resource.id}:" if followers else f"Resources {resource.id} is colocated with:"
-    for tie, other in ties:
+    for colocation, other in colocations:
         loop = " (loop)" if other in above else ""
-        role = "" if tie.primary_role is Role.UNKNOWN else f"{word} role={tie.primary_role.text}, "
-        yield f"  * {other.id} (score={scores.readable(tie.score)}, {role}id={tie.id}){loop}"
+        role = "" if colocation.primary_role is Role.UNKNOWN else f"{word} role={colocation.primary_role.text}, "
+        yield f"  * {other.id} (score={scores.readable(colocation.score)}, {role}id={colocation.id}){loop}"
         if not loop:
-            onward = _tied(other, followers=followers, recursive=True, above=(*above, other)) if recursive else ()
+            onward = (
+                _colocation_lines(other, followers=followers, recursive=True, above=(*above, other))
+                if recursive
+                else ()
+            )
             for line in (*_locations(other), *onward):
                 yield f"    {line}" if line.startswith(" ") else f"    * {line}"

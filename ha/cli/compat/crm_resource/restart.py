@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""--restart. However the program ends, short of SIGKILL, the change that keeps the resource stopped is undone."""
+"""--restart: stop a resource and start it again. The stop is undone however the program ends, except by SIGKILL."""
 
 from __future__ import annotations
 
 from ha.cli.compat.crm_resource.constraints import end_of_lifetime
-from ha.cli.compat.crm_resource.orders import settle
+from ha.cli.compat.crm_resource.operations import settle
 from ha.cli.compat.crm_resource.session import Session
 from ha.client.editing.restart import restart as restart_resource
 from ha.client.exit_codes import Exit

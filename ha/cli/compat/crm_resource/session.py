@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a command of crm_resource works with: its options and the CIB."""
+"""The context of one crm_resource command: its options and the CIB."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from ha.root import Root
 PROGRAM = "crm_resource"
 
 
-class OrderError(ClientError):
+class CommandError(ClientError):
     """The command cannot be carried out."""
 
 
 class Session:
     def __init__(self, root: Root, options: Namespace, request: list[str] | None = None) -> None:
-        """`request` is the whole command line, which the XML form of an answer repeats."""
+        """`request` is the whole command line, which the XML output repeats."""
         self.root = root
         self.options = options
         self.request = request or [PROGRAM]
@@ -47,13 +47,13 @@ class Session:
         return self.editor.resource(name)
 
     def whole_resource(self) -> Resource:
-        """Like `resource`, but refuse a single instance of a clone."""
+        """Return the resource that --resource names, but reject a single instance of a clone. Raises ClientError."""
         name = self._resource_name()
         return self.editor.whole_resource(name)
 
     def _resource_name(self) -> str:
         if not self.options.resource:
-            raise OrderError(Exit.USAGE, "name the resource with --resource")
+            raise CommandError(Exit.USAGE, "name the resource with --resource")
         return str(self.options.resource)
 
     def inform(self, line: str, *, err: bool = False) -> None:
@@ -66,9 +66,9 @@ class Session:
         return self.editor.node(name)
 
 
-def tell(text: str) -> None:
-    """Print a remark to standard error, so that scripts read the answer alone."""
+def print_note(text: str) -> None:
+    """Print a note to standard error, so that standard output holds only the result."""
     echo(text, err=True)
 
 
-__all__ = ["OrderError", "Session", "SourceError", "tell"]
+__all__ = ["CommandError", "Session", "SourceError", "print_note"]

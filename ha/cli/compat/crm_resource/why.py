@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Why a resource is where it is, or is not: the same words as `ha explain`, without looking for changes."""
+"""--why: explain a resource's placement, in the words of `ha explain` but without suggesting changes."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ha.pe.model.resource import Resource
 
 
 def why(session: Session) -> int:
-    """--why: of --resource, or of all when none is named; on --node alone if given."""
+    """Run --why: explain the placement of --resource, or of all resources. --node limits it to that node."""
     node = session.require_node(session.options.node) if session.options.node else None
     name = session.resource().id if session.options.resource else None
     judged = judge(session.cib.read(), int(time.time()))
@@ -33,7 +33,7 @@ def why(session: Session) -> int:
 
 
 def reasons(judged: Judgement, resource: Resource, node_name: str | None) -> Iterator[str]:
-    """What speaks for and against, first where it is to run."""
+    """Yield the lines that explain a resource's placement: general facts first, then a verdict for each node."""
     yield from circumstances(judged, resource)
     yield from planned(judged, resource)
     yield from promotions(judged, resource)

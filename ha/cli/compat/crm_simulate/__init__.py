@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`crm_simulate`: what the cluster would do, and how it would look afterwards.
+"""`crm_simulate`: show what the cluster would do, and its status afterwards.
 
-options        the command line, and what is wrong with it
-command        the order in which things are done
-report         what is told: lines for people, elements for programs
-status         how the cluster looks, in both forms
-scores         the scores, as the engine reports them
-dot            the transition as a picture for Graphviz
-injections     made-up events
+options     the command line and its validation
+command     the steps of a simulation
+source      the input CIB, and --in-place
+injections  synthetic events
+report      the text and XML output
+status      the cluster's status in both forms
+scores      the scheduler's scores and utilization
+dot         the transition as a Graphviz file
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The order in which a simulation is done and told, and how it ends."""
+"""Run the steps of a simulation in order, report each, and return the exit code."""
 
 from __future__ import annotations
 
@@ -39,13 +39,13 @@ from ha.pe.simulate.play import Player
 from ha.pe.simulate.summary import TransitionSummary
 
 MAX_MOMENT_S = 253_402_300_799
-"""The end of the year 9999; what is later is no date."""
-ODD_NAMES = "backslashreplace"
-"""How what has no place in the output's encoding is told: no name, however odd, is a reason to break off."""
+"""The end of the year 9999, the latest valid date."""
+ENCODING_ERRORS = "backslashreplace"
+"""The error handler for output: a name that cannot be encoded is escaped instead of aborting the command."""
 
 
 def run(argv: Sequence[str] | None) -> int:
-    """Exit code of the command with these arguments, None for those of the process."""
+    """Run crm_simulate with `argv`, or with the process's arguments if it is None. Return the exit code."""
     try:
         options = parser().parse_args(argv)
     except SystemExit as ended:
@@ -54,13 +54,13 @@ def run(argv: Sequence[str] | None) -> int:
     try:
         if options.output_to == "-":
             if isinstance(sys.stdout, io.TextIOWrapper):
-                sys.stdout.reconfigure(errors=ODD_NAMES)
-            code = tell(options, request, sys.stdout)
+                sys.stdout.reconfigure(errors=ENCODING_ERRORS)
+            code = write_report(options, request, sys.stdout)
         else:
-            with open(options.output_to, "w", encoding="utf-8", errors=ODD_NAMES) as out:
-                code = tell(options, request, out)
+            with open(options.output_to, "w", encoding="utf-8", errors=ENCODING_ERRORS) as out:
+                code = write_report(options, request, out)
     except BrokenPipeError:
-        # Whoever reads has seen enough. What is left in the buffer has nowhere to go.
+        # The reader has closed the pipe. Discard what is left in the buffer.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return Exit.IO_ERROR
     except OSError as error:
@@ -69,8 +69,8 @@ def run(argv: Sequence[str] | None) -> int:
     return code
 
 
-def tell(options: argparse.Namespace, request: Sequence[str], out: TextIO) -> int:
-    """Simulate into `out`. Returns the exit code. Raises OSError for what cannot be written."""
+def write_report(options: argparse.Namespace, request: Sequence[str], out: TextIO) -> int:
+    """Run the simulation, write its report to `out`, and return the exit code. Raises OSError if writing fails."""
     report = report_for(options, request, out)
     code, errors = attempt(options, report)
     report.finish(code, errors)
@@ -86,7 +86,7 @@ def report_for(options: argparse.Namespace, request: Sequence[str], out: TextIO)
 
 
 def attempt(options: argparse.Namespace, report: Report) -> tuple[int, list[str]]:
-    """(exit code, why it is not 0). A warning of the report may be all the reason there is."""
+    """Run the simulation or profile, and return (exit code, error messages). A failure may have only a warning."""
     try:
         check(options)
         return (profile if options.profile else simulate)(options, report), []
@@ -120,7 +120,7 @@ class Simulation:
 
     @cached_property
     def cib(self) -> EditedCib:
-        """The copy that is changed, for those who change something."""
+        """An editable copy of the input CIB, created on first use."""
         return EditedCib(self.text)
 
     def run(self) -> int:
@@ -133,14 +133,14 @@ class Simulation:
             _save(options.save_input, self.saved_form())
         if options.simulate or options.in_place or options.op_fail:
             return self.play(cluster, self.decide(cluster))
-        if self.decides:
+        if self.needs_scheduler:
             self.decide(cluster)
         self.store()
         return Exit.OK
 
     @property
-    def decides(self) -> bool:
-        """Whether more is asked than how the cluster looks."""
+    def needs_scheduler(self) -> bool:
+        """True if the options need a scheduler run, and not only the current status."""
         o = self.options
         return bool(o.run or o.save_graph or o.save_dotfile or o.show_scores or o.show_utilization)
 
@@ -161,7 +161,7 @@ class Simulation:
         return reading.read(cib, self.now(), self.scores if wants else None, sanitized=sanitized)
 
     def now(self) -> int:
-        """The moment to decide for: as asked, else when the input was made, else now."""
+        """Return the time to schedule for: --set-datetime, else the CIB's execution-date, else the current time."""
         wanted = self.options.set_datetime
         if wanted:
             moment = parse_moment(wanted, int(time.time()))
@@ -183,21 +183,21 @@ class Simulation:
     def decide(self, cluster: Cluster) -> bytes:
         options = self.options
         graph = decide_on(cluster).graph_xml
-        # Made before the picture: it gives a node to actions that have none.
+        # This must precede the Graphviz file, because it assigns a node to actions that have none.
         summary = TransitionSummary(cluster).items()
         if options.show_scores or options.show_utilization:
             both = options.show_scores and options.show_utilization
             one = sections.SCORES if options.show_scores else sections.UTILIZATION
-            self._tell(sections.SCORES_AND_UTILIZATION if both else one, self.scores.lines)
+            self._report_section(sections.SCORES_AND_UTILIZATION if both else one, self.scores.lines)
         if options.save_graph:
             _save(options.save_graph, graph, Exit.IO_ERROR)
         if options.save_dotfile:
             picture = dot_text(cluster, options.all_actions, options.verbose > 0)
             _save(options.save_dotfile, picture.encode(), Exit.IO_ERROR)
-        self._tell(sections.ACTIONS, summary)
+        self._report_section(sections.ACTIONS, summary)
         return graph
 
-    def _tell(self, section: sections.Section, items: Sequence[Item]) -> None:
+    def _report_section(self, section: sections.Section, items: Sequence[Item]) -> None:
         self.report.begin(section)
         for item in items:
             self.report.item(item)
@@ -227,7 +227,7 @@ def _save(target: str, data: bytes, error_code: int = Exit.CANNOT_CREATE) -> Non
 
 
 def profile(options: argparse.Namespace, report: Report) -> int:
-    """Times reading and deciding for every CIB of a folder."""
+    """Run --profile: measure the CPU time that scheduling takes for each CIB file in a directory."""
     folder = Path(options.profile)
     if not folder.is_dir():
         raise SourceError(Exit.NO_INPUT, f"{folder}: no such directory")

@@ -19,7 +19,7 @@ from ha.pe.model.cluster import Cluster
 
 
 def dot_text(cluster: Cluster, all_actions: bool = False, numbers: bool = False) -> str:
-    """The whole file: what is done is bold, what is blocked dashed."""
+    """Return the transition as a Graphviz file. Scheduled actions are bold, and blocked ones are dashed."""
     lines = [' digraph "g" {']
     drawn = {id(action) for action in cluster.actions if action.has(ADDED_TO_GRAPH)}
     for action in reversed(cluster.actions):
@@ -59,7 +59,7 @@ def _inputs(action: Action, drawn: set[int], all_actions: bool) -> Iterator[tupl
 
 
 def action_name(action: Action, numbers: bool = False) -> str:
-    """An action as people read it."""
+    """Return an action's label in the graph, with its id if `numbers` is set."""
     name = _name(action)
     return f"{name} ({action.id})" if numbers else name
 

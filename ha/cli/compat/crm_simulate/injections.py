@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Made-up events: nodes that come and go, operations that fail, tickets, quorum."""
+"""Inject synthetic events into a CIB: node changes, operation results, tickets and quorum."""
 
 from __future__ import annotations
 
@@ -23,26 +23,26 @@ def inject(
     cib: EditedCib,
     cluster: Cluster,
     options: argparse.Namespace,
-    say: Callable[[Item], None],
+    report: Callable[[Item], None],
     warn: Callable[[str], None],
 ) -> None:
-    """Writes the wanted events into the CIB, telling each."""
+    """Write the events that the options request into the CIB, and pass a report item for each to `report`."""
     if options.quorum:
-        say(Item(f"Setting quorum: {options.quorum}", attributes={"quorum": options.quorum}))
+        report(Item(f"Setting quorum: {options.quorum}", attributes={"quorum": options.quorum}))
         cib.root.set("have-quorum", options.quorum)
     if options.watchdog:
-        say(Item(f"Setting watchdog: {options.watchdog}", attributes={"watchdog": options.watchdog}))
+        report(Item(f"Setting watchdog: {options.watchdog}", attributes={"watchdog": options.watchdog}))
         cib.set_option("have-watchdog", options.watchdog)
     for name in options.node_up:
-        say(_node_item(f"Bringing node {name} online", "Online", name))
+        report(_node_item(f"Bringing node {name} online", "Online", name))
         _configure_if_unknown(cib, cluster, name)
         cib.set_node(_spelling(name, cluster), up=True)
     for name in options.node_down:
-        say(_node_item(f"Taking node {name} offline", "Offline", name))
+        report(_node_item(f"Taking node {name} offline", "Offline", name))
         cib.set_node(_spelling(name, cluster), up=False)
         cib.forget_node(_spelling(name, cluster))
     for name in options.node_fail:
-        say(_node_item(f"Failing node {name}", "Failing", name))
+        report(_node_item(f"Failing node {name}", "Failing", name))
         cib.set_node(_spelling(name, cluster), up=True, member=False)
     for names, action, text, attribute, value in (
         (options.ticket_grant, "Granting", "Granting ticket {}", "granted", True),
@@ -51,12 +51,12 @@ def inject(
         (options.ticket_activate, "Activating", "Activating ticket {}", "standby", False),
     ):
         for name in names:
-            say(Item(text.format(name), "modify_ticket", {"action": action, "ticket": name}))
+            report(Item(text.format(name), "modify_ticket", {"action": action, "ticket": name}))
             cib.set_ticket(name, attribute, value)
     for spec in options.op_inject:
-        say(Item(f"Injecting {spec} into the configuration", "inject_spec", {"spec": spec}))
+        report(Item(f"Injecting {spec} into the configuration", "inject_spec", {"spec": spec}))
         try:
-            _inject_operation(cib, cluster, spec, say)
+            _inject_operation(cib, cluster, spec, report)
         except EditError as error:
             warn(str(error))
 
@@ -86,7 +86,7 @@ def _node_item(text: str, action: str, node: str) -> Item:
     return Item(text, "modify_node", {"action": action, "node": node})
 
 
-def _inject_operation(cib: EditedCib, cluster: Cluster, spec: str, say: Callable[[Item], None]) -> None:
+def _inject_operation(cib: EditedCib, cluster: Cluster, spec: str, report: Callable[[Item], None]) -> None:
     match = _SPEC.match(spec)
     key = split_key(match.group(1)) if match else None
     if match is None or key is None:
@@ -99,7 +99,7 @@ def _inject_operation(cib: EditedCib, cluster: Cluster, spec: str, say: Callable
     state = cib.node_state(node)
     fatal = task == "stop" or (task == "start" and cluster.start_failure_fatal)
     for item in count_failure(cib, state, key, exit_code, fatal):
-        say(item)
+        report(item)
     agent = {name: resource.xml.get(name) for name in ("class", "provider", "type")}
     history = cib.history(state, (resource_id,), agent, lambda name: cluster.find(name) is not None)
     cib.record(history, Result(resource_id, task, interval, node, exit_code, 0, None))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The options of crm_simulate, and what is wrong with those given."""
+"""Define and validate the options of crm_simulate."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from ha.cli.render.result import add_version
 
 PROGRAM = "crm_simulate"
 MAX_EVENT_CHARACTERS = 1024
-"""A node, ticket or OPSPEC that is longer is none."""
+"""The longest node name, ticket name or OPSPEC that is accepted."""
 _HELP_GROUPS = ("operations", "synthetic", "artifact", "source", "output")
 _EVENTS = (
     "node_up", "node_down", "node_fail", "op_inject", "op_fail", "ticket_grant", "ticket_revoke", "ticket_standby",
@@ -20,7 +20,7 @@ _EVENTS = (
 
 
 class BadOption(ValueError):
-    """An option's value cannot be used; a sentence for the operator."""
+    """An option's value is invalid. The message is for the operator."""
 
 
 def parser() -> argparse.ArgumentParser:
@@ -71,7 +71,7 @@ def parser() -> argparse.ArgumentParser:
 
 
 def check(options: argparse.Namespace) -> None:
-    """Raises BadOption for what no CIB can take up, and for options that contradict each other."""
+    """Raise BadOption for values that cannot be written into a CIB, and for options that contradict each other."""
     given = [(name, value) for name in _EVENTS for value in getattr(options, name)]
     given += [(name, getattr(options, name)) for name in ("quorum", "watchdog") if getattr(options, name) is not None]
     for name, value in given:
@@ -89,5 +89,5 @@ def check(options: argparse.Namespace) -> None:
 
 
 def events_are_wanted(options: argparse.Namespace) -> bool:
-    """Whether any made-up event is to go into the CIB first."""
+    """Return True if the options inject any event into the CIB before scheduling."""
     return any(getattr(options, name) for name in (*_EVENTS, "quorum", "watchdog") if name != "op_fail")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a simulation tells, as it goes: as lines for people, or as one XML document for programs."""
+"""Write a simulation's report, as lines of text or as one XML document."""
 
 from __future__ import annotations
 
@@ -50,9 +50,12 @@ TIMINGS = Section("Timings", "timings", essential=True)
 
 
 class Report(ABC):
-    """`notice` is a sentence about the input, for people alone. `warn` says what is wrong although the simulation goes
-    on. `items` go into the section begun last. `finish` is called once, at the end; `errors` are why `code` is what
-    it is."""
+    """The output of a simulation.
+
+    `notice` adds a remark about the input to the text form only. `warn` reports a problem that does not stop the
+    simulation. `item` adds to the section last opened by `begin`. `finish` is called once, with the exit code and
+    errors.
+    """
 
     @abstractmethod
     def notice(self, text: str) -> None: ...
@@ -74,13 +77,13 @@ class Report(ABC):
 
 
 class TextReport(Report):
-    """Lines, printed at once; warnings and errors go to standard error."""
+    """A report that prints each line immediately. Warnings and errors go to standard error."""
 
     def __init__(self, out: TextIO, shown: Shown, *, quiet: bool) -> None:
         self.out = out
         self.shown = shown
         self.quiet = quiet
-        self._told_before = False
+        self._has_output = False
         self._muted = False
 
     def notice(self, text: str) -> None:
@@ -95,7 +98,7 @@ class TextReport(Report):
         if not self.quiet:
             self._space()
             self._line(f"{section.title}:")
-            self._told_before = True
+            self._has_output = True
 
     def item(self, item: Item) -> None:
         if not self._muted:
@@ -119,7 +122,7 @@ class TextReport(Report):
             self._line("")
             self._line("              *** Resource management is DISABLED ***")
             self._line("  The cluster will not attempt to start, stop or recover services")
-            self._told_before = True
+            self._has_output = True
         total, disabled, blocked = resource_counts(cluster)
         if disabled or blocked:
             self._space()
@@ -127,10 +130,10 @@ class TextReport(Report):
                 f"{disabled} of {total} resource instances DISABLED and "
                 f"{blocked} BLOCKED from further action due to failure"
             )
-            self._told_before = True
+            self._has_output = True
 
     def _space(self) -> None:
-        if self._told_before:
+        if self._has_output:
             self._line("")
 
     def _line(self, text: str) -> None:
@@ -138,8 +141,7 @@ class TextReport(Report):
 
 
 class XmlReport(Report):
-    """One document, written at the end: also when the simulation failed. There is nothing to leave out of it for those
-    who want it quiet."""
+    """A report that writes one XML document at the end, even after a failure. --quiet does not affect it."""
 
     def __init__(self, out: TextIO, shown: Shown, request: Sequence[str]) -> None:
         self.out = out
@@ -181,6 +183,6 @@ def _append(parent: Element, tag: str, attributes: Mapping[str, str]) -> Element
 
 
 def _tag_for(name: str) -> str:
-    """A name that a configuration gives may be one that XML does not allow for an element, or too long for libxml2."""
+    """Return a utilization attribute's name as a valid XML tag, with invalid characters replaced and its length cut."""
     safe = re.sub(r"[^\w.-]", "_", name[:1_000])
     return safe if safe and (safe[0].isalpha() or safe[0] == "_") else f"_{safe}"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Scores and utilization, collected from the engine's reporter while it decides."""
+"""Collect scores and utilization from the scheduler while it runs."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from ha.pe.simulate.item import Item
 
 
 class ScoreLines(Reporter):
-    """A reporter that keeps what -s and -U tell, in the engine's order."""
+    """A scheduler reporter that collects the report items of -s and -U, in the scheduler's order."""
 
     def __init__(self, *, scores: bool, utilization: bool) -> None:
         self.wants_scores = scores

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How a cluster looks before and after a simulation, in the words and elements of crm_mon."""
+"""The cluster's status before and after a simulation, in crm_mon's text and XML formats."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class Shown(Struct, frozen=True, kw_only=True):
 
 
 def lines(cluster: Cluster, shown: Shown, *, pending: bool) -> Iterator[str]:
-    """`pending` shows operations under way by words of their own."""
+    """Yield the status as text. With `pending`, operations in flight show as states such as "Starting"."""
     yield from status_lines(cluster, pending=pending)
     if shown.attributes or shown.failcounts:
         yield from _more_lines(cluster, shown)
@@ -43,7 +43,7 @@ def _more_lines(cluster: Cluster, shown: Shown) -> Iterator[str]:
 
 
 def append(parent: Element, cluster: Cluster, shown: Shown) -> None:
-    """As `lines`, as children of `parent`."""
+    """Append the status as XML elements to `parent`."""
     xml_report.append_nodes(parent, cluster)
     xml_report.append_resources(parent, cluster)
     if shown.attributes:
@@ -59,6 +59,6 @@ def _has_history(cluster: Cluster) -> bool:
 
 
 def _as_list(section: Iterator[str]) -> Iterator[str]:
-    """A section of crm_mon as an entry of an outer list."""
+    """Yield a crm_mon section with a bullet before its title, so that it nests in an outer list."""
     yield f"* {next(section)}"
     yield from section

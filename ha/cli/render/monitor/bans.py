@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which constraints keep which resources away from which nodes."""
+"""Find the location constraints that keep resources off nodes, for crm_mon's list of negative constraints."""
 
 from __future__ import annotations
 
@@ -23,8 +23,10 @@ class Ban(Struct, frozen=True):
 
 
 def bans_of(cluster: Cluster, sections: Sections) -> Iterator[Ban]:
-    """Those in force now and to be shown, rules included; the last constraint first. `cluster` was read, and nothing
-    decided yet."""
+    """Yield the negative location constraints that are in effect and pass the filters, the last one first.
+
+    Rules are evaluated. The scheduler must not have run on `cluster` yet.
+    """
     section = cluster.document.section("constraints")
     if section is None or section.find(".//rsc_location") is None:
         return

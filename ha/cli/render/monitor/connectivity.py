@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Node attributes that a ping resource maintains: the number of reachable hosts times a multiplier."""
+"""Interpret the node attributes of ping resources, whose value is the number of reachable hosts times a multiplier."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ PING_AGENTS = ("ping", "pingd")
 
 
 def expected_values(node: Node) -> dict[str, int]:
-    """Map each such attribute of the node, in lower case, to the value that it has when all hosts answer."""
+    """Return the value that each ping attribute of the node has when all hosts answer, by lower-case attribute name."""
     expected: dict[str, int] = {}
     for resource in node.running:
         if (resource.xml.get("type") or "").lower() in PING_AGENTS:
@@ -23,7 +23,7 @@ def expected_values(node: Node) -> dict[str, int]:
 
 
 def connectivity_warning(value: str, expected: int) -> str | None:
-    """Return the words that monitoring scripts search for, or None if all hosts answer."""
+    """Return "Connectivity is lost" or "degraded", which monitoring scripts search for, or None if all hosts answer."""
     reached = integer(value) or 0
     if reached <= 0:
         return "Connectivity is lost"

@@ -18,10 +18,12 @@ SECTION_OF_STATE = {"failed": "fencing-failed", "pending": "fencing-pending", "s
 
 
 class Fences(Struct):
-    """Fencing events, newest first. They are None for a CIB file, and if stonithd did not answer: `error` says why."""
+    """The fencing history as fetched from stonithd."""
 
     events: Sequence[FenceEvent] | None = None
+    """Newest first. None for a CIB file, or if stonithd did not answer."""
     error: str = ""
+    """Why stonithd did not answer, or ""."""
 
     @classmethod
     def ask(cls, root: Root) -> Fences:
@@ -31,13 +33,15 @@ class Fences(Struct):
             return cls(error=str(error))
 
     def lines(self, parts: frozenset[str], *, is_full: bool = False) -> list[str]:
-        """Return the text. With `is_full`, repeated events are all listed."""
+        """Return the text lines of the fencing sections named in `parts`. With `is_full`, repeated events are all
+        listed.
+        """
         if parts.isdisjoint(SECTION_OF_STATE.values()):
             return []
         if self.error:
             return [f"Fencing History: not available ({self.error})"]
         level = 1 if "fencing-succeeded" not in parts else history.FULL if is_full else 2
-        # Level 1 hides successes, but needs them to say that a failure was made good.
+        # Level 1 hides successes, but needs them to show that a later attempt succeeded.
         return list(history.lines(self._within(parts | {"fencing-succeeded"}), level))
 
     def append_to(self, parent: Element, parts: frozenset[str]) -> None:

@@ -24,14 +24,17 @@ def histories(cluster: Cluster, style: Style = EVERYTHING) -> Iterator[tuple[Nod
 
 
 def failed_histories(cluster: Cluster, style: Style = EVERYTHING) -> Iterator[tuple[Node, list[ResourceHistory]]]:
-    """Like `histories`, for resources with a fail count."""
+    """Yield each online node with the histories of those of its resources that have a fail count."""
     for node, found in histories(cluster, style):
         if failed := [history for history in found if history.fail_count]:
             yield node, failed
 
 
 def _is_named(cluster: Cluster, history_id: str | None, style: Style) -> bool:
-    """Naming any instance of an anonymous clone, or any part of a bundle, selects the history of all of them."""
+    """Return True if a resource's history passes the style's resource filter.
+
+    Naming any instance of an anonymous clone, or any part of a bundle, selects the history of all of them.
+    """
     if style.resources is None:
         return True
     named = cluster.named(history_id or "")
@@ -43,8 +46,11 @@ def task_of(operation: Element) -> str:
 
 
 def shown_failures(cluster: Cluster, style: Style = EVERYTHING) -> list[FailedOperation]:
-    """A probe that found the agent unable to work on a node is no failure: the resource is shown as stopped there, with
-    the reason."""
+    """Return the failed operations that pass the style's filters.
+
+    A probe that found the agent unusable on a node is left out. The resource is shown as stopped there, with the
+    reason.
+    """
     return [
         failure
         for failure in cluster.failed

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The status as a page: the lines of the text as nested lists, coloured by what they say."""
+"""Convert crm_mon's text report into an HTML page of nested lists, coloured by keywords."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ COLOURS = (
     ("idle", re.compile(r"standby|maintenance|unmanaged|DISABLED|pending|disabled|is YELLOW")),
     ("good", re.compile(r"[Oo]nline|Started|Promoted|Unpromoted|Active|with quorum")),
 )
-"""The first that is found in a line gives it its class."""
+"""(CSS class, pattern). The first pattern found in a line selects the line's class."""
 ITEM = re.compile(r"( *)\* (.*)")
 
 
 def page(lines: Iterable[str], *, title: str, stylesheet: str = "", refresh_s: int = 0) -> Iterator[str]:
-    """The lines of the page. With `refresh_s` a browser loads it again after so many seconds."""
+    """Yield the HTML page for the text report in `lines`. With `refresh_s`, browsers reload it at that interval."""
     yield f'<!DOCTYPE html>\n<html lang="en">\n<head>\n<meta charset="utf-8">\n<title>{html.escape(title)}</title>'
     if refresh_s:
         yield f'<meta http-equiv="refresh" content="{refresh_s}">'

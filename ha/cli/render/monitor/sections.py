@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which parts of the status are shown, and of what: --include and --exclude, as crm_mon's users know them."""
+"""Select the sections of crm_mon's report, as --include and --exclude do."""
 
 from __future__ import annotations
 
@@ -18,24 +18,26 @@ DEFAULT = SUMMARY | {"nodes", "resources", "failures", "fencing-failed", "fencin
 
 
 class SectionError(ValueError):
-    """There is no such section; the text names those that there are."""
+    """A section name is unknown. The message lists the valid names."""
 
 
 class Sections(Struct):
-    """`parts` are names of ALL; `bans` begins the ids of those that are shown."""
+    """The sections that a report includes, and how they are formatted."""
 
     parts: frozenset[str] = DEFAULT
+    """Section names, a subset of ALL."""
     style: Style = field(default_factory=lambda: Style(inactive=False))
     group_by_node: bool = False
     brief: bool = False
     timing: bool = False
     bans: str = ""
+    """Only negative constraints whose id has this prefix are shown."""
 
 
 def chosen(default: frozenset[str], changes: Iterable[tuple[bool, str]]) -> tuple[frozenset[str], str]:
-    """Apply `changes` to the default parts. Return the resulting parts and the prefix of bans.
+    """Apply --include and --exclude to the default sections. Return (section names, id prefix for bans).
 
-    `changes` are (is included, names separated by commas), in the order of the command line. Raises SectionError.
+    `changes` are (is included, comma-separated names), in command-line order. Raises SectionError.
     """
     groups = {"all": ALL, "default": default, "defaults": default, "summary": SUMMARY, "fencing": FENCING}
     parts, prefix = default, ""

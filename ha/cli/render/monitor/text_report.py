@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The cluster's status for people, section by section, as crm_mon's users know it."""
+"""crm_mon's text report, section by section."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ NO_QUORUM_WORDS = {
 
 
 def report(cluster: Cluster, sections: Sections, fences: Iterable[str] = ()) -> Iterator[str]:
-    """The lines to print; `fences` are those of the fencing history."""
+    """Yield the report's lines. `fences` are the already formatted lines of the fencing history."""
     first = True
     for part in (
         _summary(cluster, sections),
@@ -84,7 +84,10 @@ def _dc(cluster: Cluster, sections: Sections) -> Iterator[str]:
 
 
 def has_mixed_versions(cluster: Cluster) -> bool:
-    """Each of our nodes tells its feature set when it joins; one that has told none yet is no other version."""
+    """Return True if the online cluster nodes have different feature sets.
+
+    A Heartbeat node reports its feature set when it joins. One that has not done so yet is ignored.
+    """
     nodes = [node for node in cluster.nodes if node.online and not node.is_remote_kind]
     if cluster.options.get("cluster-infrastructure") == "heartbeat":
         nodes = [node for node in nodes if FEATURE_SET_ATTRIBUTE in node.attributes]
@@ -179,7 +182,7 @@ def _resources(cluster: Cluster, sections: Sections) -> Iterator[str]:
 
 
 def _brief_lines(resources: list[Resource], *, with_total: bool) -> Iterator[str]:
-    """How many of an agent's resources run on each node."""
+    """Yield, for each agent and node, a line with the number of active resources."""
     totals = Counter(map(agent_of, resources))
     active: dict[str, Counter[str]] = defaultdict(Counter)
     for resource in resources:
@@ -194,7 +197,7 @@ def _brief_lines(resources: list[Resource], *, with_total: bool) -> Iterator[str
 
 
 def attribute_lines(cluster: Cluster, sections: Sections | None = None) -> Iterator[str]:
-    """Nothing where there are none."""
+    """Yield the "Node Attributes" section, or nothing if no online node has attributes to show."""
     style = (sections or Sections()).style
     lines = []
     for node in filter(style.shows_node, cluster.nodes):
@@ -255,7 +258,7 @@ def _threshold(history: ResourceHistory) -> str:
 def failcount_lines(cluster: Cluster, sections: Sections | None = None) -> Iterator[str]:
     shown = sections or Sections()
     if "operations" in shown.parts:
-        return  # they have it
+        return  # the operations section already shows the fail counts
     yield "Migration Summary:"
     for node, failed in failed_histories(cluster, shown.style):
         yield f"  * Node: {node_label(node, detail=shown.style.detail)}:"
@@ -296,7 +299,7 @@ def _interval(ms: int) -> str:
 
 
 def _elapsed(ms: int) -> str:
-    """422ms, 7.330s, 2m59.014s."""
+    """Format a duration like 422ms, 7.330s or 2m59.014s."""
     if ms < 1000:
         return f"{ms}ms"
     minutes, rest_ms = divmod(ms, 60_000)
@@ -306,7 +309,7 @@ def _elapsed(ms: int) -> str:
 
 
 def failure_detail(failure: FailedOperation) -> str:
-    """With everything that is known of it."""
+    """Return one line with all details of a failed operation: result, call id, exit reason and timing."""
     operation = failure.element
     rc = integer(operation.get("rc-code")) or 0
     status = STATUS_WORDS.get(integer(operation.get("op-status")) or 0, "unknown")
@@ -325,7 +328,7 @@ STATUS_WORDS = {
     6: "Fatal error", 7: "Not installed", 8: "Internal communication failure", 9: "Cannot execute now",
     10: "No fence device", 11: "No secrets",
 }  # fmt: skip
-"""op-status in words."""
+"""An operation's op-status -> its description."""
 
 
 # Tickets and bans ----------------------------------------------------------------------------------------------------

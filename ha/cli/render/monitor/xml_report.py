@@ -42,7 +42,7 @@ from ha.pe.view import (
 
 
 def report(parent: Element, cluster: Cluster, sections: Sections, fences: Fences) -> None:
-    """Append the parts that are wanted to `parent`."""
+    """Append the XML elements of the selected sections to `parent`."""
     style, by_node = sections.style, sections.group_by_node
     parts: dict[str, Callable[[], None]] = {
         "nodes": lambda: append_nodes(parent, cluster, style, with_resources=by_node),
@@ -73,7 +73,7 @@ def legacy(result: Element) -> str:
 
 
 def _summary(parent: Element, cluster: Cluster, parts: frozenset[str]) -> None:
-    """Its elements, each with the part that it belongs to."""
+    """Append <summary>, with the children whose section is in `parts`."""
     root = cluster.document.root
     summary = etree.SubElement(parent, "summary")
     changed = {"time": "cib-last-written", "user": "update-user", "client": "update-client", "origin": "update-origin"}
@@ -181,17 +181,17 @@ def append_resources(
     for resource in cluster.resources:
         if is_listed(resource, style) and not (only_inactive and resource.is_active(True)):
             append_resource(listed, resource, style)
-    _append_unless_elsewhere(parent, listed, style)
+    _append_unless_filtered_out(parent, listed, style)
 
 
-def _append_unless_elsewhere(parent: Element, listed: Element, style: Style) -> None:
-    """An empty list is shown, unless only what is on some nodes was asked for."""
+def _append_unless_filtered_out(parent: Element, listed: Element, style: Style) -> None:
+    """Append `listed` to `parent`, unless it is empty and the report is filtered by node."""
     if len(listed) or style.nodes is None:
         parent.append(listed)
 
 
 def _target_role(resource: Resource) -> dict[str, str]:
-    """A collection that has none of its own shows the one of its first member."""
+    """Return the target_role XML attribute, if any. A collection without its own uses that of its first member."""
     role = resource.meta.get("target-role")
     if role is None and resource.children:
         role = resource.children[0].meta.get("target-role")
@@ -285,11 +285,11 @@ def _history(parent: Element, cluster: Cluster, style: Style) -> None:
         element = etree.SubElement(listed, "node", {"name": node.name})
         for history in found:
             _resource_history(element, history)
-    _append_unless_elsewhere(parent, listed, style)
+    _append_unless_filtered_out(parent, listed, style)
 
 
 def append_failcounts(parent: Element, cluster: Cluster, style: Style = EVERYTHING) -> None:
-    """The history of failed resources, without its operations."""
+    """Append <node_history> with the fail counts of failed resources, but without their operations."""
     listed = etree.SubElement(parent, "node_history")
     for node, found in failed_histories(cluster, style):
         element = etree.SubElement(listed, "node", {"name": node.name})
@@ -356,7 +356,7 @@ def append_failures(parent: Element, cluster: Cluster, style: Style = EVERYTHING
         if when := iso_moment(operation.get("last-rc-change")):
             attributes["last-rc-change"] = when
             for shown, name in (("queued", "queue-time"), ("exec", "exec-time"), ("interval", "interval")):
-                # The schema wants all three, and numbers.
+                # The schema requires all three attributes, with numeric values.
                 attributes[shown] = str(max(0, integer(operation.get(name)) or 0))
             attributes["task"] = str(operation.get("operation"))
         etree.SubElement(listed, "failure", attributes)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Takes calls in: a process for each, forked from this worker.
+"""Accept tool calls, and fork a process for each.
 
-A fork costs a hundred times what a connection does. So none is made for garbage, for a tool of another version, or for
-a caller that has given up meanwhile, as they do when toolsd is behind already.
+A fork costs a hundred times as much as a connection. So there is no fork for invalid data, for a client of another
+version, or for a client that has already disconnected, as clients do when toolsd is slow.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ if TYPE_CHECKING:
     from ha.shell import Loop
 
 MAX_CALLS = 64
-"""At once. One more does its work by itself."""
+"""Calls served at once. A further caller runs its tool itself."""
 MAX_SILENT = 64
-"""Connections on which nothing was said yet. One more takes the place of the oldest."""
+"""Connections that have not sent anything yet. A further one replaces the oldest."""
 
 
-class Desk:
-    """An adapter that nobody gives orders to."""
+class CallListener:
+    """The shell adapter that listens on toolsd's socket. It takes no requests from the core."""
 
     requests: tuple[type, ...] = ()
 
@@ -38,31 +38,31 @@ class Desk:
 
     def open(self, loop: Loop) -> None:
         self._loop = loop
-        self._standing = caller.Standing(os.getpid())
-        self._listener = Listener(loop.root.socket("toolsd"), loop, self._take_in, MAX_CALLS)
+        self._profile = caller.ProcessProfile(os.getpid())
+        self._listener = Listener(loop.root.socket("toolsd"), loop, self._on_accept, MAX_CALLS)
 
     def execute(self, operation: str, request: object) -> None:
         raise AssertionError(f"toolsd was asked for {request!r}")
 
     def close(self) -> None:
-        """Whoever is at work goes on."""
+        """Stop listening. Calls in progress continue."""
         self._listener.close()
         while self._silent:
-            self._take_out(self._silent[0]).close()
+            self._unwatch(self._silent[0]).close()
 
-    def _take_in(self, connection: socket.socket) -> None:
+    def _on_accept(self, connection: socket.socket) -> None:
         if len(self._silent) >= MAX_SILENT:
-            self._take_out(self._silent[0]).close()
+            self._unwatch(self._silent[0]).close()
         self._silent.append(connection)
-        self._loop.watch(connection.fileno(), partial(self._speaks, connection))
+        self._loop.watch(connection.fileno(), partial(self._on_readable, connection))
 
-    def _take_out(self, connection: socket.socket) -> socket.socket:
+    def _unwatch(self, connection: socket.socket) -> socket.socket:
         self._silent.remove(connection)
         self._loop.unwatch(connection.fileno())
         return connection
 
-    def _speaks(self, connection: socket.socket) -> None:
-        with self._take_out(connection):
+    def _on_readable(self, connection: socket.socket) -> None:
+        with self._unwatch(connection):
             if len(self._processes) < MAX_CALLS and _is_call(connection):
                 self._fork(connection)
 
@@ -73,12 +73,12 @@ class Desk:
             self._loop.note("warning", f"no process for a call, which works by itself: {error}")
             return
         if process == 0:
-            caller.serve(connection, self._standing)
+            caller.serve(connection, self._profile)
         end = system_calls.pidfd_open(process)
         self._processes.add(process)
-        self._loop.watch(end, partial(self._ended, process, end))
+        self._loop.watch(end, partial(self._on_exit, process, end))
 
-    def _ended(self, process: int, end: int) -> None:
+    def _on_exit(self, process: int, end: int) -> None:
         self._loop.unwatch(end)
         os.close(end)
         os.waitpid(process, 0)
@@ -86,7 +86,7 @@ class Desk:
 
 
 def _is_call(connection: socket.socket) -> bool:
-    """Whether somebody is still there who has begun as a tool does. What it says stays unread."""
+    """Return True if the client is still connected and its data starts like a request. The data is left unread."""
     gone = select.poll()
     gone.register(connection, select.POLLRDHUP)
     if gone.poll(0):

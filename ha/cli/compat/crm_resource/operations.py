@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Cleanup, refresh, delete, fail and wait."""
+"""The crm_resource commands --cleanup, --refresh, --delete, --fail and --wait."""
 
 from __future__ import annotations
 
 import time
 
 from ha.cib.language.xml_text import quoteattr
-from ha.cli.compat.crm_resource.session import OrderError, Session
+from ha.cli.compat.crm_resource.session import CommandError, Session
 from ha.client.editing import failures
 from ha.client.exit_codes import Exit
 from ha.client.idle import await_idle
@@ -18,24 +18,24 @@ DEFAULT_WAIT_S = 3600.0
 
 
 def cleanup(session: Session) -> int:
-    """--cleanup: forget failures, and probe again."""
+    """Run --cleanup: clear the history of failed resources, so that they are probed again."""
     return _forget(session, only_failed=True)
 
 
 def refresh(session: Session) -> int:
-    """--refresh: forget all history, and probe again."""
+    """Run --refresh: clear the history of resources whether or not they failed, so that they are probed again."""
     return _forget(session, only_failed=False)
 
 
 def delete(session: Session) -> int:
-    """--delete: take --resource out of the configuration; one that is not there is no error."""
+    """Run --delete: remove --resource from the configuration. A resource that does not exist is not an error."""
     options = session.options
     if not options.resource:
-        raise OrderError(Exit.USAGE, "--delete needs --resource")
+        raise CommandError(Exit.USAGE, "--delete needs --resource")
     if not options.resource_type:
-        raise OrderError(Exit.NO_SUCH_OBJECT, "--delete needs --resource-type (primitive, group, clone ...)")
+        raise CommandError(Exit.NO_SUCH_OBJECT, "--delete needs --resource-type (primitive, group, clone ...)")
     if not options.resource_type.isalnum():
-        raise OrderError(Exit.USAGE, f"invalid --resource-type {options.resource_type!r}; try primitive or group")
+        raise CommandError(Exit.USAGE, f"invalid --resource-type {options.resource_type!r}; try primitive or group")
     session.editor.write("delete", f"<{options.resource_type} id={quoteattr(options.resource)}/>", scope="resources")
     return Exit.OK
 
@@ -53,35 +53,35 @@ def _forget(session: Session, *, only_failed: bool) -> int:
 
 
 def fail(session: Session) -> int:
-    """--fail: tell the cluster that the resource failed on --node."""
+    """Run --fail: report to the cluster that the resource has failed on --node."""
     session.resource()
     if not session.options.node:
-        raise OrderError(Exit.USAGE, "--fail needs --node")
+        raise CommandError(Exit.USAGE, "--fail needs --node")
     failures.inject_failure(session.root, session.editor, session.options.resource, session.options.node)
     return Exit.OK
 
 
 def wait(session: Session) -> int:
-    """--wait: until the cluster has nothing left to do; 124 when that takes longer than --timeout."""
+    """Run --wait: wait until the cluster is idle. The exit code is 124 if that takes longer than --timeout."""
     settle(session)
     return Exit.OK
 
 
 def settle(session: Session) -> None:
     if (file := chosen_file()) is not None:
-        raise OrderError(Exit.UNIMPLEMENTED, f"waiting needs a running cluster, but the CIB is the file {file}")
+        raise CommandError(Exit.UNIMPLEMENTED, f"waiting needs a running cluster, but the CIB is the file {file}")
     timeout_s = _seconds(session.options.timeout) if session.options.timeout else DEFAULT_WAIT_S
     deadline = time.monotonic() + timeout_s
     try:
         idle = await_idle(session.root, deadline)
     except NotConnected as error:
-        raise OrderError(Exit.NOT_CONNECTED, str(error)) from error
+        raise CommandError(Exit.NOT_CONNECTED, str(error)) from error
     if not idle:
-        raise OrderError(Exit.TIMEOUT, f"the cluster was still busy after {timeout_s:g} s; see ha status")
+        raise CommandError(Exit.TIMEOUT, f"the cluster was still busy after {timeout_s:g} s; see ha status")
 
 
 def _seconds(text: str) -> float:
     try:
         return parse_duration(text)
     except DurationError as error:
-        raise OrderError(Exit.INVALID_PARAMETER, f"{text!r}: {error}") from error
+        raise CommandError(Exit.INVALID_PARAMETER, f"{text!r}: {error}") from error

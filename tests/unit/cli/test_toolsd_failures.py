@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What can go wrong in toolsd costs no more than the call."""
+"""A failure in toolsd affects only the one call."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ import pytest
 from ha.ipc.credentials import Peer
 from ha.root import Root
 from ha.toolsd import caller
-from ha.toolsd.desk import Desk
+from ha.toolsd.listener import CallListener
 from ha.toolsd.request import OPENING, number
 
 
 class Loop:
-    """What a desk needs of the worker's loop; the test has the listener called by itself."""
+    """What a listener needs of the worker's loop; the test has the listener called by itself."""
 
     def __init__(self, root: Root) -> None:
         self.root = root
@@ -49,19 +49,19 @@ def test_only_a_call_is_forked_for_and_there_may_be_no_process(
     def fork() -> int:
         raise BlockingIOError(11, "Resource temporarily unavailable")
 
-    loop, desk = Loop(Root(str(tmp_path))), Desk()
-    desk.open(loop)  # type: ignore[arg-type]
+    loop, listener = Loop(Root(str(tmp_path))), CallListener()
+    listener.open(loop)  # type: ignore[arg-type]
     monkeypatch.setattr(os, "fork", fork)
     theirs, ours = socket.socketpair()
     with theirs:
-        desk._take_in(ours)
+        listener._on_accept(ours)
         theirs.sendall(number(len(body)) + body)
         if not stays:
             theirs.close()
         loop.readers[ours.fileno()]()
         assert ours.fileno() == -1
     assert [note.startswith("warning: no process for a call") for note in loop.notes] == [True] * is_forked_for
-    desk.close()
+    listener.close()
     assert not loop.readers
 
 
@@ -70,7 +70,7 @@ def test_a_number_that_is_somebody_elses_by_now_lends_no_groups() -> None:
     other = subprocess.Popen(["sleep", "9"], user=1, group=1, extra_groups=[6])
     try:
         with pytest.raises(caller.Refused):
-            caller._become(Peer(other.pid, 65534, 65534), caller.Standing(os.getpid()))
+            caller._adopt_identity(Peer(other.pid, 65534, 65534), caller.ProcessProfile(os.getpid()))
     finally:
         other.kill()
         other.wait()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Where an XPath leads that the cib does not search by: tools name the places to it one by one."""
+"""For an XPath that the cib does not support, the tools resolve it and address each match by its path."""
 
 from __future__ import annotations
 
