@@ -7,11 +7,11 @@ from ha.cib.language.scores import MINUS_INFINITY
 from ha.pe.core.actions.apply_orderings import apply_orderings
 from ha.pe.core.actions.fencing import can_fence, fence_action
 from ha.pe.core.actions.fencing_order import fence_guest, order_resources_after
+from ha.pe.core.actions.in_flight import wait_for_in_flight
 from ha.pe.core.actions.orders import new_ordering, order_actions, order_after_each
 from ha.pe.core.actions.probes import schedule_probes
 from ha.pe.core.actions.remote import order_remote_actions
 from ha.pe.core.actions.shutdown import shutdown_action
-from ha.pe.core.actions.under_way import await_beginnings
 from ha.pe.core.configuration.changes import handle_changes, run_deferred_checks
 from ha.pe.core.constraints.location import apply_locations, apply_node_health
 from ha.pe.core.constraints.section import read_constraints
@@ -37,7 +37,7 @@ def decide(cluster: Cluster) -> None:
     schedule_fencing_and_shutdowns(cluster)
     apply_orderings(cluster)
     for resource in cluster.resources:
-        await_beginnings(resource)
+        wait_for_in_flight(resource)
 
 
 # Stage 4: scores that depend on one node alone ---------------------------------------------------------------------

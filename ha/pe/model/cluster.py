@@ -21,8 +21,8 @@ from ha.pe.model.history import ResourceHistory
 from ha.pe.model.properties import ClusterProperties
 from ha.pe.model.resource_index import ResourceIndex
 from ha.pe.model.roles import Role
-from ha.pe.model.turns import Turns
-from ha.pe.model.wishes import WishesOfAll
+from ha.pe.model.score_sum import ScoreSum
+from ha.pe.model.turns import AssignmentCounts
 
 FEATURE_SET = "3.20.5"
 """The Pacemaker feature set whose behaviour the scheduler matches. Every action carries it as an attribute."""
@@ -39,8 +39,8 @@ class Node:
     """
 
     __slots__ = (
-        "assigned_count", "attributes", "awaited", "count", "digests", "discovery", "expected_up", "fail_standby", "id",
-        "is_remote_kind", "maintenance", "name", "node", "online", "out_of_reach", "pending", "priority",
+        "assigned_count", "attributes", "awaited", "count", "digests", "discovery", "expected_up", "fail_standby",
+        "id", "is_remote_kind", "maintenance", "name", "node", "online", "out_of_reach", "pending", "priority",
         "probes_allowed", "remote", "remote_fenced", "remote_maintenance", "remote_reset", "running", "score", "seen",
         "shutdown", "standby", "unclean", "unpacked", "utilization",
     )  # fmt: skip
@@ -67,7 +67,7 @@ class Node:
         self.assigned_count = 0
 
     @property
-    def is_beyond_the_cut(self) -> bool:
+    def is_in_other_partition(self) -> bool:
         """True if the node is unreachable and our partition must stop everything. Its failures must not block that."""
         return self.out_of_reach and not self.awaited
 
@@ -263,14 +263,15 @@ class Resource(ABC):
     __slots__ = (
         "actions", "actions_by_key", "actions_by_task", "active", "agent", "allowed", "assigned", "assigning",
         "ban_after_failures", "blocked", "children", "cluster", "critical", "dangling_sources", "exclusive_discovery",
-        "failed", "failure_expiration_ms", "fence_device", "history_id", "id", "ignore_failure", "is_remote_connection",
-        "launched", "launcher", "locations", "lock_node", "lock_time", "maintenance", "managed", "meta", "migratable",
-        "migration_source", "migration_target", "multiply_active", "needs_fencing", "needs_quorum", "needs_unfencing",
-        "next_role", "notify", "operation_metas", "operations", "orig_role", "orig_xml", "parameter_cache", "parent",
-        "pending_action", "pending_node", "priority", "probed", "promotable", "promotion_priority", "reload",
-        "remote_nesting_allowed", "remote_reconnect_ms", "removed", "removed_launched", "replica_container",
-        "restarting", "start_pending", "stickiness", "stop_if_failed", "stop_unexpected", "this_with", "tickets",
-        "unassigned", "under_way", "unique", "updating_nodes", "utilization", "wishes", "with_this", "xml",
+        "failed", "failure_expiration_ms", "fence_device", "history_id", "id", "ignore_failure", "in_flight",
+        "is_remote_connection", "launched", "launcher", "locations", "lock_node", "lock_time", "maintenance",
+        "managed", "meta", "migratable", "migration_source", "migration_target", "multiply_active", "needs_fencing",
+        "needs_quorum", "needs_unfencing", "next_role", "notify", "operation_metas", "operations", "orig_role",
+        "orig_xml", "parameter_cache", "parent", "pending_action", "pending_node", "priority", "probed", "promotable",
+        "promotion_priority", "reload", "remote_nesting_allowed", "remote_reconnect_ms", "removed",
+        "removed_launched", "replica_container", "restarting", "score_sum", "start_pending", "stickiness",
+        "stop_if_failed", "stop_unexpected", "this_with", "tickets", "unassigned", "unique", "updating_nodes",
+        "utilization", "with_this", "xml",
     )  # fmt: skip
 
     def __init__(self, cluster: Cluster, id: str, xml: Element, orig_xml: Element, parent: Resource | None) -> None:
@@ -307,7 +308,7 @@ class Resource(ABC):
         self.history_id: str | None = None
         self.pending_action: str | None = None
         self.pending_node: Node | None = None
-        self.under_way: tuple[tuple[str, Node], ...] = ()
+        self.in_flight: tuple[tuple[str, Node], ...] = ()
         """The task and node of each operation that an earlier transition started and that has not finished."""
         self.lock_node: Node | None = None
         self.lock_time = 0
@@ -321,7 +322,7 @@ class Resource(ABC):
         self.actions_by_task: dict[str, list[Action]] = {}
         self.this_with: list[Colocation] = []
         self.with_this: list[Colocation] = []
-        self.wishes: WishesOfAll[Resource] | Literal[False] | None = None
+        self.score_sum: ScoreSum[Resource] | Literal[False] | None = None
         """The cached sum of its own and its dependents' scores. False if that cannot be cached, None until computed."""
         self.locations: list[Location] = []
         self.tickets: list[TicketDependency] = []
@@ -644,7 +645,7 @@ class Cluster(ClusterProperties):
         """Ids of the outermost resources that the incremental scheduler must reschedule after every change: their
         failures expire or put a node into standby, or a tie between their nodes was broken by resource counts.
         """
-        self.turns = Turns()
+        self.turns = AssignmentCounts()
         self.histories: dict[Element, list[ResourceHistory]] = {}
         self.lrm_index: dict[str, dict[str, Element]] | None = None
         self.on_fail_block: dict[str, list[Element]] | None = None

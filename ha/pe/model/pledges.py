@@ -81,16 +81,16 @@ def in_force(pledges: dict[str, Pledge], fencing_enabled: bool) -> dict[str, Ple
     All apply, unless both the CIB and every commitment have fencing enabled. Then none does, as the partition will be
     fenced.
     """
-    return {} if fencing_enabled and all(pledge.with_fencing for pledge in pledges.values()) else pledges
+    return {} if fencing_enabled and all(commitment.with_fencing for commitment in pledges.values()) else pledges
 
 
-def pledges_within(status: Element | None) -> dict[str, Pledge]:
+def read_commitments(status: Element | None) -> dict[str, Pledge]:
     """Return the stop commitments of the reachable members in the status section, by node id."""
     pledges: dict[str, Pledge] = {}
     for state in children(status, "node_state") if status is not None else ():
-        pledge = read_pledge(state.get)
-        if pledge is not None and is_true(state.get("in_ccm")) and not state.get("awaited"):
-            pledges[state.get("id") or ""] = pledge
+        commitment = read_pledge(state.get)
+        if commitment is not None and is_true(state.get("in_ccm")) and not state.get("awaited"):
+            pledges[state.get("id") or ""] = commitment
     return pledges
 
 
@@ -99,5 +99,5 @@ def policy_within(configured: str, pledges: Iterable[Pledge]) -> str:
 
     Commitments can differ from each other if a node has been away for a long time.
     """
-    allowed = min(POLICIES.index(pledge.policy) for pledge in pledges)
+    allowed = min(POLICIES.index(commitment.policy) for commitment in pledges)
     return POLICIES[allowed] if configured in POLICIES[allowed:] else configured

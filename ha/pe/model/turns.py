@@ -24,7 +24,7 @@ Given = list[tuple[str, int]]
 """The changes that one assignment caused: pairs of a node id and the number of resources that the node gained."""
 
 
-class Turns:
+class AssignmentCounts:
     """Records the count changes of the resources that are assigned, and replays those of the resources that are
     skipped.
     """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A kept model beside decisions from scratch, and changes for it to follow."""
+"""Helpers that feed CIB changes to the incremental scheduler, and compare its results with full scheduler runs."""
 
 from __future__ import annotations
 

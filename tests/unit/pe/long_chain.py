@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`python -m tests.unit.pe.long_chain KIND RESOURCES`: decides on a chain of resources that depend on each other.
+"""`python -m tests.unit.pe.long_chain KIND RESOURCES` schedules a chain of resources that depend on each other.
 
-In a thread with next to no stack: a walk along the chain that leads through calls from C ends the process at once, with
-a chain of a few hundred already. Prints how many of its resources start, stop and migrate, or the engine's complaint.
+It runs in a thread with a tiny stack, so that a recursion through C code crashes the process even for a short chain. It
+prints how many resources start, stop and migrate, or the scheduler's error.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Small CIBs to decide on, and a decision in a form that is easy to compare."""
+"""Builds small CIBs for tests, and presents a transition graph in a form that is easy to compare."""
 
 from __future__ import annotations
 

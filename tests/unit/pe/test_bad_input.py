@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What is no CIB gets a clear error; what is a strange CIB gets a decision."""
+"""An invalid CIB gets a clear error, and an unusual but valid one is scheduled."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ import random
 import pytest
 
 from ha.pe.core.engine import schedule
-from ha.pe.model import document
 from ha.pe.model.document import CibError
 from ha.pe.model.resource import MAX_INSTANCES
 from ha.te.model import parse_graph
@@ -37,7 +36,6 @@ def test_what_is_no_cib_is_refused(text: bytes) -> None:
 
 
 def test_a_cib_over_the_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(document, "SMALL_BYTES", 0)
     monkeypatch.setattr("ha.cib.language.saved_xml.MAX_DOCUMENT_BYTES", 100)
     with pytest.raises(CibError, match="the limit is 100"):
         schedule(GOOD, NOW)

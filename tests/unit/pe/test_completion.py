@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Every graph comes to an end: rings are opened where harmless, what waits in vain is held back."""
+"""Every graph can complete: cycles are broken where that is harmless, and other deadlocked actions are blocked."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""crm_simulate: what it prints, writes and refuses."""
+"""The output, the written files and the errors of crm_simulate."""
 
 from __future__ import annotations
 

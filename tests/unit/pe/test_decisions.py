@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What is decided for small clusters: one rule of behaviour per test."""
+"""Scheduler decisions for small clusters, with one rule per test."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the examples for databases come to where it is easily got wrong."""
+"""Scheduler decisions for the database examples, in situations that are easy to get wrong."""
 
 from __future__ import annotations
 

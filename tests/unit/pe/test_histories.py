@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the engine makes of histories that are odd: of other nodes, pending, expired, with private parameters."""
+"""Unusual operation histories: entries of other nodes, pending or expired entries, and private parameters."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The page about cluster options says what the policy engine does."""
+"""The reference page on cluster options matches the scheduler's option table."""
 
 from __future__ import annotations
 

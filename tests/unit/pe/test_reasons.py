@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The accounts of scores, and the causes of actions."""
+"""The recorded terms of scores, and the causes of actions."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The order in which tables are walked, and the sort for what is no order."""
+"""The iteration order of GLib's hash tables, and the merge sort for comparisons that are not transitive."""
 
 from ha.pe.model.table_order import merge_sorted, string_hash, walked
 

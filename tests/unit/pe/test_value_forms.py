@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Durations and dates mean what they say, to every reader."""
+"""Every part of the scheduler reads durations and dates as they are written."""
 
 from __future__ import annotations
 

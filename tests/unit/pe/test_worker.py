@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The pengine's machine, and what keeps its inputs."""
+"""The pengine's core, and the saving of its inputs."""
 
 from __future__ import annotations
 

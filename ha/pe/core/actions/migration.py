@@ -17,7 +17,7 @@ def can_migrate(resource: Resource, current: Node | None) -> bool:
         and not resource.failed
         and not resource.start_pending
         and current is not None
-        and ("stop", current) not in resource.under_way
+        and ("stop", current) not in resource.in_flight
         and not current.unclean
         and resource.assigned is not None
         and not resource.assigned.node.unclean

@@ -141,7 +141,7 @@ def delete_action(resource: Resource, place: Place | None, optional: bool) -> Ac
     return make_action(resource, resource.key("delete"), "delete", place, optional)
 
 
-def resource_mark(resource: Resource, task: str, optional: bool, runnable: bool) -> Action:
+def resource_pseudo_action(resource: Resource, task: str, optional: bool, runnable: bool) -> Action:
     """Return the pseudo-action for a task of a whole group or clone, such as "running". Create it if necessary."""
     action = make_action(resource, operation_key(resource.id, task), task, None, optional)
     action.set(PSEUDO)

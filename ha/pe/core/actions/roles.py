@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ha.pe.core.actions.fencing import fence_action, order_after_unfencing
+from ha.pe.core.actions.in_flight import handle_pending_stop_or_demote
 from ha.pe.core.actions.migration import abort_dangling_migration, can_migrate, create_migration_actions
 from ha.pe.core.actions.operations import (
     demote_action,
@@ -16,7 +17,6 @@ from ha.pe.core.actions.operations import (
 )
 from ha.pe.core.actions.orders import order_actions
 from ha.pe.core.actions.recurring import create_recurring_actions
-from ha.pe.core.actions.under_way import handle_pending_stop_or_demote
 from ha.pe.model.action import (
     ALWAYS_IN_GRAPH,
     FIRST_IMPLIES_THEN,
@@ -79,7 +79,7 @@ def create_role_actions(resource: Resource) -> None:
     if not moving:
         more, promote = _needs_restart(resource, current)
         stop = stop or more
-    if resource.under_way and target is not None:
+    if resource.in_flight and target is not None:
         is_stopping, is_demoting = handle_pending_stop_or_demote(resource, target.node)
         stop, promote = stop or is_stopping, promote or is_demoting
     _schedule_restart(resource, current, stop, promote)

@@ -42,7 +42,7 @@ def handle_changes(cluster: Cluster) -> None:
 def _check_history(resource: Resource, node: Node, history: ResourceHistory) -> None:
     if resource.removed:
         # An extension: wait for a probe in flight, because it may find the resource active and in need of a stop.
-        if not resource.top.is_anonymous_clone and ("monitor", node) not in resource.under_way:
+        if not resource.top.is_anonymous_clone and ("monitor", node) not in resource.in_flight:
             schedule_cleanup(resource, node, False)
         return
     active = node in resource.active

@@ -12,7 +12,7 @@ from ha.pe.core.configuration.resources import contains_remote_connection, unpac
 from ha.pe.core.placement.health import read_health_colours
 from ha.pe.model.cluster import Cluster, Node, Resource
 from ha.pe.model.node import by_name
-from ha.pe.model.pledges import in_force, pledges_within, policy_within
+from ha.pe.model.pledges import in_force, policy_within, read_commitments
 
 
 def read_configuration(cluster: Cluster) -> None:
@@ -27,7 +27,7 @@ def read_configuration(cluster: Cluster) -> None:
     if resources is not None:
         implied = _read_remote_nodes(cluster, resources)
         _read_resources(cluster, [*resources, *implied])
-    if binding := [pledge.unmanaged for pledge in cluster.pledges.values() if pledge.binds]:
+    if binding := [commitment.unmanaged for commitment in cluster.pledges.values() if commitment.binds]:
         _manage_all_but(cluster.resources, frozenset.intersection(*binding))
     _read_tags(cluster, cluster.document.section("tags"))
 
@@ -59,7 +59,9 @@ def _read_options(cluster: Cluster) -> None:
     cluster.have_fencing = cluster.flag("have-watchdog")
     cluster.unfencing = _mentions_unfencing(cluster)
     if not cluster.quorate:
-        cluster.pledges = in_force(pledges_within(cluster.document.section("status")), cluster.flag("fencing-enabled"))
+        cluster.pledges = in_force(
+            read_commitments(cluster.document.section("status")), cluster.flag("fencing-enabled")
+        )
     cluster.fencing_enabled = cluster.flag("fencing-enabled") and not cluster.pledges
     cluster.fence_action = cluster.option("fencing-action")
     cluster.concurrent_fencing = cluster.flag("concurrent-fencing")
@@ -69,7 +71,7 @@ def _read_options(cluster: Cluster) -> None:
     cluster.no_quorum_policy = _quorum_policy(cluster)
     cluster.stop_removed_resources = cluster.flag("stop-removed-resources")
     cluster.cancel_removed_actions = cluster.flag("cancel-removed-actions")
-    is_bound = any(pledge.binds for pledge in cluster.pledges.values())
+    is_bound = any(commitment.binds for commitment in cluster.pledges.values())
     cluster.in_maintenance = cluster.flag("maintenance-mode") and not is_bound
     cluster.start_failure_fatal = cluster.flag("start-failure-is-fatal")
     cluster.startup_fencing = cluster.fencing_enabled and cluster.flag("startup-fencing")

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from ha.cib.language.scores import INFINITY
 from ha.cib.language.values import is_true
-from ha.pe.core.actions.operations import resource_mark
+from ha.pe.core.actions.operations import resource_pseudo_action
 from ha.pe.core.actions.orders import order_actions
 from ha.pe.core.actions.relations import UPDATED_FIRST, UPDATED_THEN, update_for_orderings, update_ordered_actions
 from ha.pe.core.placement.assignment import assign_resource
@@ -57,13 +57,13 @@ def create_instance_actions(collection: Resource, instances: list[Resource]) -> 
     for instance in instances:
         instance.create_actions()
         states.add(instance)
-    start = resource_mark(collection, "start", not states.starting, True)
-    started = resource_mark(collection, "running", not states.starting, False)
+    start = resource_pseudo_action(collection, "start", not states.starting, True)
+    started = resource_pseudo_action(collection, "running", not states.starting, False)
     started.priority = INFINITY
     if states.active or states.starting:
         started.set(RUNNABLE)
-    stop = resource_mark(collection, "stop", not states.stopping, True)
-    stopped = resource_mark(collection, "stopped", not states.stopping, True)
+    stop = resource_pseudo_action(collection, "stop", not states.stopping, True)
+    stopped = resource_pseudo_action(collection, "stopped", not states.stopping, True)
     stopped.priority = INFINITY
     if not states.restarting:
         stop.set(MIGRATABLE)

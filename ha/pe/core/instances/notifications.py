@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from ha.cib.language.history import notify_key
 from ha.cib.language.scores import INFINITY
-from ha.pe.core.actions.operations import make_action, resource_mark
+from ha.pe.core.actions.operations import make_action, resource_pseudo_action
 from ha.pe.core.actions.orders import order_actions
 from ha.pe.model.action import FIRST_IMPLIES_THEN, OPTIONAL, ORDERED, PSEUDO, RUNNABLE, newest_action
 from ha.pe.model.cluster import Action, CandidateTable, Node, Place, Resource
@@ -69,8 +69,8 @@ class CloneNotifications:
     def add_promote_and_demote(self, promoting: bool, demoting: bool) -> None:
         """Create the clone's promote and demote pseudo-actions, and those for their notifications."""
         for task, happens in (("promote", promoting), ("demote", demoting)):
-            pseudo = resource_mark(self.clone, task, not happens, True)
-            done = resource_mark(self.clone, task + "d", not happens, True)
+            pseudo = resource_pseudo_action(self.clone, task, not happens, True)
+            done = resource_pseudo_action(self.clone, task + "d", not happens, True)
             done.priority = INFINITY
             if task == "promote":
                 if self.promote is None:

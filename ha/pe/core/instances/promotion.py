@@ -15,9 +15,9 @@ from ha.pe.core.constraints.colocation import has_influence, this_with_colocatio
 from ha.pe.core.constraints.location import node_attribute
 from ha.pe.core.constraints.tickets import require_promotion_tickets
 from ha.pe.core.instances.order import compare_instances
+from ha.pe.core.placement.chain_scores import place_value, same_value
 from ha.pe.core.placement.colocation_scores import intersect_nodes, report_change
 from ha.pe.core.placement.instance_search import find_compatible_instance
-from ha.pe.core.placement.wishes import place_value, same_value
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.model.action import (
     FIRST_IMPLIES_THEN_GRAPHED,

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from ha.cib.language import scores
 from ha.cib.language.scores import INFINITY, MINUS_INFINITY
-from ha.pe.core.actions.operations import resource_mark
+from ha.pe.core.actions.operations import resource_pseudo_action
 from ha.pe.core.actions.orders import new_ordering, order_starts, order_stops, order_tasks
 from ha.pe.core.configuration.bundle_definition import (
     BundleDefinition,
@@ -294,8 +294,8 @@ class Bundle(Collection):
         self.child.create_actions()
         if self.child.promotable:
             for task, done in (("promote", "promoted"), ("demote", "demoted")):
-                resource_mark(self, task, True, True)
-                resource_mark(self, done, True, True).priority = INFINITY
+                resource_pseudo_action(self, task, True, True)
+                resource_pseudo_action(self, done, True, True).priority = INFINITY
 
     def create_probe(self, node: Node) -> bool:
         created = False

@@ -10,7 +10,7 @@ from ha.cib.language.element import children
 from ha.cib.language.scores import INFINITY
 from ha.cib.language.values import is_true
 from ha.pe.core.actions import probes, relations
-from ha.pe.core.actions.operations import resource_mark, set_next_role
+from ha.pe.core.actions.operations import resource_pseudo_action, set_next_role
 from ha.pe.core.actions.orders import order_starts, order_stops, order_tasks
 from ha.pe.core.configuration.resources import INSTANCE_NUMBER, flag_value, unpack_resource
 from ha.pe.core.constraints import colocation as colocations
@@ -262,7 +262,7 @@ class Group(Collection):
             member.create_actions()
         tasks = _PSEUDO_TASKS + (_PROMOTION_PSEUDO_TASKS if is_true(self.meta.get("promotable")) else ())
         for task in tasks:
-            resource_mark(self, task, True, True)
+            resource_pseudo_action(self, task, True, True)
 
     def create_probe(self, node: Node) -> bool:
         return probes.probe_on_node(self, node)

@@ -13,7 +13,7 @@ from ha.pe.core.actions.orders import order_tasks
 from ha.pe.core.configuration.digests import meta_name
 from ha.pe.core.constraints import colocation as colocations
 from ha.pe.core.constraints import location as locations
-from ha.pe.core.placement import assignment, colocation_scores, utilization, wishes
+from ha.pe.core.placement import assignment, chain_scores, colocation_scores, utilization
 from ha.pe.core.placement.node_scores import ban_everywhere, ban_node
 from ha.pe.model.action import (
     FIRST_IMPLIES_THEN,
@@ -74,7 +74,7 @@ class Primitive(Resource):
             return None
         self.assigning = True
         self._apply_colocations()
-        wishes.forget_sums(self)
+        chain_scores.invalidate_sums(self)
         if self.next_role is Role.STOPPED:
             ban_everywhere(self, "target-role")
         elif self.next_role > self.orig_role and cluster.is_frozen:
@@ -118,7 +118,7 @@ class Primitive(Resource):
             self.cluster.reporter.tentative(self)
         if primary.unassigned:
             primary.assign(None, True)
-        wishes.forget_sums(self)
+        chain_scores.invalidate_sums(self)
         self.colocate_as_dependent(primary, colocation)
         if backup is not None:
             kept = any_available(self.allowed)

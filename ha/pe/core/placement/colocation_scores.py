@@ -20,16 +20,16 @@ from ha.pe.core.constraints.colocation import (
     this_with_colocations,
     with_this_colocations,
 )
-from ha.pe.core.placement.node_scores import ban_node
-from ha.pe.core.placement.wishes import (
+from ha.pe.core.placement.chain_scores import (
+    contributed_scores,
     folded_value,
-    forget_sums,
+    invalidate_sums,
     place_value,
     same_value,
-    sum_with_followers,
+    sum_with_dependents,
     table_with_sum,
-    wishes_of,
 )
+from ha.pe.core.placement.node_scores import ban_node
 from ha.pe.model.cluster import CandidateTable, Colocation, Place, Resource
 from ha.pe.model.node import any_available, copy_table
 from ha.pe.model.resource import Select
@@ -144,7 +144,7 @@ def _add_matching_scores(
     factor: float,
     only_positive: bool,
 ) -> None:
-    best = wishes_of(colocation, source)
+    best = contributed_scores(colocation, source)
     for entry in work.values():
         score = best.get(folded_value(entry, colocation.node_attribute, target), MINUS_INFINITY)
         if (
@@ -187,7 +187,7 @@ def add_colocated_scores(
         return table
     if table is not None and factor == 1.0 and select == Select.ACTIVE:
         assert colocation is not None
-        known = sum_with_followers(colocation, source)
+        known = sum_with_dependents(colocation, source)
         result = None if known is None else table_with_sum(table, known)
         if result is not None:
             return result
@@ -246,7 +246,7 @@ def add_dependent_scores(colocation: Colocation, primary: Resource) -> None:
     assert result is not None
     if result is not primary.allowed:
         report_change(primary, result, colocation.id)
-        forget_sums(primary)
+        invalidate_sums(primary)
         primary.allowed = result
 
 

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from ha.pe.core.placement.assignment import sort_table
-from ha.pe.core.placement.wishes import place_value, same_value
+from ha.pe.core.placement.chain_scores import place_value, same_value
 from ha.pe.model.cluster import Place, Resource
 from ha.pe.model.roles import Role
 

@@ -161,7 +161,9 @@ def _removed_resource(cluster: Cluster, entry: Element, id: str) -> Resource | N
     resource.removed_launched = entry.get("container") is not None
     resource.removed = True
     cluster.resources.append(resource)
-    if cluster.stop_removed_resources or any(pledge.stops(base_name(id)) for pledge in cluster.pledges.values()):
+    if cluster.stop_removed_resources or any(
+        commitment.stops(base_name(id)) for commitment in cluster.pledges.values()
+    ):
         ban_everywhere(resource, "removed from the configuration")
     else:
         resource.managed = False
@@ -270,7 +272,7 @@ def _apply_on_fail(resource: Resource, node: Node, on_fail: OnFail, known_active
     elif on_fail is OnFail.STANDBY_NODE:
         node.standby = node.fail_standby = True
         cluster.unsettled[resource.outermost.id] = None
-    elif on_fail is OnFail.BLOCK and not node.is_beyond_the_cut:
+    elif on_fail is OnFail.BLOCK and not node.is_in_other_partition:
         resource.managed = False
         resource.blocked = True
     elif on_fail is OnFail.BAN:

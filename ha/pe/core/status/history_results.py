@@ -245,7 +245,11 @@ def _by_exit_code(entry: Entry, findings: Findings, expired: bool) -> None:
 
 def _block_if_unrecoverable(entry: Entry) -> None:
     # A stop that can never succeed, on a node that cannot be fenced.
-    if entry.task == "stop" and not entry.node.is_beyond_the_cut and not can_fence(entry.resource.cluster, entry.node):
+    if (
+        entry.task == "stop"
+        and not entry.node.is_in_other_partition
+        and not can_fence(entry.resource.cluster, entry.node)
+    ):
         entry.resource.managed = False
         entry.resource.blocked = True
 
@@ -303,7 +307,7 @@ def _mask_probe_failure(entry: Entry, findings: Findings) -> None:
 def _record_pending(entry: Entry, last_failure: Element | None) -> None:
     resource = entry.resource
     if entry.element.get("crm-debug-origin") == UNDER_WAY and not entry.node.out_of_reach:
-        resource.under_way += ((entry.task, entry.node),)
+        resource.in_flight += ((entry.task, entry.node),)
     if _failure_is_newer(entry, last_failure):
         return
     if entry.task == "start":
@@ -368,7 +372,7 @@ def _is_committed_to_stop(entry: Entry) -> bool:
     own = pledges.get(entry.node.id)
     if own is not None and primitive_id in own.unmanaged:
         return False
-    return any(pledge.stops(primitive_id) for pledge in pledges.values())
+    return any(commitment.stops(primitive_id) for commitment in pledges.values())
 
 
 def _handle_failure(entry: Entry, parent: Resource, findings: Findings) -> None:

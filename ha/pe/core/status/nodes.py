@@ -106,9 +106,9 @@ def _apply_commitment(cluster: Cluster, node: Node) -> None:
 
     As a result, the cluster's maintenance-mode may apply to only some of its nodes.
     """
-    pledge = cluster.pledges.get(node.id)
+    commitment = cluster.pledges.get(node.id)
     is_wanted = node.maintenance or (cluster.flag("maintenance-mode") and not cluster.in_maintenance)
-    node.maintenance = is_wanted and (pledge is None or not pledge.binds)
+    node.maintenance = is_wanted and (commitment is None or not commitment.binds)
 
 
 def _member_since(cluster: Cluster, element: Element) -> int:

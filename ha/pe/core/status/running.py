@@ -57,7 +57,7 @@ def _must_stop_after_partition(resource: Resource) -> bool:
 
     multiple-active=block is then ignored, because the other partition relies on the stops. This is an extension.
     """
-    return any(node.is_beyond_the_cut for node in resource.cluster.nodes)
+    return any(node.is_in_other_partition for node in resource.cluster.nodes)
 
 
 def _apply_policy(resource: Resource) -> None:

@@ -12,11 +12,11 @@ from ha.cib.language.scores import INFINITY, MINUS_INFINITY
 R = TypeVar("R")
 
 
-Wishes = dict[str | None, int]
+BestScores = dict[str | None, int]
 """A resource's best score among available nodes, for each lower-case value of a node attribute. Absent means banned."""
 
 
-class WishesOfAll(Generic[R]):
+class ScoreSum(Generic[R]):
     """The sum of the scores of a resource and all its colocated dependents, by node name.
 
     Adding the sum to a score table replaces adding each resource's scores in turn, but only if the order of the
@@ -26,14 +26,14 @@ class WishesOfAll(Generic[R]):
 
     __slots__ = ("_least", "_reach", "_total", "parts_of")
 
-    def __init__(self, own: Wishes) -> None:
+    def __init__(self, own: BestScores) -> None:
         self._total = own
         self._least = dict(own)
         self._reach = _reach(own.values())
         self.parts_of: list[R] = []
         """The resources whose own sums include this one, and become invalid with it."""
 
-    def add(self, other: WishesOfAll[R]) -> None:
+    def add(self, other: ScoreSum[R]) -> None:
         for name, score in self._total.items():
             self._total[name] = scores.add(score, other._total.get(name, MINUS_INFINITY))
             self._least[name] = min(self._least[name], other._least.get(name, MINUS_INFINITY))

@@ -25,8 +25,8 @@ def handle_pending_stop_or_demote(resource: Resource, node: Node) -> tuple[bool,
 
     Such an operation cannot be cancelled, so the caller starts or promotes the resource again afterwards.
     """
-    is_stopping = ("stop", node) in resource.under_way
-    is_demoting = ("demote", node) in resource.under_way and resource.orig_role is Role.PROMOTED
+    is_stopping = ("stop", node) in resource.in_flight
+    is_demoting = ("demote", node) in resource.in_flight and resource.orig_role is Role.PROMOTED
     if is_stopping:
         resource.stop_unexpected = False
     if is_demoting:
@@ -34,16 +34,16 @@ def handle_pending_stop_or_demote(resource: Resource, node: Node) -> tuple[bool,
     return is_stopping, is_demoting
 
 
-def await_beginnings(resource: Resource) -> None:
+def wait_for_in_flight(resource: Resource) -> None:
     """Keep the resource's starts, promotions and probes that are in flight in the graph, so that others wait for them.
 
     Call this after all orderings are applied. The actions stay optional, because the resource already counts as started
     or promoted, and requiring them would restart its dependents.
     """
     for child in resource.children:
-        await_beginnings(child)
+        wait_for_in_flight(child)
     refreshed = resource.cluster.refreshed.get(resource.xml_id, ()) if resource.cluster.refreshed else ()
-    for task, node in (*resource.under_way, *(("monitor", node) for node in refreshed)):
+    for task, node in (*resource.in_flight, *(("monitor", node) for node in refreshed)):
         if task in _ENDS:
             for action in actions_on_node(resource, resource.key(task), node):
                 _keep_with_pseudo_actions(action, resource.outermost, _ENDS[task])

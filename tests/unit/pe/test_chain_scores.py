@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Colocated resources hear all that follow them: by sums kept for all, or one after another, to the same effect."""
+"""Cached sums of scores along colocation chains give the same result as adding each resource's scores in turn."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 
 from ha.cli.compat.crm_simulate.scores import ScoreLines
 from ha.pe.core.engine import schedule
-from ha.pe.core.placement import colocation_scores, wishes
+from ha.pe.core.placement import chain_scores, colocation_scores
 from tests.unit.pe.long_chain import chain
 from tests.unit.pe.small_cib import NOW, absent, cib, primitive, running
 
@@ -50,19 +50,19 @@ def test_sums_are_what_asking_each_comes_to(monkeypatch: pytest.MonkeyPatch) -> 
     texts = [tied_together(random.Random(number)) for number in range(60)]
     by_sums = [decided(text) for text in texts]
     asked = []
-    monkeypatch.setattr(colocation_scores, "sum_with_followers", lambda *about: asked.append(about))
+    monkeypatch.setattr(colocation_scores, "sum_with_dependents", lambda *about: asked.append(about))
     assert [decided(text) for text in texts] == by_sums
     assert len(asked) > len(texts)
 
 
 @pytest.mark.parametrize("kind", ["colocated", "colocated backwards", "in a group"])
 def test_each_resource_of_a_chain_is_asked_a_few_times_only(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    original, asked = wishes._best_scores, []
+    original, asked = chain_scores._best_scores, []
 
-    def counted(resource: wishes.Resource, attribute: str) -> wishes.Wishes:
+    def counted(resource: chain_scores.Resource, attribute: str) -> chain_scores.BestScores:
         asked.append(resource)
         return original(resource, attribute)
 
-    monkeypatch.setattr(wishes, "_best_scores", counted)
+    monkeypatch.setattr(chain_scores, "_best_scores", counted)
     schedule(chain(kind, 300), NOW)
     assert 0 < len(asked) <= 2 * 300

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What is stopped without quorum, by the configuration and the pledges. Whole clusters: tests/scenarios/pledged-*."""
+"""Which resources stop without quorum, given the configuration and the stop commitments.
+
+The scenarios in tests/scenarios cover whole clusters.
+"""
 
 from __future__ import annotations
 
@@ -25,8 +28,8 @@ def stopped(
     history = [{node: {name: operation(name, "start", node)}} for name, node in (("A", "n1"), ("B", "n2"))]
     resources = f'<group id="G">{primitive("A", meta=meta)}</group>{primitive("B")}'
     root = etree.fromstring(cib(options=options, resources=resources, history=history, quorum=quorum))
-    for state, pledge in zip(root.iter("node_state"), pledges, strict=True):
-        state.attrib.update(pledge.attributes() if pledge is not None else {})
+    for state, commitment in zip(root.iter("node_state"), pledges, strict=True):
+        state.attrib.update(commitment.attributes() if commitment is not None else {})
     graph = schedule(etree.tostring(root), NOW).graph_xml.decode()
     return "".join(name for name in "AB" if f'operation_key="{name}_stop_0"' in graph)
 

@@ -15,7 +15,7 @@ from ha.pe.core.constraints.colocation import UNAME, has_influence, with_this_co
 from ha.pe.core.constraints.location import node_attribute
 from ha.pe.model.cluster import Candidate, CandidateTable, Colocation, Place, Resource
 from ha.pe.model.node import available, copy_table
-from ha.pe.model.wishes import Wishes, WishesOfAll
+from ha.pe.model.score_sum import BestScores, ScoreSum
 
 # Attribute values that colocations use -- ---------------------------------------------------------------------------
 
@@ -70,7 +70,7 @@ def has_own_preferences(colocation: Colocation, resource: Resource) -> bool:
     )
 
 
-def wishes_of(colocation: Colocation, resource: Resource) -> Wishes:
+def contributed_scores(colocation: Colocation, resource: Resource) -> BestScores:
     """Return the scores that `resource` contributes to the other resource of the colocation, by attribute value."""
     if not has_own_preferences(colocation, resource):
         return _best_scores(resource, colocation.node_attribute)
@@ -86,8 +86,8 @@ def wishes_of(colocation: Colocation, resource: Resource) -> Wishes:
     return best
 
 
-def _best_scores(resource: Resource, attribute: str) -> Wishes:
-    best: Wishes = {}
+def _best_scores(resource: Resource, attribute: str) -> BestScores:
+    best: BestScores = {}
     for entry in resource.allowed.values():
         if available(entry):
             value = folded_value(entry, attribute, resource)
@@ -99,34 +99,34 @@ def _best_scores(resource: Resource, attribute: str) -> Wishes:
 # Sums over all dependents ----- -------------------------------------------------------------------------------------
 
 
-def sum_with_followers(colocation: Colocation, resource: Resource) -> WishesOfAll[Resource] | None:
+def sum_with_dependents(colocation: Colocation, resource: Resource) -> ScoreSum[Resource] | None:
     """Return the cached sum of the scores of the resource and all its dependents.
 
     Return None if they cannot be summed in advance. The caller must then add each resource's scores in turn.
     """
     if colocation.node_attribute != UNAME or has_own_preferences(colocation, resource):
         return None
-    if resource.wishes is None:
+    if resource.score_sum is None:
         # Cache a failure too, because each attempt may visit all dependents.
-        resource.wishes = _add_up(resource) or False
-    return resource.wishes or None
+        resource.score_sum = _add_up(resource) or False
+    return resource.score_sum or None
 
 
-def _add_up(resource: Resource) -> WishesOfAll[Resource] | None:
+def _add_up(resource: Resource) -> ScoreSum[Resource] | None:
     if not resource.unassigned or resource.updating_nodes or resource.outermost.has_instances:
         return None
     if resource.cluster.have_remote_nodes:
         # Remote nodes become available or unavailable during assignment, which would invalidate the sums.
         return None
     best = _best_scores(resource, UNAME)
-    found: WishesOfAll[Resource] = WishesOfAll(best)
+    found: ScoreSum[Resource] = ScoreSum(best)
     followers = []
     resource.updating_nodes = True
     for colocation in with_this_colocations(resource):
         if has_influence(colocation):
             dependent = colocation.dependent
             follower = dependent.children[0] if dependent.is_group else dependent
-            more = sum_with_followers(colocation, follower) if colocation.score >= INFINITY else None
+            more = sum_with_dependents(colocation, follower) if colocation.score >= INFINITY else None
             if more is None:
                 break
             found.add(more)
@@ -140,7 +140,7 @@ def _add_up(resource: Resource) -> WishesOfAll[Resource] | None:
     return None
 
 
-def table_with_sum(table: CandidateTable, total: WishesOfAll[Resource]) -> CandidateTable | None:
+def table_with_sum(table: CandidateTable, total: ScoreSum[Resource]) -> CandidateTable | None:
     """Return a copy of `table` with the summed scores added, or None if the order of the additions might matter."""
     if not total.can_add_to(entry.score for entry in table.values()):
         return None
@@ -157,11 +157,11 @@ def _node_name(entry: Candidate) -> str:
     return entry.node.attributes[UNAME].lower()
 
 
-def forget_sums(resource: Resource) -> None:
+def invalidate_sums(resource: Resource) -> None:
     """Invalidate every cached sum that includes the resource's scores. Call this before changing its score table."""
     waiting = [resource]
     while waiting:
         changed = waiting.pop()
-        if changed.wishes:
-            waiting.extend(changed.wishes.parts_of)
-            changed.wishes = None
+        if changed.score_sum:
+            waiting.extend(changed.score_sum.parts_of)
+            changed.score_sum = None
