@@ -27,7 +27,7 @@ def scheduler() -> list:
         return []
     modules = sorted(
         str(path)
-        for room in ("ha/pe/core", "ha/pe/model")
+        for room in ("ha/pe/core", "ha/pe/incremental", "ha/pe/model")
         for path in Path(room).rglob("*.py")
         if path.name not in INTERPRETED
     )

@@ -190,16 +190,18 @@ class Action:
         return f"Action({self.uuid}@{self.node.name if self.node else None})"
 
 
-class Ordering(NamedTuple):
+class Ordering:
     """An ordering that is not yet applied to actions. Each end is either an action, or a resource and an action key."""
 
-    first_resource: Resource | None
-    first_key: str | None
-    first_action: Action | None
-    then_resource: Resource | None
-    then_key: str | None
-    then_action: Action | None
-    flags: int
+    __slots__ = ("first_action", "first_key", "first_resource", "flags", "then_action", "then_key", "then_resource")
+
+    def __init__(
+        self, first_resource: Resource | None, first_key: str | None, first_action: Action | None,
+        then_resource: Resource | None, then_key: str | None, then_action: Action | None, flags: int,
+    ) -> None:  # fmt: skip
+        self.first_resource, self.first_key, self.first_action = first_resource, first_key, first_action
+        self.then_resource, self.then_key, self.then_action = then_resource, then_key, then_action
+        self.flags = flags
 
 
 class Location:

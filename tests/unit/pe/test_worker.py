@@ -209,7 +209,7 @@ def test_a_large_cib_does_not_fill_the_disk(tmp_path: Path, monkeypatch: pytest.
 
 def test_inputs_of_earlier_workers_count_in_the_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     request, earlier = Decide(bytes(100), NOW), inputs(tmp_path)
-    for _ in range(4 * saved_inputs.WEIGHED_AT_ONCE):
+    for _ in range(4 * saved_inputs.SIZES_READ_PER_SAVE):
         last = earlier.save(request)
     monkeypatch.setattr(saved_inputs, "MAX_BYTES", 12_000)
     kept = inputs(tmp_path)
