@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Disk and shared memory of the cib. `reader` is for every process that reads; the rest is the cib's own."""
+"""The CIB on disk and in shared memory. Any process may use the modules that read; only the cib worker writes."""

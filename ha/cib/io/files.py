@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The durable CIB: cib.xml with its digest, rotated backups, and the journal of what came after.
+"""The CIB on disk: cib.xml with its digest, rotated backups, and the journal of later changes.
 
-    cib.xml, cib.xml.sig          the newest checkpoint and the SHA-256 of the file (two lines while it is replaced)
-    cib-N.raw, cib-N.raw.sig      earlier ones; cib.last holds the next N
-    journal                       records: length, CRC-32, data. A torn end is cut off: it was never acknowledged.
-    dropped-*.xml                 what a merge dropped
+    cib.xml, cib.xml.sig          the newest checkpoint and its SHA-256 (two digests while it is being replaced)
+    cib-N.raw, cib-N.raw.sig      earlier checkpoints; cib.last holds the next N
+    journal                       records of length, CRC-32 and data; a torn last one was never acknowledged
+    dropped-*.xml                 CIBs that were discarded when partitions merged
 
-The names are those that operators' tools know (reference/cli, section 4).
+The names of the checkpoints are Pacemaker's, which operators' tools know.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _MODE = 0o600
 
 
 def write_file(path: Path, data: bytes) -> None:
-    """Replace `path`: the old file or the new one is there after a power cut, never a mixture."""
+    """Replace a file atomically, so that a power cut leaves either the old or the new content."""
     temporary = path.with_name(path.name + ".new")
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, _MODE)
     try:
@@ -51,7 +51,9 @@ def _hash(data: bytes) -> str:
 
 
 class CibFiles:
-    """The files of one folder (root.cib_dir). Methods raise OSError; the caller repeats or reports."""
+    """Reads and writes the files in the CIB's directory. All methods raise OSError, which the caller retries or
+    reports.
+    """
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -62,15 +64,17 @@ class CibFiles:
     # Loading ---------------------------------------------------------------------------------------------------------
 
     def load(self) -> tuple[bytes, tuple[bytes, ...], tuple[str, ...]]:
-        """(document or b"", records of the journal, notes on damage). Nothing needs to be written for it: what of the
-        folder's needs is missing is made by the first write, or fails then."""
+        """Return the stored document (empty if there is none), the journal's records, and warnings about damaged files.
+
+        Loading works on a read-only disk. A missing directory or journal is created by the first write.
+        """
         notes: list[str] = []
         xml = self._load_document(notes)
         records = self._load_journal(notes)
         return xml, records, tuple(notes)
 
     def _load_document(self, notes: list[str]) -> bytes:
-        """cib.xml, or the newest backup that is whole. Damaged files are put aside, not deleted."""
+        """Return cib.xml, or the newest intact backup if it is damaged. A damaged cib.xml is renamed, not deleted."""
         for path in [self.folder / "cib.xml", *self._backups()]:
             if not exists(path):
                 continue
@@ -81,12 +85,14 @@ class CibFiles:
                 return data
             notes.append(f"{path} is not used: {fault}")
             if path.name == "cib.xml":
-                with contextlib.suppress(OSError):  # it is replaced by the next checkpoint then
+                with contextlib.suppress(OSError):  # the next checkpoint overwrites it instead
                     os.replace(path, self.folder / f"cib.auto.{_hash(data)[:8]}")
         return b""
 
     def _backups(self) -> list[Path]:
-        """The newest first: backwards through the ring of numbers, for the clock may have been set back."""
+        """Return the backups, newest first. They are ordered by their numbers, because the clock may have been set
+        back.
+        """
         newest, found = self._next_backup() - 1, self._numbered_backups()
         return [found[number] for number in sorted(found, key=lambda number: (newest - number) % MAX_BACKUPS)]
 
@@ -94,7 +100,9 @@ class CibFiles:
         return {int(path.stem[4:]): path for path in self.folder.glob("cib-*.raw") if path.stem[4:].isdecimal()}
 
     def _next_backup(self) -> int:
-        """As cib.last says. Where that is lost or damaged, the files' dates are all there is to go by."""
+        """Return the number for the next backup from cib.last or, if that is missing or damaged, from the
+        files' dates.
+        """
         try:
             return int((self.folder / "cib.last").read_bytes()) % MAX_BACKUPS
         except (OSError, ValueError):
@@ -115,12 +123,12 @@ class CibFiles:
         return records
 
     def _open_journal(self) -> None:
-        """For appending; made if it is not there."""
+        """Open the journal for appending after its last intact record, and create it if it is missing."""
         self.folder.mkdir(mode=0o750, parents=True, exist_ok=True)
         path = self.folder / "journal"
         journal = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, _MODE)
         try:
-            sync_folder(self.folder)  # its name may be new, or that of a checkpoint whose worker died before this sync
+            sync_folder(self.folder)  # the file may be new, or renamed by a worker that died before syncing
             os.lseek(journal, self._good_bytes, os.SEEK_SET)
         except OSError:
             os.close(journal)
@@ -130,12 +138,12 @@ class CibFiles:
     # Writing ---------------------------------------------------------------------------------------------------------
 
     def append(self, records: tuple[bytes, ...], durable: bool) -> None:
-        """On return the records outlive this process, and when `durable` a power cut."""
+        """Append records to the journal. They then survive a crash of this process and, if `durable`, a power cut."""
         data = b"".join(_FRAME.pack(len(record), zlib.crc32(record)) + record for record in records)
         if self._journal < 0:
             self._open_journal()
         if self._is_torn:
-            # Nothing may follow what a failed write left: all behind it would be cut off at the next load.
+            # Remove the remains of a failed write, or the next load would discard all records after them.
             os.ftruncate(self._journal, self._good_bytes)
             os.lseek(self._journal, self._good_bytes, os.SEEK_SET)
         self._is_torn = True
@@ -146,15 +154,15 @@ class CibFiles:
         self._is_torn = False
 
     def checkpoint(self, request: CheckpointCib) -> None:
-        """Replace cib.xml, keep the old one as a backup if wanted, and begin the journal anew."""
+        """Replace cib.xml, keep the old one as a backup if requested, and start a new journal."""
         self.folder.mkdir(mode=0o750, parents=True, exist_ok=True)
         path, sig = self.folder / "cib.xml", self.folder / "cib.xml.sig"
         data = request.xml + b"\n"
-        old = _digest_in_force(path, sig)
+        old = _current_digests(path, sig)
         if request.backup and exists(path):
             self._back_up(path, sig)
-        # Each name is certain before the next is replaced: a power cut may otherwise keep the later one alone, and a
-        # new document without its digest, or a new journal without its document, has lost what the old ones held.
+        # Sync each rename before the next. Otherwise a power cut could keep only the later one, and a new document
+        # without its digest, or a new journal without its document, would lose acknowledged changes.
         write_file(sig, "\n".join([_hash(data), *old, ""]).encode())
         sync_folder(self.folder)
         write_file(path, data)
@@ -170,7 +178,7 @@ class CibFiles:
         number = self._next_backup()
         newest = self.folder / f"cib-{(number - 1) % MAX_BACKUPS}.raw"
         if exists(newest) and os.path.samefile(newest, path):
-            return  # by a checkpoint that failed afterwards: repeated, it would push out all others
+            return  # a failed checkpoint made this backup already; each retry would displace an older one
         for source, target in ((path, f"cib-{number}.raw"), (sig, f"cib-{number}.raw.sig")):
             if exists(source):
                 temporary = self.folder / (target + ".new")
@@ -178,11 +186,11 @@ class CibFiles:
                     os.unlink(temporary)
                 os.link(source, temporary)
                 os.replace(temporary, self.folder / target)
-        sync_folder(self.folder)  # else a power cut may leave cib.last calling the oldest backup the newest
+        sync_folder(self.folder)  # or after a power cut cib.last could name the oldest backup as the newest
         write_file(self.folder / "cib.last", f"{(number + 1) % MAX_BACKUPS}\n".encode())
 
     def keep_dropped(self, version: Version, xml: bytes) -> str:
-        """Keep a CIB that a merge dropped; the oldest of more than MAX_DROPPED go. Returns the path."""
+        """Save a discarded CIB in a file and return its path. Only the newest MAX_DROPPED such files are kept."""
         self.folder.mkdir(mode=0o750, parents=True, exist_ok=True)
         path = self.folder / f"dropped-{version}-{_hash(xml)[:8]}.xml"
         write_file(path, xml + b"\n")
@@ -196,18 +204,25 @@ class CibFiles:
             self._journal = -1
 
 
-def _digest_in_force(path: Path, sig: Path) -> list[str]:
-    """That of the document, unless it is damaged. After a checkpoint that failed it is not the first in `sig`."""
+def _current_digests(path: Path, sig: Path) -> list[str]:
+    """Return the digests that must stay in the .sig file for the current cib.xml to remain valid; none if it is
+    damaged.
+
+    After a failed checkpoint, the document's digest is not the first one in that file.
+    """
     known = sig.read_text(encoding="ascii", errors="replace").split() if exists(sig) else None
     try:
         digest = _hash(path.read_bytes())
-    except OSError:  # what cannot be read can still be replaced
+    except OSError:  # an unreadable file can still be replaced
         return (known or [])[-2:]
     return [digest] if known is None or digest in known else []
 
 
 def _read_document(path: Path) -> tuple[bytes, str]:
-    """(data, fault): fault is "" for a whole CIB. A file without a .sig was put there by hand, and is judged as XML."""
+    """Return the content of a CIB file, and why it is unusable, or "" if it is intact.
+
+    A file without a .sig was put there by hand, and is only checked to be a well-formed CIB.
+    """
     if path.stat().st_size > MAX_DOCUMENT_BYTES:
         return b"", f"larger than {MAX_DOCUMENT_BYTES} bytes"
     data = path.read_bytes()
@@ -223,13 +238,13 @@ def _read_document(path: Path) -> tuple[bytes, str]:
 
 
 def _records(data: bytes) -> tuple[tuple[bytes, ...], int]:
-    """The whole records from the start, and where they end."""
+    """Return the intact records at the start of a journal, and the offset at which they end."""
     records: list[bytes] = []
     at = 0
     while at + _FRAME.size <= len(data):
         length, crc = _FRAME.unpack_from(data, at)
         record = data[at + _FRAME.size : at + _FRAME.size + length]
-        # Zeros, which a file system may leave where data never arrived, would be an empty record with a right checksum.
+        # A file system may leave zeros where data was never written. They would pass as an empty record.
         if length == 0 or length > MAX_RECORD_BYTES or len(record) < length or zlib.crc32(record) != crc:
             break
         records.append(record)

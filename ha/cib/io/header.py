@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The header of a generation in shared memory, with its version."""
+"""The header of a CIB generation in shared memory."""
 
 from __future__ import annotations
 
@@ -10,7 +10,9 @@ from ha.cib.msg import Version
 
 
 class Header(Struct, frozen=True):
-    """`term`: see PublishCib."""
+    """The version of a generation, and the length and checksum of each of its parts. `term` is described in
+    `PublishCib`.
+    """
 
     generation: int
     version: Version
@@ -33,7 +35,7 @@ class Header(Struct, frozen=True):
 
     @classmethod
     def unpack(cls, data: bytes | memoryview, size: int) -> Header | None:
-        """None when this is no whole segment of `size` bytes."""
+        """Decode the header of a segment of `size` bytes. Return None if it is invalid or the segment is incomplete."""
         if len(data) < HEADER.size:
             return None
         fields = HEADER.unpack_from(data)

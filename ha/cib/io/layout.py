@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How a CIB lies in shared memory: names, the control segment, and the header of a generation.
+"""The layout of the CIB in shared memory.
 
-    /ha-<root>-cib          control, 4 KiB: the published generation as one aligned 8-byte word, then the intent table
-    /ha-<root>-cib.<N>      generation N, immutable: header, the CIB's canonical bytes, the v2 diffs from N-1, and while
-                            the disk fails the requests that were carried out
+    /ha-<root>-cib          control segment, 4 KiB: the published generation as an aligned 8-byte word, then the
+                            writers' intent table (`lock`)
+    /ha-<root>-cib.<N>      generation N, immutable: header, the CIB's canonical bytes, the v2 diffs from N-1 and,
+                            while the disk fails, the ids of recent writes
     /ha-<root>-cib.lock     the semaphore that writers take
 
-A generation's bytes are written before the word names it, and a reader verifies length and checksum, so what a reader
-gets is whole, or it looks again. Measured in reference/feasibility: the word is looked at in 0.07 us.
+A generation is written completely before the control word names it. A reader verifies its length and checksum, and
+tries again if they are wrong, so readers need no lock.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ import posix_ipc
 
 CONTROL_BYTES = 4096
 WORD_INDEX = 0
-"""The published generation: the only thing a reader needs of the control segment."""
+"""The index of the word with the published generation, the only part of the control segment that readers use."""
 MAGIC_INDEX = 1
 MAGIC = 0x31304249432D4148
 TABLE_OFFSET = 64
@@ -31,12 +32,12 @@ HEADER = struct.Struct("<8sQQQQQIQI32sQII")
 SEGMENT_MAGIC = b"HA-CIB-1"
 HEADER_BYTES = 128
 DIFF_END = b"\0"
-"""Between the diffs of a generation that holds several versions (XML has no NUL)."""
+"""Separates the diffs of a generation that covers several versions. XML cannot contain this byte."""
 assert HEADER.size <= HEADER_BYTES, "the header fits its place"
 
 
 class SharedMemoryError(OSError):
-    """Shared memory cannot be used; the text says which segment and why."""
+    """Shared memory cannot be used. The message names the segment and the cause."""
 
 
 def checksum(data: bytes | memoryview, start: int = 0) -> int:
@@ -44,7 +45,9 @@ def checksum(data: bytes | memoryview, start: int = 0) -> int:
 
 
 def map_segment(name: str, writable: bool = False) -> mmap.mmap:
-    """Map an existing segment whole. Raises FileNotFoundError, or SharedMemoryError."""
+    """Map a whole existing segment. Raises FileNotFoundError if it is missing, and SharedMemoryError for other
+    failures.
+    """
     try:
         memory = posix_ipc.SharedMemory(name, flags=0, read_only=not writable)
     except posix_ipc.ExistentialError as error:
@@ -61,7 +64,7 @@ def map_segment(name: str, writable: bool = False) -> mmap.mmap:
 
 
 def unlink(name: str) -> bool:
-    """Whether there was such a segment."""
+    """Remove a shared-memory segment. Return False if it did not exist."""
     try:
         posix_ipc.unlink_shared_memory(name)
     except posix_ipc.ExistentialError:

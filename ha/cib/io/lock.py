@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The writers' lock: a named POSIX semaphore that survives the death of its holder.
+"""The lock for writers of the CIB's shared memory: a named POSIX semaphore that is recovered when its holder dies.
 
-A semaphore forgets who took it. So each writer has a slot in the control segment's intent table:
+Problem. A semaphore has no owner, so it stays taken forever if its holder is killed.
+
+Rule. Each writer records its state in a slot of the control segment's intent table:
 
     idle -> trying (under a shared flock) -> sem_wait with a timeout -> holding -> sem_post -> idle
 
-A process that was killed leaves its slot at "trying" or "holding". Whoever then times out recovers: under an exclusive
-flock, which the kernel frees if the recoverer dies too, it waits until no living slot tries or holds; if the semaphore
-is at 0 then, its token died with its holder, and is posted anew. Alive means: the process exists, started when the
-slot says, and is neither a zombie nor exiting. Source: reference/feasibility, 8,000 kills without a deadlock.
+A writer whose wait times out takes an exclusive flock, which the kernel releases if that writer dies too. It waits
+until no live process is trying or holding. If the semaphore is still 0 then, its holder has died, and it is posted. A
+slot's process is live if it exists, has the recorded start time, and is neither a zombie nor exiting.
 """
 
 from __future__ import annotations
@@ -29,13 +30,13 @@ SLOTS = 64
 _SLOT_WORDS = 3
 IDLE, TRYING, HOLDING = 0, 1, 2
 TRY_S = 0.02
-RECOVERY_PATIENCE_S = 5.0
+LOCK_TIMEOUT_S = 5.0
 _PF_EXITING = 0x4
 _POLL_S = 0.001
 
 
 def start_time(pid: int) -> int:
-    """Clock ticks since boot at which a living process started; 0 for one that is dead, a zombie or exiting."""
+    """Return a process's start time in clock ticks since boot, or 0 if it is dead, a zombie or exiting."""
     try:
         text = Path(f"/proc/{pid}/stat").read_text(encoding="ascii", errors="replace")
     except OSError:
@@ -47,7 +48,9 @@ def start_time(pid: int) -> int:
 
 
 class WriterLock:
-    """Not for threads. Made after fork: the flock must not be shared with a parent."""
+    """One process's handle on the writers' lock. It is not thread-safe, and must be created after fork to own its
+    flock.
+    """
 
     def __init__(self, control: mmap.mmap, semaphore_name: str, lock_file: Path) -> None:
         self._words = memoryview(control)[TABLE_OFFSET : TABLE_OFFSET + SLOTS * _SLOT_WORDS * 8].cast("Q")
@@ -80,7 +83,9 @@ class WriterLock:
         return pid != 0 and start_time(pid) == start
 
     def _claim(self) -> int:
-        """A slot of nobody, or of a dead process that held nothing."""
+        """Take an idle slot of the intent table that no live process owns, and return its number. Raises
+        SharedMemoryError.
+        """
         fcntl.flock(self._flock, fcntl.LOCK_EX)
         try:
             for slot in range(SLOTS):
@@ -96,7 +101,10 @@ class WriterLock:
 
     @contextmanager
     def held(self) -> Iterator[None]:
-        """Nobody else writes meanwhile. Raises SharedMemoryError when a living holder does not let go."""
+        """Hold the lock within a `with` block.
+
+        Raises SharedMemoryError if a live holder keeps it for LOCK_TIMEOUT_S.
+        """
         self._take()
         try:
             yield
@@ -105,7 +113,7 @@ class WriterLock:
             self._state(IDLE)
 
     def _take(self) -> None:
-        deadline = time.monotonic() + RECOVERY_PATIENCE_S
+        deadline = time.monotonic() + LOCK_TIMEOUT_S
         while True:
             fcntl.flock(self._flock, fcntl.LOCK_SH)
             self._state(TRYING)
@@ -122,7 +130,7 @@ class WriterLock:
                 return
 
     def recover(self, deadline: float) -> bool:
-        """Post the token that died with its holder, if it did. Returns whether it was so."""
+        """Release the semaphore if its holder has died, and return True in that case."""
         if not self._exclusive(deadline):
             return False
         try:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The writing side of the CIB in shared memory."""
+"""Publishes CIB versions in shared memory."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from ha.root import Root
 from ha.whole_file import write_all
 
 KEPT_MIN, KEPT_MAX = 4, 32
-"""Generations that stay readable: so many at least, more while they are small."""
+"""How many generations stay readable: at least KEPT_MIN, and up to KEPT_MAX while they fit into KEPT_BYTES."""
 KEPT_BYTES = 8 * 1024 * 1024
 SHARED_MEMORY_DIR = Path("/dev/shm")
 
@@ -52,20 +52,20 @@ class Publisher:
             self._sweep()
 
     def _open_control(self) -> mmap.mmap:
-        """The control segment of an earlier run goes on; a damaged one is replaced."""
+        """Map the control segment that an earlier run left, or create a new one if it is missing or damaged."""
         try:
             control = map_segment(self._name, writable=True)
             if len(control) == CONTROL_BYTES and memoryview(control).cast("Q")[MAGIC_INDEX] == MAGIC:
                 return control
         except (FileNotFoundError, SharedMemoryError):
-            control = None  # it is made anew below; readers that mapped a damaged one open it again
+            control = None  # it is recreated below; readers that mapped a damaged one reopen it
         _write_segment(self._name, (bytes(CONTROL_BYTES),))
         fresh = map_segment(self._name, writable=True)
         memoryview(fresh).cast("Q")[MAGIC_INDEX] = MAGIC
         return fresh
 
     def close(self) -> None:
-        """The segments stay: readers go on without us."""
+        """Release this process's mappings. The segments remain, so that readers keep working without the cib."""
         self._lock.close()
         self._words.release()
         self._control.close()
@@ -75,14 +75,16 @@ class Publisher:
         return self._words[WORD_INDEX]
 
     def last(self) -> CibCopy | None:
-        """What an earlier run published last, if it is whole."""
+        """Return the most recently published CIB, or None if there is none or it is damaged."""
         if self.generation == 0:
             return None
         found = CibReader(self._root).read()
         return found if isinstance(found, CibCopy) and found.generation == self.generation else None
 
     def last_requests(self) -> bytes:
-        """Those that belong to it; empty when there are none, or they are not whole."""
+        """Return the encoded request ids stored with the newest generation; empty if there are none or they are
+        damaged.
+        """
         with map_segment(f"{self._name}.{self.generation}") as segment:
             header = Header.unpack(segment[:HEADER_BYTES], len(segment))
             if header is None:
@@ -92,25 +94,29 @@ class Publisher:
         return requests if checksum(requests) == header.requests_checksum else b""
 
     def publish(self, request: PublishCib) -> None:
-        """Make `request` the newest generation. Raises SharedMemoryError with everything as it was."""
+        """Publish `request` as the newest generation. Raises SharedMemoryError, and the previous one stays published
+        then.
+        """
         with self._lock.held():
             assert request.generation > self.generation, f"{request.generation} follows {self.generation}"
             self._put(request)
 
     def publish_next(self, request: Callable[[int], PublishCib]) -> None:
-        """Publish what `request` makes for the next generation, whoever published the one before."""
+        """Call `request` with the next generation number while holding the lock, and publish its result."""
         with self._lock.held():
             self._put(request(self.generation + 1))
 
     def _put(self, request: PublishCib) -> None:
-        size = self._write_in_place_of_old(request)
+        size = self._write_making_space(request)
         self._words[WORD_INDEX] = request.generation
         self._kept.append((request.generation, size))
-        self._thin_out()
+        self._remove_old_generations()
 
-    def _write_in_place_of_old(self, request: PublishCib) -> int:
-        """Anybody may fill /dev/shm, and a DC that is shown nothing new decides nothing: where there is no room, the
-        older generations make it."""
+    def _write_making_space(self, request: PublishCib) -> int:
+        """Write a generation and return its size, removing older generations if /dev/shm is full.
+
+        Any process can fill /dev/shm, and a DC that cannot read new CIB versions cannot recover resources.
+        """
         while True:
             try:
                 return self._write(request)
@@ -134,7 +140,7 @@ class Publisher:
         _write_segment(f"{self._name}.{request.generation}", pieces)
         return HEADER_BYTES + length + len(diffs) + len(request.requests)
 
-    def _thin_out(self) -> None:
+    def _remove_old_generations(self) -> None:
         while len(self._kept) > KEPT_MIN and (
             len(self._kept) > KEPT_MAX or sum(size for _, size in self._kept) > KEPT_BYTES
         ):
@@ -142,7 +148,7 @@ class Publisher:
             unlink(f"{self._name}.{generation}")
 
     def _sweep(self) -> None:
-        """Remove what a dead writer left unpublished, and what is too old to be asked for."""
+        """Remove the generations that a dead writer left unpublished, and those older than the last KEPT_MIN."""
         current = self.generation
         for path in sorted(SHARED_MEMORY_DIR.glob(f"{self._name[1:]}.*")):
             suffix = path.name.rpartition(".")[2]
@@ -157,10 +163,10 @@ class Publisher:
 
 
 def _write_segment(name: str, pieces: Sequence[bytes]) -> None:
-    """Create a segment that holds `pieces`, replacing what a dead writer left under the name.
+    """Create a segment that contains `pieces`, replacing any that a dead writer left under this name.
 
-    Written, not mapped: that costs half, and where there is no room it fails like any other write.
-    Raises SharedMemoryError, with nothing left that would take up what room there is.
+    It uses write() instead of a mapping, which is twice as fast and reports a lack of space as an ordinary error.
+    Raises SharedMemoryError, and leaves no partial segment behind.
     """
     try:
         try:
@@ -182,7 +188,9 @@ def _write_segment(name: str, pieces: Sequence[bytes]) -> None:
 
 
 def purge(root: Root) -> None:
-    """Remove everything of this root from shared memory: for a node that is gone for good (playground, tests)."""
+    """Remove all shared memory of this root's CIB. It is meant for nodes that are deleted, as in the playground and
+    tests.
+    """
     name = root.shared_memory("cib")
     for path in sorted(SHARED_MEMORY_DIR.glob(f"{name[1:]}*")):
         unlink(f"/{path.name}")

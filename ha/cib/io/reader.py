@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Reading the CIB from shared memory: no lock, no waiting, and no need of a living cib worker."""
+"""Reads the CIB from shared memory, without a lock and without needing a running cib worker."""
 
 from __future__ import annotations
 
@@ -30,21 +30,21 @@ from ha.root import Root
 from ha.shell import Loop
 
 ATTEMPTS = 50
-"""Looks at the newest generation before giving up: each failure means that it was replaced while we looked."""
+"""How often reading the newest generation is tried. An attempt fails if the generation is replaced meanwhile."""
 MAX_STEPS_BY_DIFF = 16
-"""A kept tree further behind is parsed anew."""
+"""If the cached tree is more generations behind than this, the CIB is parsed again instead of being patched."""
 
 
 class CibReader:
-    """One root's CIB. Keeps the tree it parsed: an unchanged generation costs one look at a word, a new one its diff.
+    """Reads one node's CIB from shared memory, and caches the parsed tree, which it updates by diffs.
 
-    Also the adapter that serves ReadCib to machines.
+    It also serves as the I/O adapter for ReadCib requests.
     """
 
     requests: tuple[type, ...] = (ReadCib,)
 
     def __init__(self, root: Root, on_change: Callable[[Transaction], None] | None = None) -> None:
-        """`on_change` hears of each diff what it has done to the kept tree."""
+        """`on_change` is called with the transaction of each diff that is applied to the cached tree."""
         self._on_change = on_change
         self._name = root.shared_memory("cib")
         self._control: mmap.mmap | None = None
@@ -73,9 +73,9 @@ class CibReader:
     # Reading ---------------------------------------------------------------------------------------------------------
 
     def generation(self) -> int:
-        """The newest generation; 0 when there is none (no cluster on this node since it booted).
+        """Return the number of the newest generation, or 0 if no CIB has been published on this node since it booted.
 
-        Raises SharedMemoryError (an OSError) when this user may not read it.
+        Raises SharedMemoryError, an OSError, if this user may not read it.
         """
         words = self._words if self._words is not None else self._attach()
         return words[WORD_INDEX] if words is not None else 0
@@ -94,7 +94,7 @@ class CibReader:
         return words
 
     def read(self, generation: int = 0) -> CibCopy | CibGone:
-        """The newest CIB, or that of `generation` if it is still kept."""
+        """Return the newest CIB, or that of `generation` if it is not 0. Return CibGone if it is not available."""
         for _ in range(ATTEMPTS if generation == 0 else 1):
             newest = self.generation()
             if newest == 0:
@@ -105,7 +105,7 @@ class CibReader:
         return CibGone(f"generation {generation or 'newest'} is not in shared memory (any more)")
 
     def _read_segment(self, generation: int) -> tuple[CibCopy, str] | None:
-        """The copy and its digest; None when the segment is gone or not whole."""
+        """Return a generation's CIB and digest, or None if its segment is missing or damaged."""
         try:
             segment = map_segment(f"{self._name}.{generation}")
         except FileNotFoundError:
@@ -120,7 +120,9 @@ class CibReader:
         return CibCopy(generation, header.version, xml, header.term), header.digest
 
     def _read_diffs(self, generation: int) -> tuple[list[bytes], str] | None:
-        """The diffs from the generation before and the digest they lead to; None when there are none."""
+        """Return the diffs from the previous generation and the digest of their result, or None if they are
+        unavailable.
+        """
         try:
             segment = map_segment(f"{self._name}.{generation}")
         except FileNotFoundError:
@@ -134,9 +136,9 @@ class CibReader:
         return (diffs.split(DIFF_END), header.digest) if checksum(diffs) == header.diff_checksum else None
 
     def tree(self) -> etree._Element | None:
-        """The newest CIB as a tree, which belongs to the reader and is not to be changed; None without one.
+        """Return the newest CIB as a tree, or None if there is none. The caller must not modify the tree.
 
-        The same element object comes again while the generation is the same, and is changed in place by diffs.
+        Later calls usually return the same tree, updated in place by diffs.
         """
         newest = self.generation()
         if self._tree is not None and self._tree[0] == newest:
@@ -150,10 +152,10 @@ class CibReader:
         return self._tree[1].root if self._tree is not None else None
 
     def tree_of(self, generation: int, xml: bytes) -> etree._Element:
-        """A published generation, whose text is `xml`, on the terms of `tree`.
+        """Return the tree of the generation whose text is `xml`. As with `tree`, the caller must not modify it.
 
-        It comes from the kept tree by diffs where that can be done, else it is parsed.
-        Raises ha.cib.language.refusal.Refusal for what is no CIB.
+        The cached tree is updated by diffs if possible, and otherwise `xml` is parsed. Raises Refusal if it is not a
+        CIB.
         """
 
         if self._tree is not None and self._tree[0] != generation and not self._follow(generation):
@@ -163,7 +165,9 @@ class CibReader:
         return self._tree[1].root
 
     def _follow(self, newest: int) -> bool:
-        """Bring the kept tree up to `newest` by diffs; False when that cannot be done."""
+        """Update the cached tree to generation `newest` by diffs. Return False if that fails, and the tree must be
+        discarded.
+        """
 
         assert self._tree is not None, "there is a tree to follow with"
         at, document = self._tree

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The adapter that serves what the cib's core asks of disk and shared memory."""
+"""The I/O adapter that executes the cib core's requests for disk and shared memory."""
 
 from __future__ import annotations
 
@@ -15,13 +15,16 @@ from ha.shell import Loop
 from ha.shell.threads import Threads
 
 LAST_WRITE_S = 0.3
-"""How long a stopping worker waits for the write under way; the journal is whole without it."""
+"""How long a stopping worker waits for a write in flight. The journal stays consistent without that write."""
 MAX_WAITING_CONFIGURATIONS = 8
 """While the disk hangs, further configurations are left out of the history."""
 
 
 class StoreAdapter:
-    """What must be synced goes to a thread of its own: it waits in fdatasync, never the loop that beats."""
+    """Executes the cib's I/O requests.
+
+    Synced writes run in a thread, so that a slow disk cannot block the event loop.
+    """
 
     requests: tuple[type, ...] = (LoadCib, AppendRecords, CheckpointCib, PublishCib, KeepDropped, FindUser)
 

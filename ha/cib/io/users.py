@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Names and groups of the users who ask. Source: getpwuid(3), getgrouplist(3)."""
+"""Looks up the names and groups of the users who send requests. Source: getpwuid(3), getgrouplist(3)."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from ha.ipc.credentials import CLUSTER_USER, Peer, trusted_as_worker
 
 
 def find_user(request: FindUser) -> User:
-    """Whose rights `request` has. A uid without a name is called by its number. Raises OSError."""
+    """Return the user whose rights apply to a client. A uid without a name is named by its number. Raises OSError."""
     own = _name_of(request.uid)
     privileged = trusted_as_worker(Peer(0, request.uid, request.gid))
     if privileged:
@@ -35,7 +35,7 @@ def _name_of(uid: int) -> str:
 
 
 def _groups_of(name: str, gid: int | None) -> tuple[str, ...]:
-    """Of a user that the system does not know, the group that the kernel tells, if any."""
+    """Return the names of a user's groups, including `gid`. A user unknown to the system has only that group."""
     try:
         primary = pwd.getpwnam(name).pw_gid
         gids = os.getgrouplist(name, primary)

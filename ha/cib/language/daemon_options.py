@@ -12,7 +12,7 @@ NO_EFFECT = "accepted, but has no effect"
 
 
 class Parameter(Struct, frozen=True):
-    """One option: `type` is the type in OCF metadata, `words` what a select allows."""
+    """The metadata of one option. `type` is its OCF type, and `words` are the allowed values if that is "select"."""
 
     name: str
     type: str

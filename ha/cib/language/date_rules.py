@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Conditions on the date. Source: Pacemaker Explained, "Rules"."""
+"""Evaluates the date conditions of rules. Source: Pacemaker Explained, "Rules"."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from ha.cib.language.values import integer, integer_range
 
 
 def passes(expression: Element, given: RuleInput) -> bool:
-    """Whether a date_expression is true; notes when it will turn out otherwise."""
+    """Return True if a <date_expression> holds at `given.now`, and record in `given` when its result will change."""
     operation = (expression.get("operation") or "in_range").lower()
     if not expression.get("id"):
         return False

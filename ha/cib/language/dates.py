@@ -100,7 +100,7 @@ def _clock(text: str) -> timedelta:
 
 
 def _zone(text: str) -> timezone:
-    """Raises ValueError."""
+    """Return the time zone for "Z", "UTC", "GMT" or an offset such as "+01:00". Raises ValueError."""
     if text in ("Z", "UTC", "GMT"):
         return UTC
     offset = _clock(text.lstrip("+-"))
@@ -152,7 +152,7 @@ def add_components(start: datetime, components: Mapping[str, int | Fraction]) ->
 
 
 def calendar_parts(moment: int) -> dict[str, int]:
-    """What a date specification may compare, by attribute name."""
+    """Return the local-time fields of a moment, under the attribute names of a <date_spec>."""
     when = datetime.fromtimestamp(moment).astimezone()
     week_year, week, weekday = when.isocalendar()
     return {
@@ -170,5 +170,5 @@ def calendar_parts(moment: int) -> dict[str, int]:
 
 
 def moment_text(moment: int) -> str:
-    """As `2024-05-06 07:08:09Z`."""
+    """Format a moment in UTC, as in `2024-05-06 07:08:09Z`."""
     return datetime.fromtimestamp(moment, UTC).strftime("%Y-%m-%d %H:%M:%SZ")

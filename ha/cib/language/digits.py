@@ -1,16 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Runs of digits, however long: a CIB may hold what Python refuses to read as a number (4,300 digits), and what is far
-from any limit need not be exact."""
+"""Converts digit strings of any length to integers.
+
+Python refuses more than 4,300 digits, but a CIB may contain them.
+"""
 
 from __future__ import annotations
 
 MAX_DIGITS = 18
 LARGEST = 10**MAX_DIGITS - 1
-"""What has more digits counts as this, or as its negative."""
+"""The magnitude to which longer numbers are clamped. It is far above every limit, so they need not be exact."""
 
 
 def number(text: str) -> int:
-    """The integer that decimal digits, after a sign if there is one, stand for."""
+    """Return the integer for decimal digits with an optional sign, clamped to plus or minus LARGEST."""
     if len(text) <= MAX_DIGITS:
         return int(text)
     digits = text.lstrip("+-").lstrip("0")

@@ -33,7 +33,7 @@ WITHOUT_DEGRADATION = {DEGRADED: OK, DEGRADED_PROMOTED: RUNNING_PROMOTED}
 
 
 class Execution(IntEnum):
-    """How an operation ended, apart from what the agent answered."""
+    """The execution status of an operation, such as a timeout, as distinct from the agent's exit code."""
 
     PENDING = -1
     DONE = 0
@@ -57,7 +57,9 @@ UNDER_WAY = "under-way"
 ARRIVAL = "arrival"
 """The crm-debug-origin of a probe or stop after which the resource may have come by a live migration."""
 ANNOUNCED = "announced"
-"""That of a migrate_to or migrate_from whose target was told first, and the meta attribute that their orders have."""
+"""The crm-debug-origin of a migrate_to or migrate_from whose target was notified first; also its action's
+meta-attribute.
+"""
 RESULT = "crmd"
 """The crm-debug-origin of any other result that our crmd has recorded."""
 OUR_ORIGINS = frozenset((RESULT, UNDER_WAY, ARRIVAL, ANNOUNCED))
@@ -65,7 +67,7 @@ OUR_ORIGINS = frozenset((RESULT, UNDER_WAY, ARRIVAL, ANNOUNCED))
 LAST = "_last_0"
 """The id of a resource's latest non-recurring operation is the resource's id and this suffix."""
 LAST_FAILURE = "_last_failure_0"
-"""The same for its latest failure."""
+"""The id of a resource's latest failed operation is the resource's id and this suffix."""
 
 _UNDERSCORED = ("migrate_from", "migrate_to")
 _NOTIFY_PREFIXES = ("pre_notify", "post_notify", "confirmed-pre_notify", "confirmed-post_notify")
@@ -81,7 +83,7 @@ def notify_key(resource_id: str, notify_type: str | None, task: str | None) -> s
 
 @lru_cache(maxsize=MEMO_SIZE)
 def split_key(key: str) -> tuple[str, str, int] | None:
-    """(resource id, task, interval in ms) of an operation key, or None."""
+    """Return the resource id, task and interval in ms of an operation key, or None if the key is invalid."""
     head, _, interval = key.rpartition("_")
     if not head or not interval.isdecimal():
         return None
@@ -99,7 +101,9 @@ def split_key(key: str) -> tuple[str, str, int] | None:
 
 
 class TransitionKey(NamedTuple):
-    """`ACTION:TRANSITION:TARGET_RC:UUID`: which action of which graph of which DC, and the exit code it expects."""
+    """`ACTION:TRANSITION:TARGET_RC:UUID`: identifies an action by its transition and DC, and gives its expected exit
+    code.
+    """
 
     action_id: int
     transition_id: int
@@ -111,7 +115,7 @@ class TransitionKey(NamedTuple):
 
 
 def parse_transition_key(text: str | None) -> TransitionKey | None:
-    """Return None if `text` is not a valid transition key."""
+    """Parse a transition key. Return None if `text` is not a valid one."""
     parts = (text or "").split(":", 3)
     if len(parts) != 4:
         return None

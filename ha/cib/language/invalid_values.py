@@ -26,7 +26,7 @@ _BY_UNIT = {
     "boolean": types.BOOLEAN, "duration": types.DURATION, "time": types.DURATION,
     "count": types.SCORE, "integer": types.SCORE, "score": types.SCORE,
 }  # fmt: skip
-"""By the unit in the option tables. Counts are scores there, because Pacemaker accepts INFINITY for them."""
+"""The value type for each unit in the option tables. Counts are scores, because Pacemaker accepts INFINITY for them."""
 _COMPARED_AS = {"integer": types.INTEGER, "number": types.NUMBER, "version": types.VERSION}
 
 

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How large and how deep a CIB may be. docs/reference/limits.md is generated from these constants."""
+"""The limits on the size and depth of a CIB. docs/reference/limits.md is generated from these constants."""
 
 from __future__ import annotations
 
 MAX_DOCUMENT_BYTES = 64 * 1024 * 1024
-"""A CIB, and any XML that is given to change it. 32 nodes with 1000 resources make 16 MB."""
+"""The largest CIB, and the largest XML in a request. A cluster of 32 nodes with 1,000 resources needs 16 MB."""
 MAX_TAG_BYTES = 4 * 1024 * 1024
-"""One tag with its attributes, as it is written. libxml2 reads none of 10 MB."""
+"""The largest serialised tag, with its attributes. libxml2 cannot read one of 10 MB."""
 MAX_NESTING = 64
-"""Levels within a section: well below what libxml2 reads, for diffs and answers put more around it."""
+"""The most levels within a section. It is well below libxml2's limit, because diffs and answers add levels."""
 
 
 def has_long_tag(data: bytes) -> bool:

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Cluster options for the workers that read them without the scheduler. They rank sets as it does, but know no rules.
+"""Reads cluster options for workers that do not run the scheduler. Sets are ranked as it does, but rules are not
+evaluated.
 
 Source: Pacemaker Explained, "Cluster Options" and "Scores".
 """
@@ -15,7 +16,9 @@ BOOTSTRAP_SET = "cib-bootstrap-options"
 
 
 def cluster_options(configuration: Element) -> dict[str, str]:
-    """Name to value. The set `cib-bootstrap-options` wins over all, then the higher score, then the later set."""
+    """Return the cluster options by name. The set `cib-bootstrap-options` wins, then the higher score, then the later
+    set.
+    """
     resolve = References(configuration).resolve
     found: dict[str, str] = {}
     for properties in _ranked(configuration, resolve):
@@ -24,7 +27,7 @@ def cluster_options(configuration: Element) -> dict[str, str]:
 
 
 def possible_values(configuration: Element, name: str) -> list[str]:
-    """All that the option may be, whichever rules hold."""
+    """Return every configured value that an option can take, depending on which rules pass."""
     resolve = References(configuration).resolve
     found: list[str] = []
     for properties in _ranked(configuration, resolve):

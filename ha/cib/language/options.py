@@ -15,7 +15,9 @@ from ha.cib.language.values import boolean, milliseconds
 
 
 class Option(Struct, frozen=True):
-    """One cluster option. `default` is text as in the CIB; `allows` refuses a value, which then counts as absent."""
+    """The metadata of one cluster option. `default` is text as in the CIB. A value that `allows` rejects counts as
+    unset.
+    """
 
     name: str
     default: str
@@ -38,7 +40,7 @@ def _number(text: str) -> bool:
 
 
 class OneOf:
-    """Allows these words, which the options' metadata lists."""
+    """A check that accepts only these words, ignoring case. The option's metadata lists them."""
 
     def __init__(self, *words: str) -> None:
         self.words = words
@@ -104,7 +106,10 @@ NOT_DECIDED_BY = frozenset((
 
 
 def option_value(values: Mapping[str, str], name: str) -> str:
-    """The text of option `name`: as set under its name or its older one, if allowed, else the default."""
+    """Return an option's value, set under its current or its older name.
+
+    Return the default if it is unset or invalid.
+    """
     option = OPTIONS[name]
     for key in (option.name, option.older_name):
         text = None if key is None else values.get(key)

@@ -21,7 +21,7 @@ from ha.escaping import printable
 __all__ = ["MAX_DOCUMENT_BYTES", "describe", "line_of", "parse", "parse_metadata", "parse_own"]
 
 MAX_DEPTH = 256
-"""Nested elements, kept by libxml2; the deepest real ones (rules in sets in a group in a clone) stay under 20."""
+"""libxml2's limit on nested elements. The deepest real CIBs, with rules in a cloned group, stay under 20."""
 
 _LAST_COUNTED_LINE = 65535
 """libxml2 gives this number to all later elements."""
@@ -65,7 +65,7 @@ def parse(data: bytes | str, is_own: bool = False, *, comments: bool = True) -> 
     root = _tree(data, _parser if comments else _parser_without_comments)
     if not is_own:
         _check_shape(root, data)
-        if b"xmlns" in data:  # declared and not used: each part would repeat it, until the CIB is read again
+        if b"xmlns" in data:  # an unused declaration would be repeated in each serialised part
             etree.cleanup_namespaces(root)
     return root
 
@@ -94,10 +94,10 @@ def _tree(data: bytes, parser: etree.XMLParser) -> etree._Element:
 
 
 def _check_shape(root: etree._Element, data: bytes) -> None:
-    """No namespaces and no text between elements: the CIB has neither, so they are mistakes.
+    """Raise Refusal for namespaces or text between elements, which a CIB never has, and remove white space.
 
-    Blanks go. libxml2 keeps those of an empty element, and drops them once it has a child: such a CIB would have
-    another digest when it is read again.
+    libxml2 keeps the white space in an empty element but drops it once the element has a child. The CIB would then have
+    a different digest after being parsed again.
     """
     for text in cast("list[etree._ElementUnicodeResult]", _texts(root)):
         holder = text.getparent()
@@ -109,10 +109,10 @@ def _check_shape(root: etree._Element, data: bytes) -> None:
         if text.is_tail and above is not None:
             holder = above
         raise Refusal(Rc.DATA, stray_text_fault(text), describe(holder), line_of_stray_text(data))
-    strangers = cast("list[etree._Element]", _namespaced(root))
-    if strangers:
+    namespaced = cast("list[etree._Element]", _namespaced(root))
+    if namespaced:
         rule = "namespaces are not accepted"
-        raise Refusal(Rc.DATA, rule, describe(strangers[0]), line_of(strangers[0]))
+        raise Refusal(Rc.DATA, rule, describe(namespaced[0]), line_of(namespaced[0]))
 
 
 def line_of(element: etree._Element) -> int:
@@ -122,7 +122,7 @@ def line_of(element: etree._Element) -> int:
 
 
 def describe(element: etree._Element) -> str:
-    """How a message names an element: <primitive id="web">."""
+    """Return the name of an element for use in a message, such as <primitive id="web">."""
     if not isinstance(element.tag, str):
         return "comment"
     identity = element.get("id")

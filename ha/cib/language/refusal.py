@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Why something asked of the CIB was not done, and the exit codes that the tools share."""
+"""The error for a request to the CIB that is refused, and the exit codes that the tools share."""
 
 from __future__ import annotations
 
@@ -31,9 +31,9 @@ class Rc(IntEnum):
 
 
 class Refusal(Exception):
-    """A request that cannot be met: exit code, the element and line concerned, and the rule in words.
+    """A refused request, with its exit code, the rule that it violates, and the offending element and line.
 
-    `line` counts from 1 in the text that the caller gave, 0 when no line is to blame.
+    `line` counts from 1 in the caller's text, and is 0 if the error has no particular line.
     """
 
     def __init__(self, rc: Rc, rule: str, element: str = "", line: int = 0) -> None:

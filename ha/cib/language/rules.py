@@ -19,7 +19,7 @@ _COMPARISONS = frozenset(("defined", "not_defined", "eq", "ne", "lt", "lte", "gt
 
 
 def with_submatches(text: str, match: re.Match[str] | None) -> str:
-    """`text` with %0 to %9 replaced by what a resource pattern matched."""
+    """Return `text` with %0 to %9 replaced by the groups that a resource pattern matched."""
     if match is None or not match.string:
         return text
 
@@ -33,7 +33,7 @@ def with_submatches(text: str, match: re.Match[str] | None) -> str:
 
 
 def evaluate(rule: Element, given: RuleInput) -> bool:
-    """Whether a rule element passes."""
+    """Return True if a <rule> element passes for the given time, node, resource and operation."""
     resolved = given.resolve(rule)
     if resolved is None or not resolved.get("id"):
         return False
@@ -107,6 +107,9 @@ def _attribute(expression: Element, given: RuleInput) -> bool:
 
 
 def _compare(actual: str | None, reference: str | None, kind: str | None, comparison: str) -> int | None:
+    """Return -1, 0 or 1 for an attribute's value against the reference, compared as `kind`; None if the kind is
+    invalid.
+    """
     if kind is None:
         if comparison in ("eq", "ne"):
             kind = "string"

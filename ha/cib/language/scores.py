@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Scores: the arithmetic of preference.
+"""Score arithmetic.
 
-INFINITY is 1,000,000 and absorbs; minus infinity wins over plus infinity. Colocation factors are single-precision
-floats, as in Pacemaker, so that our roundings are equal to its roundings.
-Source: Pacemaker Explained, "Scores"; observed behaviour.
+INFINITY is 1,000,000. Adding a finite score to an infinite one leaves it infinite, and -INFINITY wins over INFINITY.
+Colocation factors are single-precision floats, so that rounding is the same as in Pacemaker. Source: Pacemaker
+Explained, "Scores", and observed behaviour.
 """
 
 from __future__ import annotations
@@ -19,14 +19,16 @@ INFINITY = 1_000_000
 MINUS_INFINITY = -INFINITY
 
 UNUSABLE = -100 * INFINITY
-"""Marks a node inside one colocation computation as made unusable. It never leaves that computation."""
+"""A temporary score that marks a node as unusable within one colocation computation. It never appears in results."""
 
 _SINGLE = struct.Struct("f")
 _COLOURS = ("red", "yellow", "green")
 
 
 def add(one: int, other: int) -> int:
-    """The sum of two scores; -INFINITY beats +INFINITY, and both absorb."""
+    """Return the sum of two scores, clamped to the infinities. An infinite score stays so, and -INFINITY wins over
+    INFINITY.
+    """
     if one <= MINUS_INFINITY or other <= MINUS_INFINITY:
         return MINUS_INFINITY
     if one >= INFINITY or other >= INFINITY:
@@ -38,7 +40,7 @@ def add(one: int, other: int) -> int:
 
 
 def readable(score: int) -> str:
-    """The score as operators write it: INFINITY, -INFINITY or the number."""
+    """Format a score as operators write it: INFINITY, -INFINITY or the number."""
     if score >= INFINITY:
         return "INFINITY"
     if score <= MINUS_INFINITY:
@@ -47,9 +49,9 @@ def readable(score: int) -> str:
 
 
 def parse(text: str | None, default: int = 0, colours: Mapping[str, int] | None = None) -> int | None:
-    """The score written in `text`, clipped to the infinities; `default` without a text; None if it is not a score.
+    """Parse a score, clamped to the infinities. Return `default` if `text` is None, and None if it is not a score.
 
-    `colours` are the scores of the node health words red, yellow and green (all 0 where not given).
+    `colours` gives the scores of the node health words red, yellow and green. Without it they are 0.
     """
     if text is None:
         return default
@@ -67,7 +69,7 @@ def parse(text: str | None, default: int = 0, colours: Mapping[str, int] | None 
 
 
 def parse_or(text: str | None, default: int = 0) -> int:
-    """Like `parse`, with the default also for what is not a score."""
+    """Parse a score, and return `default` if the text is absent or invalid."""
     score = parse(text, default)
     return default if score is None else score
 
@@ -83,24 +85,24 @@ def is_colour(text: str) -> bool:
 
 
 def single(value: float) -> float:
-    """`value` rounded to a single-precision float."""
+    """Return `value` rounded to a single-precision float."""
     result: float = _SINGLE.unpack(_SINGLE.pack(value))[0]
     return result
 
 
 def factor_of(score: int) -> float:
-    """What part of infinity a colocation score is, in single precision."""
+    """Return a colocation score as a fraction of INFINITY, in single precision."""
     return single(score / INFINITY)
 
 
 def scaled_factor(factor: float, score: int) -> float:
-    """A factor passed on through one more colocation of `score`."""
+    """Return a colocation factor multiplied by the weight of a further colocation in the chain, `score` / INFINITY."""
     return single(single(factor * score) / INFINITY)
 
 
 @lru_cache(maxsize=MEMO_SIZE)
 def scaled(factor: float, score: int) -> int:
-    """`score` scaled by a colocation factor: rounded half away from zero, and never 0 unless the score is."""
+    """Return `score` times a colocation factor, rounded half away from zero. A non-zero product never rounds to 0."""
     product = single(factor * score)
     delta = int(product - 0.5) if product < 0 else int(product + 0.5)
     if delta == 0 and score != 0:

@@ -17,7 +17,7 @@ from ha.cib.language import dates, scores, values
 
 class ValueType(NamedTuple):
     expected: str
-    """Completes the sentence "expected ..."."""
+    """A description of the valid values, to follow the word "expected" in a message."""
     accepts: Callable[[str], bool]
 
 
@@ -126,4 +126,4 @@ XML_ATTRIBUTES: Mapping[str, Mapping[str, ValueType]] = {
     "network": {"add-host": BOOLEAN, "control-port": COUNT},
     **dict.fromkeys(("docker", "podman", "rkt"), _CONTAINER),
 }
-"""By tag. In addition, every attribute named `score` is a score."""
+"""The types of XML attributes, by tag and name. In addition, every attribute named `score` is a score."""

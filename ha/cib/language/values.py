@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Scalars as a CIB writes them: booleans, integers, durations, ranges, names with numbers in them."""
+"""Parses and compares the scalar values of a CIB: booleans, integers, durations, ranges, names and versions."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ _UNIT_US = {"us": 1, "ms": 1000, "s": 10**6, "m": 60 * 10**6, "h": 3600 * 10**6}
 _UNIT_NAME = re.compile(r"|[um]?s(?:ecs?|econds?)?|m(?:ins?|inutes?)?|h(?:rs?|ours?)?")
 
 MEMO_SIZE = 8192
-"""How many texts a function remembers the meaning of: a CIB says the same few over and over."""
+"""The size of the parsers' caches. A CIB repeats the same few values many times."""
 UINT_MAX = 2**32 - 1
 INT_MAX = 2**31 - 1
 
 
 def boolean(text: str | None) -> bool | None:
-    """True or False for one of the words a CIB allows, in any case; None for anything else."""
+    """Parse a CIB boolean such as "true", "on" or "0", ignoring case. Return None for any other text."""
     if text is None:
         return None
     word = text.lower()
@@ -41,7 +41,7 @@ def is_true(text: str | None) -> bool:
 
 @lru_cache(maxsize=MEMO_SIZE)
 def integer(text: str | None) -> int | None:
-    """The integer `text` begins with (what follows it is ignored), or None."""
+    """Return the integer at the start of `text`, ignoring what follows it, or None if there is none."""
     if text is None:
         return None
     if text.isdecimal() and text.isascii():
@@ -51,7 +51,10 @@ def integer(text: str | None) -> int | None:
 
 
 def integer_at_least(text: str | None, minimum: int, default: int | None = None) -> int:
-    """An integer of at least `minimum`; `default` (else the minimum) where there is none."""
+    """Parse an integer and clamp it between `minimum` and INT_MAX.
+
+    Without one, return `default`, or else the minimum.
+    """
     value = integer(text)
     if value is None:
         return minimum if default is None else default
@@ -115,12 +118,14 @@ def interval_ms(text: str | None) -> int:
 
 
 def ms_to_s(value_ms: int) -> int:
-    """Whole seconds, half a second rounded up, and at least one for any time above 0."""
+    """Round milliseconds to the nearest second, but to at least 1 for any time above 0."""
     return max(1, (value_ms + 500) // 1000) if value_ms else 0
 
 
 def integer_range(text: str) -> tuple[int | None, int | None] | None:
-    """(first, last) of a range such as 1-5, 3-, -4 or 7; None marks an open end. None if it is not a range."""
+    """Return the bounds of a range such as 1-5, 3-, -4 or 7, with None for an open end. Return None if it is not a
+    range.
+    """
     match = re.match(r"([+-]?\d+)?(?:(-)(\d+)?)?$", text)
     if match is None or text in ("", "-"):
         return None
@@ -135,7 +140,7 @@ def integer_range(text: str) -> tuple[int | None, int | None] | None:
 
 @lru_cache(maxsize=MEMO_SIZE)
 def compare_names(one: str, other: str) -> int:
-    """-1, 0 or 1: letters without case, runs of digits by their value (node2 before node10)."""
+    """Compare two names in natural order, ignoring case, so that node2 precedes node10. Return -1, 0 or 1."""
     i = j = 0
     while i < len(one) and j < len(other):
         if one[i].isdecimal() and other[j].isdecimal():
@@ -166,7 +171,7 @@ def _version(text: str) -> list[str]:
 
 
 def compare_versions(one: str, other: str) -> int:
-    """-1, 0 or 1 for dotted versions; parts that are not numbers count as 0."""
+    """Compare two dotted versions, and return -1, 0 or 1. Parts that are missing or not numbers count as 0."""
     left = [integer(part) or 0 for part in _version(one)]
     right = [integer(part) or 0 for part in _version(other)]
     size = max(len(left), len(right))

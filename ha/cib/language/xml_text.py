@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""XML that is handled as text. (xml.sax.saxutils quotes too, and imports an HTTP client: 20 ms a call.)"""
+"""Helpers for building XML as text."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ _REFERENCES = str.maketrans(
 
 
 def is_xml(text: str) -> bool:
-    """Whether XML can hold it."""
+    """Return True if the text has only characters that XML allows."""
     return re.search(NOT_XML, text) is None
 
 
 def as_xml(text: str) -> str:
-    """The text with what XML cannot hold by its number."""
+    """Return the text with each character that XML forbids replaced by a hexadecimal escape."""
     return re.sub(NOT_XML, lambda match: f"\\x{ord(match.group()):02x}", text)
 
 
 def yes_no(value: bool) -> str:
-    """A boolean as XML attributes carry it."""
+    """Return "true" or "false", as in an XML attribute."""
     return "true" if value else "false"
 
 
 def quoteattr(value: str) -> str:
-    """An attribute's value with its quotes."""
+    """Return a value escaped and in double quotes, for use as an XML attribute."""
     return f'"{value.translate(_REFERENCES)}"'
 
 

@@ -1,22 +1,22 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Access control: what a user may see of a CIB and change in it, as its <acls> section says.
+"""Access control lists: which parts of a CIB a user may read and change, according to its <acls> section.
 
     <acl_role id="op"><acl_permission id="p1" kind="write" xpath="//crm_config"/>
         ... or reference="ID", or object-type="TAG" [attribute="NAME"] ...</acl_role>
     <acl_target id="alice"><role id="op"/></acl_target>      <acl_group id="ops"><role id="op"/></acl_group>
 
-Judged by the CIB as it is before a change, so that nobody grants himself anything:
+A change is checked against the ACLs from before the change, so users cannot grant themselves rights.
 
-* An element has the right that the permissions selecting it give it (deny before write before read), else that of the
-  element that holds it; the root has none of itself. Who has no <acl_target>, <acl_group> or <acl_user> has no right.
-* Seeing wants read or write. Of an element that may not be seen, and that holds some that may, only tag and id show.
-* Changing an attribute, moving or removing an element wants write on it, and on all that goes with it. A new element
-  wants write where it is put, or, outside <acls>, a write permission that selects it; a deny that selects it forbids
-  it. An empty section or set of attributes in the configuration, outside <acls>, is only a place for others.
+* An element has the strongest right of the permissions that select it (deny, then write, then read), and otherwise
+  inherits its parent's. The root has none by default, and neither has a user without an ACL entry.
+* Reading needs read or write. A hidden element that contains readable ones shows only its tag and id.
+* Changing, moving or removing an element needs write on it, and removing also on its descendants.
+* Creating an element needs write on its parent or, outside <acls>, a write permission that selects the new element. A
+  deny that selects it forbids it. Empty sections and attribute sets in the configuration, outside <acls>, need no
+  right.
 
-The older <acl_user> with <role_ref> and <read>, <write>, <deny> says the same in other words.
-Source: Pacemaker Explained, chapter "Access Control Lists"; the behaviour of Pacemaker 2.1. Stricter than there:
-removing an element wants write on what is in it, too.
+The older <acl_user>, with <role_ref>, <read>, <write> and <deny>, has the same meaning. Source: Pacemaker Explained,
+"Access Control Lists", and the behaviour of Pacemaker 2.1, which does not check the descendants of a removed element.
 """
 
 from __future__ import annotations
@@ -41,11 +41,11 @@ _STRENGTH: dict[str, int] = {"": 0, "read": 1, "write": 2, "deny": 3}
 _switches = etree.XPath("configuration/crm_config//nvpair[@name='enable-acl']/@value", smart_strings=False)
 _PLACES = {*SECTIONS, "cluster_property_set", "instance_attributes", "meta_attributes", "utilization"} - {"acls"}
 _COUNTED = ("epoch", "num_updates")
-"""Attributes of <cib> that every change raises."""
+"""The attributes of <cib> that every change raises, and that therefore need no permission."""
 
 
 class User(Struct, frozen=True):
-    """Who asks. The `privileged` (root, hacluster, the cluster's own workers) are not judged."""
+    """The user behind a request. ACLs do not apply to `privileged` users: root, hacluster and the cluster's workers."""
 
     name: str = ""
     groups: tuple[str, ...] = ()
@@ -56,12 +56,14 @@ WORKER = User(privileged=True)
 
 
 def is_judged(root: etree._Element, user: User) -> bool:
-    """Whether ACLs are on and this user is one of those they are for."""
+    """Return True if ACLs are enabled in this CIB and the user is not privileged."""
     return not user.privileged and any(is_true(value) for value in cast("list[str]", _switches(root)))
 
 
 def breaches(root: etree._Element, line: Callable[[etree._Element], int] = line_of) -> dict[tuple[str, str], Refusal]:
-    """XPaths that are not evaluated, by (element, XPath). A write may not add one."""
+    """Return a refusal for each invalid or too expensive XPath in the ACLs, by (element, XPath). A write may not add
+    one.
+    """
     found: dict[tuple[str, str], Refusal] = {}
     for permission in root.iterfind("configuration/acls//*[@xpath]"):
         xpath, name = permission.get("xpath", ""), describe(permission)
@@ -74,7 +76,7 @@ def breaches(root: etree._Element, line: Callable[[etree._Element], int] = line_
 
 
 class Permissions:
-    """A user's rights on every element of a CIB as it is now."""
+    """One user's rights on every element of a CIB, as of the moment when this object was created."""
 
     def __init__(self, root: etree._Element, user: User) -> None:
         self._root = root
@@ -98,11 +100,13 @@ class Permissions:
         return self._rights.get(element, "read") in ("read", "write")
 
     def visible(self) -> etree._Element | None:
-        """A copy with what the user may see; None when that is nothing."""
+        """Return a copy of the CIB with only what the user may read, or None if that is nothing."""
         return self._copy(self._root, {})
 
     def found_by(self, xpath: str) -> set[etree._Element]:
-        """What it finds by way of what the user may see: its tests tell him nothing of the rest. Raises Refusal."""
+        """Return the elements that an XPath matches within the user's view, so that it reveals nothing hidden. Raises
+        Refusal.
+        """
         originals: dict[etree._Element, etree._Element] = {}
         seen = self._copy(self._root, originals)
         hits = select(seen, xpath) if seen is not None else []
@@ -119,11 +123,13 @@ class Permissions:
         return copied if seen or len(copied) else None
 
     def refusal_of_whole(self) -> Refusal | None:
-        """For what concerns the CIB as a whole: None with write on its root."""
+        """Return the refusal for an operation on the whole CIB, or None if the user has write access to the root."""
         return None if self._rights[self._root] == "write" else self._refusal("change", self._root)
 
     def refusal_of_changes(self) -> Refusal | None:
-        """The first difference between the CIB then and now that the user had no right to make."""
+        """Return the refusal for the first change since this object was created that the user had no right to make, or
+        None.
+        """
         present = dict.fromkeys(self._root.iter())
         for element in self._rights:
             if element not in present and self._rights[element] != "write":
@@ -145,7 +151,9 @@ class Permissions:
         return before != now or element.getparent() is not self._parents[element]
 
     def _may_create(self, element: etree._Element, chosen: dict[etree._Element, Right]) -> bool:
-        """`chosen` is what the user's permissions from before the change select in the changed CIB."""
+        """Return True if the user may create this element. `chosen` is what the old permissions select in the changed
+        CIB.
+        """
         is_in_acls = element.tag == "acls" or next(element.iterancestors("acls"), None) is not None
         for node in (element, *element.iterancestors()):
             if node in self._rights:
@@ -160,7 +168,9 @@ class Permissions:
         return is_bare and element.tag in _PLACES and next(element.iterancestors("acls", "status"), None) is None
 
     def _refusal_of_order(self) -> Refusal | None:
-        """Known children that have changed places want write on what holds them."""
+        """Return a refusal if existing children were reordered in an element that the user may not write, and None
+        otherwise.
+        """
         order: dict[etree._Element, list[etree._Element]] = {}
         for element, parent in self._parents.items():
             if parent is not None and element.getparent() is parent:
@@ -190,7 +200,7 @@ def _chosen(root: etree._Element, permissions: Iterable[etree._Element]) -> dict
 
 
 def _permissions_of(root: etree._Element, user: User) -> Iterator[etree._Element]:
-    """The permissions and rules of all roles that the user or one of his groups has."""
+    """Yield the permissions of the user and the user's groups, both direct ones and those of their roles."""
     acls = root.find("configuration/acls")
     if acls is None:
         return
@@ -209,13 +219,15 @@ def _permissions_of(root: etree._Element, user: User) -> Iterator[etree._Element
 
 
 def _right_of(permission: etree._Element) -> Right:
-    """What is no known kind denies: a mistake must not open anything."""
+    """Return the right that a permission grants. An unknown kind counts as deny, so that a mistake grants nothing."""
     kind = permission.get("kind", "") if permission.tag == "acl_permission" else str(permission.tag)
     return "read" if kind == "read" else "write" if kind == "write" else "deny"
 
 
 def _selected(root: etree._Element, permission: etree._Element) -> Collection[etree._Element]:
-    """Where it holds. An XPath that cannot be evaluated denies everything if it was to deny, else gives nothing."""
+    """Return the elements to which a permission applies. With an unusable XPath, a deny covers the root and a grant
+    nothing.
+    """
     try:
         if permission.get("xpath"):
             return acl_xpath.selected(root, permission.get("xpath", ""))

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The XPaths of ACLs, at a cost that grows with the CIB and no faster: they are evaluated for each request of a user.
+"""Evaluates the XPaths of ACLs in time linear in the size of the CIB, because they run for each request of a user.
 
-libxml2 compares every hit with all before it wherever two sets of nodes meet: after a second `//`, at `..`, at `|`. So
-an XPath is cut there, libxml2 walks the legs between, and the sets are joined here. What has no such bound is not
-evaluated: other axes, and tests that look elsewhere than at an element, its children's children, and the attributes of
-those that hold it.
+Problem. libxml2 takes quadratic time wherever it merges two node sets: after a second `//`, at `..` and at `|`.
+
+Rule. An XPath is split at those points into legs. libxml2 evaluates each leg, and the sets are merged here. XPaths
+without such a bound are rejected: those with other axes, or with predicates that look beyond an element, its nearby
+descendants and the attributes of its ancestors.
 """
 
 from __future__ import annotations
@@ -18,13 +19,13 @@ from ha.cib.language.refusal import Rc, Refusal
 from ha.cib.model.query import MAX_XPATH_LENGTH, MAX_XPATH_STEPS, TEXT
 
 MAX_LEGS = 32
-"""Of one XPath: each may visit the whole CIB."""
+"""The most legs in one XPath. Each leg may visit the whole CIB."""
 
 # Groups repeat as (?>(?:...)*): in Python 3.11.2 a possessive (?:...)*+ keeps what its failed last round has matched.
 _NAME = r"(?:\*|[A-Za-z_][\w.-]*+)"
-_JUDGED = "\0"
-"""Takes the place of a test that was found cheap. No XML holds it."""
-_STEP = rf"(?:self::|child::)?{_NAME}{_JUDGED}*+"
+_CHECKED = "\0"
+"""Replaces a predicate that has been found to be cheap. The character cannot occur in XML."""
+_STEP = rf"(?:self::|child::)?{_NAME}{_CHECKED}*+"
 _NEAR = (
     rf"(?:(?:name|local-name|position|last)\(\)|(?>(?:\.\./)+)@{_NAME}"
     rf"|(?:\./)?(?>(?:{_STEP}/)*)(?:@{_NAME}|{_STEP}))"
@@ -39,13 +40,16 @@ _TEST = re.compile(rf" *+\[{_NEGATED}(?>(?:(?:and|or){_NEGATED})*)\]")
 _LEG = re.compile(rf"(?P<how>//|/|(?<![^|])|(?<= ))(?P<steps>\.\.|\.|@{_NAME}$|{_STEP}(?>(?:/{_STEP})*))")
 
 Leg = tuple[str, str]
-"""("/", "//", or "" at the beginning of a relative path; the steps that follow)."""
+"""A separator ("/", "//", or "" at the start of a relative path) and the steps that follow it."""
 Place = etree._Element | None
-"""None is the document, which holds <cib>."""
+"""A context node. None stands for the document node, the parent of <cib>."""
 
 
 def ways_of(xpath: str) -> list[list[Leg]]:
-    """The legs of each member of the union. Raises Refusal (78) for an XPath that is none, or whose cost is open."""
+    """Split an XPath into the legs of each member of its union.
+
+    Raises Refusal (78) if it is invalid or too expensive.
+    """
     if len(xpath) > MAX_XPATH_LENGTH:
         raise Refusal(Rc.CONFIG, f"the XPath is longer than {MAX_XPATH_LENGTH} characters")
     try:
@@ -60,13 +64,13 @@ def ways_of(xpath: str) -> list[list[Leg]]:
 
 
 def _outline(xpath: str) -> str:
-    """As long as the XPath, with texts and cheap tests blotted out, the innermost first."""
+    """Return the XPath with its string literals and cheap predicates masked. The result has the same length."""
     outline = re.sub(r"\s", " ", re.sub(TEXT, lambda text: f"'{'_' * (len(text[0]) - 2)}'", xpath))
     if outline.count("[") > MAX_XPATH_STEPS:
         raise Refusal(Rc.CONFIG, f"the XPath has more than {MAX_XPATH_STEPS} predicates")
     found = 1
     while found:
-        outline, found = _TEST.subn(lambda test: _JUDGED * len(test[0]), outline)
+        outline, found = _TEST.subn(lambda test: _CHECKED * len(test[0]), outline)
     return outline
 
 
@@ -86,7 +90,7 @@ def _legs(xpath: str, outline: str, at: int, end: int) -> list[Leg]:
 
 
 def selected(root: etree._Element, xpath: str) -> set[etree._Element]:
-    """The elements that it finds. Raises Refusal as `ways_of`."""
+    """Return the elements that an ACL's XPath matches. Raises Refusal if it is invalid or too expensive."""
     found: set[Place] = set()
     for legs in ways_of(xpath):
         places: set[Place] = {None if legs[0][0] else root}
@@ -109,7 +113,7 @@ def _walk(root: etree._Element, places: set[Place], way: str) -> set[Place]:
 
 
 def _outermost(places: set[Place]) -> set[Place]:
-    """What lies below the others lies below these, too."""
+    """Return the nodes that have no ancestor in the set. A descendant search needs to start only from these."""
     if None in places:
         return {None}
     return {place for place in places if place is not None and places.isdisjoint(place.iterancestors())}

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the grammar cannot say of alerts: an agent that can be called, a time that is one, parameters that can be told.
+"""Checks of the alerts section beyond the schema: absolute agent paths, valid meta-attributes and parameter names.
 
-A write may not add a breach; what an older CIB brings along is left as it is.
+A write may not add a violation. Those that an older CIB already has are left alone.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _VARIABLE = re.compile(r"[^\x00-\x20=]{1,256}")
 
 
 def breaches(root: etree._Element, line: Callable[[etree._Element], int] = line_of) -> dict[tuple[str, str], Refusal]:
-    """Faults of the alerts section, by (element, rule)."""
+    """Return a refusal for each violation in the alerts section, by (element, rule)."""
     found: dict[tuple[str, str], Refusal] = {}
     for element in root.iterfind("configuration/alerts//*"):
         rule = _fault(element)
@@ -53,7 +53,7 @@ def _fault(element: etree._Element) -> str:
 
 def _parameter_fault(name: str) -> str:
     if not name:
-        return ""  # a reference: the name is where it leads to
+        return ""  # an id-ref: the name is checked in the referenced pair
     if name.startswith(RESERVED_PREFIX):
         return (
             f"invalid name {name!r}: {RESERVED_PREFIX}* is reserved for the variables that the cluster passes to the "

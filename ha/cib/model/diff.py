@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Comparing two trees and applying what the comparison says (v2 diffs).
+"""Computes and applies CIB diffs in Pacemaker's v2 format.
 
-Both go through a Transaction: `reconcile` changes one tree into another in few steps, and the transaction's own diff is
-then the difference of the two.
+Both use a Transaction. `reconcile` turns one tree into another in few steps, and the transaction's record of those
+steps is the diff.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ _NAME = re.compile(r"[A-Za-z_][\w.-]*", re.ASCII)
 
 
 def reconcile(transaction: Transaction, old: etree._Element, new: etree._Element) -> None:
-    """Make `old` equal to `new` (attributes up to their order) in place. `new` is not changed."""
+    """Change `old` in place until it equals `new`, apart from the order of attributes. `new` is not changed."""
     if len(old) and etree.tostring(old, with_tail=False) == etree.tostring(new, with_tail=False):
-        return  # most of a big CIB stays the same, and libxml2 sees that sooner than we do
+        return  # most of a large CIB is unchanged, and comparing text is faster than walking the tree
     attributes = attributes_of(new)
     present = attributes_of(old)
     if attributes != present:
@@ -49,7 +49,7 @@ def reconcile(transaction: Transaction, old: etree._Element, new: etree._Element
 
 
 def same(one: etree._Element, other: etree._Element) -> bool:
-    """Whether two trees say the same: they differ at most in the order of attributes."""
+    """Return True if two trees are equal apart from the order of their attributes."""
     return (
         key_of(one) == key_of(other)
         and len(one) == len(other)
@@ -82,7 +82,7 @@ def _place_children(
 
 
 def _longest_rising(ranks: list[int]) -> set[int]:
-    """Indices of a longest rising subsequence of distinct numbers (patience sorting)."""
+    """Return the indices of a longest increasing subsequence of distinct numbers, found by patience sorting."""
     tails: list[int] = []
     tops: list[int] = []
     before: list[int] = [-1] * len(ranks)
@@ -104,9 +104,9 @@ def _longest_rising(ranks: list[int]) -> set[int]:
 
 
 def diff_of(old: Document, new: Document, with_version: bool = True) -> etree._Element | None:
-    """The v2 diff that turns `old` into `new`; one without <change> when they are equal.
+    """Return the v2 diff that turns `old` into `new`, or None if no diff can express the change.
 
-    None when no diff can tell it. Neither document is changed.
+    For equal documents the diff has no <change>. Neither document is modified.
     """
     work = Document(copy.deepcopy(old.root))
     transaction = Transaction(work)
@@ -115,10 +115,10 @@ def diff_of(old: Document, new: Document, with_version: bool = True) -> etree._E
 
 
 def apply_diff(transaction: Transaction, diff: etree._Element) -> None:
-    """Carry out a v2 diff. Versions are the caller's business, except where <cib> itself is modified.
+    """Apply a v2 diff within a transaction. The caller checks the diff's versions, and rolls back after an error.
 
-    Raises Refusal: 65 for what is no v2 diff, 105 when a path does not exist, 104 when the diff does not fit the
-    document in another way. The caller rolls back.
+    Raises Refusal: 65 for an invalid diff, 105 if a path does not exist, and 104 if the diff does not fit the document
+    in another way.
     """
     if diff.tag != "diff" or diff.get("format") != "2":
         raise Refusal(Rc.DATA, 'invalid patch: expected <diff format="2">', describe(diff), line_of(diff))
@@ -185,7 +185,9 @@ def _target(finder: Finder, change: etree._Element) -> etree._Element:
 
 
 def _result(change: etree._Element, target: etree._Element) -> dict[str, str]:
-    """The attributes after a modify: those of <change-result>, else the present ones as <change-list> changes them."""
+    """Return an element's attributes after a modify: those in <change-result>, or else the current ones with
+    <change-list> applied.
+    """
     result = change.find("change-result")
     if result is not None and len(result) == 1:
         return attributes_of(result[0])

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One CIB: its tree, and its canonical bytes and digest, kept up to date piece by piece.
+"""One CIB: its tree, and its canonical bytes and digest, which are updated incrementally.
 
-The canonical bytes are the tree in UTF-8 without white space between elements and with attributes in document order.
-They are cut into parts (each section of the configuration, each entry of the status), so that a change re-serialises
-and re-hashes the parts it touches and no others. The digest is BLAKE2b over the parts' digests and the start tags.
+The canonical bytes are the tree in UTF-8, without white space between elements and with attributes in document order.
+They are split into parts: each section of the configuration, and each child of the status. A change serialises and
+hashes only the parts that it touches. The digest is BLAKE2b over the digests of the parts and of the start tags.
 """
 
 from __future__ import annotations
@@ -22,15 +22,17 @@ from ha.cib.model.version import numbers_of, version_of
 from ha.cib.msg import Version
 
 FEATURE_SET = "3.16.2"
-"""For crmsh and pcs: that of the Pacemaker whose tools ours stand in for. Nodes go by the schema (`release`)."""
+"""The feature set of the Pacemaker release whose tools we replace. Only crmsh and pcs use it; nodes check the schema.
+"""
 SCHEMA_DEFAULT = "pacemaker-3.9"
 _DIGEST_BYTES = 16
 
 
 class Snapshot(NamedTuple):
-    """A version as immutable bytes: what is published, persisted and compared. `parts` joined are the document.
+    """One CIB version as immutable bytes, for publishing, storing and comparing.
 
-    A part is a tag of <cib> or of a container, or a whole section or entry of the status.
+    The concatenated `parts` are the document. A part is a start or end tag of <cib>, <configuration> or <status>, a
+    whole section, or a child of the status.
     """
 
     version: Version
@@ -41,7 +43,9 @@ class Snapshot(NamedTuple):
         return b"".join(self.parts)
 
     def section_bytes(self, tag: str) -> bytes | None:
-        """The text of a container or section, without a look at the tree; None when there is none, or several."""
+        """Return the text of a section, <configuration> or <status> without parsing, or None unless there is exactly
+        one.
+        """
         begins = re.compile(rb"<" + re.escape(tag.encode()) + rb"[ />]").match
         found = [index for index, part in enumerate(self.parts) if begins(part)]
         if len(found) != 1:
@@ -62,7 +66,7 @@ def _blake2b(data: bytes = b"") -> blake2b:
 
 
 def attributes_of(element: etree._Element) -> dict[str, str]:
-    """Plain strings, in document order."""
+    """Return an element's attributes as a dictionary of strings, in document order."""
     return dict(cast("list[tuple[str, str]]", element.items()))
 
 
@@ -70,7 +74,7 @@ _ESCAPED = re.compile('[&<>"\\x00-\\x1f\\x7f-\\x9f]')
 
 
 def _start_tag(element: etree._Element) -> bytes:
-    """`<cib epoch="1">`, as libxml2 writes it; it is asked itself when a value may need escaping."""
+    """Return an element's start tag exactly as libxml2 writes it, such as `<cib epoch="1">`."""
     attributes = attributes_of(element)
     if _ESCAPED.search("".join(attributes.values())) is None:
         pairs = "".join(f' {name}="{value}"' for name, value in attributes.items())
@@ -81,7 +85,10 @@ def _start_tag(element: etree._Element) -> bytes:
 
 
 class Document:
-    """A CIB that can change. Changes go through `ha.cib.model.edit.Transaction`, which tells `touch`."""
+    """A mutable CIB.
+
+    All changes must go through `ha.cib.model.edit.Transaction`, which keeps the cached bytes valid.
+    """
 
     def __init__(self, root: etree._Element) -> None:
         if root.tag != "cib":
@@ -93,12 +100,12 @@ class Document:
 
     @classmethod
     def from_bytes(cls, data: bytes | str) -> Document:
-        """Raises Refusal (65, 78)."""
+        """Parse a CIB. Raises Refusal: 65 for invalid XML, 78 for an invalid version."""
         return cls(parse(data))
 
     @classmethod
     def empty(cls) -> Document:
-        """The CIB of a cluster that has none: valid, version 0.0.0."""
+        """Return a valid, empty CIB of version 0.0.0, as a new cluster has."""
         root = etree.Element(
             "cib",
             {
@@ -120,7 +127,9 @@ class Document:
         return version_of(self.root)
 
     def part_of(self, element: etree._Element) -> etree._Element | None:
-        """The part that holds `element`; None for the root and the containers."""
+        """Return the section or status child that contains `element`, or None for the root, <configuration> and
+        <status>.
+        """
         node = element
         while True:
             parent = node.getparent()
@@ -133,7 +142,7 @@ class Document:
             node = parent
 
     def touch(self, element: etree._Element) -> etree._Element | None:
-        """The bytes at `element` are about to change, or just have. Returns the part concerned."""
+        """Invalidate the cached bytes of the part that contains a changed element, and return that part."""
         self._snapshot = None
         part = self.part_of(element)
         if part is not None:
@@ -141,14 +150,16 @@ class Document:
         return part
 
     def forget(self, parts: Iterable[etree._Element]) -> None:
-        """Compute these parts anew at the next snapshot."""
+        """Invalidate the cached bytes of these parts."""
         self._snapshot = None
         for part in parts:
             self._parts.pop(part, None)
 
     def section_of(self, element: etree._Element) -> str:
-        """Which section `element` is in: "crm_config", "status" ...; "cib" for the root, "configuration" for the frame
-        of containers and sections."""
+        """Return the name of the section that contains `element`, such as "crm_config" or "status".
+
+        The root gives "cib". The two containers themselves and unknown sections give "configuration".
+        """
         node = element
         while True:
             parent = node.getparent()
@@ -168,7 +179,7 @@ class Document:
         return part
 
     def snapshot(self) -> Snapshot:
-        """The canonical bytes, digest and version of the present state."""
+        """Return the canonical bytes, digest and version of the current state."""
         if self._snapshot is None:
             parts: list[bytes] = []
             digest = _blake2b()
@@ -194,5 +205,5 @@ class Document:
 
 
 def digest_of(data: bytes) -> str:
-    """The digest of a whole CIB in bytes, as on every other node. Raises Refusal for what is no CIB."""
+    """Return the digest of a serialised CIB, which is the same on every node. Raises Refusal if it is not a CIB."""
     return Document.from_bytes(data).snapshot().digest

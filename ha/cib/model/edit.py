@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Changing a document so that the change can be undone, and told to others as a v2 diff, at the cost of the change.
+"""Transactions: changes of a document that can be undone and expressed as a v2 diff, in time proportional to the
+change.
 
-A transaction offers four primitives: set the attributes of an element, insert, remove and move a child. It remembers
-how to undo each, and from what was touched it writes
+A transaction has four primitives: set an element's attributes, and insert, remove or move a child. It records how to
+undo each, and writes the net effect as
 
     <diff format="2"><version><source .../><target .../></version>
       <change operation="delete" path="..."/>
@@ -12,10 +13,10 @@ how to undo each, and from what was touched it writes
       <change operation="move" path="..." position="N"/>
     </diff>
 
-Deletions come first; then modifications; then creations and moves by rising position, which is that of the finished
-document. Source: patch sets as Pacemaker 2.1's crm_diff prints them.
+Deletions come first, then modifications, then creations and moves in the order of their positions in the finished
+document. Source: the patch sets that crm_diff of Pacemaker 2.1 prints.
 
-lxml keeps children in a linked list: len(), index() and insert() walk it, so none of them is called once per child.
+lxml keeps children in a linked list. len(), index() and insert() walk it, so none of them is called once per child.
 """
 
 from __future__ import annotations
@@ -35,18 +36,20 @@ PASSING_ATTRIBUTES = frozenset(
     (*COUNTERS, "have-quorum", "dc-uuid", "execution-date", "no-quorum-panic", "cib-last-written", "update-origin",
      "update-client", "update-user")
 )  # fmt: skip
-"""Attributes of <cib> that tell of the moment: they are no configuration."""
+"""The attributes of <cib> that describe the current state, and do not count as configuration."""
 
 NAMING_ATTRIBUTES = ("id", "id-ref", "rsc", "with-rsc", "first", "then", "template")
 
 
 class Transaction:
-    """Changes of one document, up to `rollback`. Elements of the document are changed through it and nowhere else."""
+    """A set of changes to one document, which can be rolled back. Nothing else may change the document meanwhile."""
 
     def __init__(self, document: Document, may_see: Callable[[etree._Element], bool] = lambda element: True) -> None:
         self.document = document
         self.may_see = may_see
-        """What its author may not see he does not find: else he could ask for a password letter by letter."""
+        """Tests whether the author may read an element. Hidden ones never match, or a password could be guessed letter
+        by letter.
+        """
         self.before: Version = document.version
         self.sections: dict[str, None] = {}
         self._parts: dict[etree._Element, None] = {}
@@ -57,13 +60,16 @@ class Transaction:
         self._added: dict[etree._Element, None] = {}
         self._moved: dict[etree._Element, None] = {}
         self._coarse: dict[etree._Element, str] = {}
+        """The elements that the diff replaces as a whole, with their paths, because a changed descendant has no unique
+        path.
+        """
         self._lines: dict[etree._Element, int] = {}
         self._paths = Paths()
 
-    # Primitives ----------------------------------------------------------------------------------------------------
+    # Primitives ------------------------------------------------------------------------------------------------------
 
     def set_attributes(self, element: etree._Element, attributes: Mapping[str, str], line: int = 0) -> None:
-        """Make `attributes` all that the element has, in that order."""
+        """Replace all attributes of an element with `attributes`, in that order."""
         old = attributes_of(element)
         if list(old.items()) == list(attributes.items()):
             return
@@ -79,7 +85,7 @@ class Transaction:
         self._paths.count(element, +1)
 
     def insert(self, parent: etree._Element, index: int, element: etree._Element) -> None:
-        """Put a copy of `element`, with all in it, before the child at `index`."""
+        """Insert a deep copy of `element` before the child at `index`."""
         self._add(parent, _child_at(parent, index), element)
 
     def append(self, parent: etree._Element, element: etree._Element) -> None:
@@ -111,9 +117,9 @@ class Transaction:
         self._detach(element)
 
     def place(self, parent: etree._Element, places: Sequence[tuple[int, etree._Element]]) -> None:
-        """Put each element at its index among the children of `parent`. The indices must not fall.
+        """Put each element at its index among the children of `parent`. The indices must be in ascending order.
 
-        A child of `parent` is moved; any other element is copied.
+        An existing child of `parent` is moved, and any other element is copied.
         """
         moved = dict.fromkeys(element for _, element in places if element.getparent() is parent)
         for element in moved:
@@ -149,7 +155,7 @@ class Transaction:
         self._paths.count(element, -1)
         parent.remove(element)
 
-    # Bookkeeping ---------------------------------------------------------------------------------------------------
+    # Bookkeeping -----------------------------------------------------------------------------------------------------
 
     def _touch(self, element: etree._Element) -> None:
         part = self.document.touch(element)
@@ -158,11 +164,11 @@ class Transaction:
         self.sections[self.document.section_of(element)] = None
 
     def is_new(self, element: etree._Element) -> bool:
-        """Whether the element was not there before this transaction."""
+        """Return True if this transaction added the element or one of its ancestors."""
         return element in self._added or any(above in self._added for above in element.iterancestors())
 
     def _forget_within(self, element: etree._Element) -> None:
-        """What happened inside an element that goes is of no interest any more."""
+        """Drop the recorded changes inside an element that is being removed, because the diff does not need them."""
         if not (self._changed or self._added or self._moved or self._coarse):
             return
         for known in element.iter():
@@ -173,7 +179,7 @@ class Transaction:
                 self._added.pop(known, None)
 
     def _coarsen(self, element: etree._Element) -> None:
-        """Tell the change of `element` by replacing it, or the nearest one above that has a path."""
+        """Make the diff replace `element` as a whole, or its nearest ancestor that has a unique path."""
         node: etree._Element | None = element
         while node is not None:
             path = self._paths.of(node)
@@ -184,21 +190,21 @@ class Transaction:
         self._coarse[self.document.root] = "/cib"
 
     def line(self, element: etree._Element) -> int:
-        """The line of the caller's text that brought `element` to its present state; 0 when it did not."""
+        """Return the line of the request's XML that created or changed `element`, or 0 if the request did neither."""
         if element in self._lines:
             return self._lines[element]
         return line_of(element) if self.is_new(element) else 0
 
     def parts(self) -> list[etree._Element]:
-        """The parts of the document that were touched, gone ones included."""
+        """Return the sections and status children that were changed, including removed ones."""
         return list(self._parts)
 
     def altered(self) -> list[etree._Element]:
-        """Those whose own attributes or children have changed, gone ones included."""
+        """Return the elements whose own attributes or children were changed, including removed ones."""
         return list(self._altered)
 
     def is_added(self, element: etree._Element) -> bool:
-        """Whether `element` itself was inserted by this transaction."""
+        """Return True if this transaction inserted `element` itself, not just an ancestor of it."""
         return element in self._added
 
     @property
@@ -207,20 +213,20 @@ class Transaction:
 
     @property
     def touches_configuration(self) -> bool:
-        """Whether anything but the status and the passing attributes of <cib> was touched."""
+        """True if anything has changed other than the status and the PASSING_ATTRIBUTES of <cib>."""
         if any(section not in ("status", "cib") for section in self.sections):
             return True
         return any(name not in PASSING_ATTRIBUTES for name in self.root_changes())
 
     def root_changes(self) -> list[str]:
-        """Names of the attributes of <cib> that differ from before."""
+        """Return the names of the attributes of <cib> that the transaction has changed."""
         root = self.document.root
         old, new = self._changed.get(root), attributes_of(root)
         return [] if old is None else [name for name in {**old, **new} if old.get(name) != new.get(name)]
 
     @property
     def touches_references(self) -> bool:
-        """Whether ids may have come or gone, or what names them."""
+        """True if the transaction may have added, removed or changed an id or a reference to one."""
         if self._removed or self._added or self._coarse:
             return True
         return any(
@@ -228,17 +234,19 @@ class Transaction:
         )
 
     def rollback(self) -> None:
-        """Undo everything, so that the document is as it was, byte for byte."""
+        """Undo all changes, restoring the document byte for byte."""
         for undo in reversed(self._undo):
             undo()
         self.document.forget(self._parts)
         self._undo.clear()
         self._paths = Paths()
 
-    # Telling it ----------------------------------------------------------------------------------------------------
+    # Writing the diff ------------------------------------------------------------------------------------------------
 
     def diff(self, with_version: bool = True) -> etree._Element | None:
-        """The changes as a v2 diff; None when only the whole document can tell them (its children have no names)."""
+        """Return the changes as a v2 diff, or None if they need the whole document because no unique path leads to
+        them.
+        """
         while True:
             diff = etree.Element("diff", {"format": "2"})
             if with_version:
@@ -247,13 +255,13 @@ class Transaction:
                 etree.SubElement(version, "target", counters(self.document.version))
             if any(node.getparent() is None for node in self._coarse):
                 return None
-            nameless = self._tell(diff)
+            nameless = self._write_changes(diff)
             if not nameless:
                 return diff
             for element in nameless:
                 self._coarsen(element)
 
-    def _tell(self, diff: etree._Element) -> list[etree._Element]:
+    def _write_changes(self, diff: etree._Element) -> list[etree._Element]:
         """Fill `diff`, and return the elements that have no path. If there are any, the diff is incomplete."""
         coarse, nameless = self._outermost_coarse(), []
         replaced = set(coarse.values())
@@ -267,10 +275,10 @@ class Transaction:
             if changed_path is None:
                 nameless.append(element)
             else:
-                _tell_modify(diff, element, changed_path, old)
-        return nameless or self._tell_places(diff, coarse)
+                _write_modify(diff, element, changed_path, old)
+        return nameless or self._write_insertions(diff, coarse)
 
-    def _tell_places(self, diff: etree._Element, coarse: Mapping[etree._Element, str]) -> list[etree._Element]:
+    def _write_insertions(self, diff: etree._Element, coarse: Mapping[etree._Element, str]) -> list[etree._Element]:
         places: list[tuple[int, etree._Element, etree._Element]] = []
         nameless: list[etree._Element] = []
         positions = _Positions()
@@ -296,7 +304,7 @@ class Transaction:
         return nameless
 
     def _outermost_coarse(self) -> dict[etree._Element, str]:
-        """Without those that lie in another or in something new."""
+        """Return the elements to replace as a whole, except those inside another such element or inside a new one."""
         return {
             node: path
             for node, path in self._coarse.items()
@@ -352,7 +360,7 @@ def _inside(element: etree._Element, coarse: Mapping[etree._Element, str]) -> bo
     return element in coarse or any(above in coarse for above in element.iterancestors())
 
 
-def _tell_modify(diff: etree._Element, element: etree._Element, path: str, old: Mapping[str, str]) -> None:
+def _write_modify(diff: etree._Element, element: etree._Element, path: str, old: Mapping[str, str]) -> None:
     change = etree.SubElement(diff, "change", {"operation": "modify", "path": path})
     changes = etree.SubElement(change, "change-list")
     for name, value in element.attrib.items():

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One write, from request to verdict: performed, judged, and either kept or undone."""
+"""Applies one write to a CIB and checks the result against the ACLs, the schema and the limits.
+
+A bad write is undone.
+"""
 
 from __future__ import annotations
 
@@ -19,28 +22,29 @@ from ha.cib.model.schema import Schema
 from ha.cib.model.web_tokens import entries_of, protect_tokens
 from ha.cib.msg import Write
 
-ROOM_BYTES = 64 * 1024
-"""For what is said of a change in <cib> itself."""
+RESERVED_BYTES = 64 * 1024
+"""The space kept free for the attributes of <cib> that record the last change."""
 _is_too_deep = etree.XPath(f"boolean(*{'/*' * MAX_NESTING})")
 _BREACHES = {"alerts": alerts.breaches, "acls": acl.breaches}
-"""What the grammar cannot say of a section."""
+"""The checks beyond the schema, by section."""
 
-OF_THE_WHOLE = ("bump", "erase", "sync", "upgrade")
-"""Operations that concern the whole CIB, whatever they change of it."""
+WHOLE_CIB_OPERATIONS = ("bump", "erase", "sync", "upgrade")
+"""The operations that need write access to the whole CIB, whatever they change."""
 
 
 def apply_write(
     document: Document, write: Write, schema: Schema, user: User = WORKER, *, is_live: bool = False
 ) -> Transaction:
-    """Perform `write` on the document if the result is valid. Raises Refusal, with the document as it was.
+    """Apply `write` to the document and return the transaction. Raises Refusal if it is invalid, and changes nothing
+    then.
 
-    `force` permits references to what does not exist; nothing permits a breach of the grammar or a second id, nor what
-    the ACLs deny the `user`. `is_live` marks the CIB of a running cluster, whose node names are kept in lower case
-    and whose tokens are protected.
+    `write.force` permits references to missing elements. It does not permit a schema violation, a duplicate id, or a
+    change that the ACLs deny to `user`. `is_live` marks the CIB of a running cluster, whose node names are kept in
+    lower case and whose tokens are protected.
     """
     before = document.snapshot()
     permissions = Permissions(document.root, user) if is_judged(document.root, user) else None
-    if permissions is not None and write.operation in OF_THE_WHOLE:
+    if permissions is not None and write.operation in WHOLE_CIB_OPERATIONS:
         whole = permissions.refusal_of_whole()
         if whole is not None:
             raise whole
@@ -56,11 +60,11 @@ def apply_write(
     if is_live and not transaction.is_empty:
         fold_node_names(transaction)
     refusal = refusal or schema.check_changes(transaction)
-    is_on = document.root.get("validate-with") != "none"
-    if refusal is None and is_on and transaction.touches_configuration and transaction.touches_references:
+    is_validated = document.root.get("validate-with") != "none"
+    if refusal is None and is_validated and transaction.touches_configuration and transaction.touches_references:
         refusal = _broken_references(transaction, write, before)
     for section in _BREACHES:
-        if refusal is None and is_on and section in transaction.sections:
+        if refusal is None and is_validated and section in transaction.sections:
             refusal = _new_breach(section, transaction, before)
     refusal = refusal or _excess(before, document.snapshot()) or _unreadable(transaction, before)
     if refusal is not None:
@@ -70,7 +74,9 @@ def apply_write(
 
 
 def _unpermitted(permissions: Permissions, transaction: Transaction) -> Refusal | None:
-    """The version rises with every change. To raise it further is a change of the whole."""
+    """Return the refusal if the ACLs forbid the transaction, or None. Raising the version by hand needs write on the
+    root.
+    """
     before, after = transaction.before, transaction.document.version
     is_by_hand = (
         after.epoch > before.epoch + transaction.touches_configuration or after.num_updates > before.num_updates + 1
@@ -79,17 +85,22 @@ def _unpermitted(permissions: Permissions, transaction: Transaction) -> Refusal 
 
 
 def _excess(before: Snapshot, after: Snapshot) -> Refusal | None:
-    """A CIB that has grown beyond what is read could not be loaded again, on any node."""
+    """Return a refusal if the write has grown the CIB beyond the size limit, because no node could load it again."""
     size = sum(map(len, after.parts))
-    if size <= parse.MAX_DOCUMENT_BYTES - ROOM_BYTES or size <= sum(map(len, before.parts)):
+    if size <= parse.MAX_DOCUMENT_BYTES - RESERVED_BYTES or size <= sum(map(len, before.parts)):
         return None
-    return Refusal(Rc.DATA, f"the CIB would have {size} bytes; the limit is {parse.MAX_DOCUMENT_BYTES - ROOM_BYTES}")
+    return Refusal(
+        Rc.DATA, f"the CIB would have {size} bytes; the limit is {parse.MAX_DOCUMENT_BYTES - RESERVED_BYTES}"
+    )
 
 
 def _unreadable(transaction: Transaction, before: Snapshot) -> Refusal | None:
-    """That a request could be read does not say so of the CIB: there it lies deeper, is merged, and is escaped."""
+    """Return a refusal if the changed CIB exceeds the parser's limits on nesting or tag size.
+
+    A request within those limits can still exceed them once it is nested into the CIB, merged and escaped.
+    """
     document = transaction.document
-    is_frame_touched = "configuration" in transaction.sections  # a new container brings parts that nobody touched
+    is_frame_touched = "configuration" in transaction.sections  # a new container may bring untouched parts
     for part in document.root.iterfind("*/*") if is_frame_touched else transaction.parts():
         if len(part) and part.getparent() is not None and _is_too_deep(part):
             return Refusal(Rc.DATA, f"contains elements nested deeper than {MAX_NESTING}", parse.describe(part))
@@ -100,7 +111,7 @@ def _unreadable(transaction: Transaction, before: Snapshot) -> Refusal | None:
 
 
 def _broken_references(transaction: Transaction, write: Write, snapshot: Snapshot) -> Refusal | None:
-    """The first breach that was not there before. The state before is only visited when there is one at all."""
+    """Return the refusal for the first duplicate id or dangling reference that the write has added, or None."""
     root = transaction.document.root
     line = transaction.line
     doubled, missing = duplicates(root, line), {} if write.force else dangling(root, line)
@@ -116,7 +127,7 @@ def _broken_references(transaction: Transaction, write: Write, snapshot: Snapsho
 
 
 def _new_breach(section: str, transaction: Transaction, snapshot: Snapshot) -> Refusal | None:
-    """The first fault of the section that was not there before."""
+    """Return the refusal for the first violation that the write has added to the alerts or ACLs, or None."""
     found = _BREACHES[section](transaction.document.root, transaction.line)
     if not found:
         return None

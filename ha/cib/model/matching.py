@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Finds what a deletion names: elements with the tag and every attribute of an example."""
+"""Finds the targets of a deletion: elements that have the tag and all attributes of an example."""
 
 from __future__ import annotations
 

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The operations on a CIB: what `cibadmin` can order, on a document, within a transaction.
+"""The operations of `cibadmin`, applied to a document within a transaction.
 
-Matching is by tag and id. Behaviour is that of Pacemaker 2.1's cibadmin, observed:
+Elements are matched by tag and id. The behaviour is that observed in Pacemaker 2.1:
 
-create    puts the operand into its section; 108 when its place is taken
-modify    merges the operand into what it matches, anywhere in the scope; missing descendants are added; 105 when
-          nothing matches, unless it may be created
-replace   puts the operand in place of what it matches; a whole CIB of an older version is refused with 103
-delete    removes the first match (tag, id, and all attributes given); without a match it is done already (0)
+* create adds the operand to its section, and fails with 108 if it exists.
+* modify merges the operand into its match anywhere in the scope, and adds missing descendants. Without a match it fails
+  with 105, unless creation is allowed.
+* replace puts the operand in the place of its match. A whole CIB with an older version fails with 103.
+* delete removes the first element with the operand's tag and attributes. It also succeeds if there is none.
 """
 
 from __future__ import annotations
@@ -39,9 +39,10 @@ _SECTION_TAGS = frozenset((*SECTIONS, "status", "configuration"))
 def perform(
     document: Document, write: Write, may_see: Callable[[etree._Element], bool] = lambda element: True
 ) -> Transaction:
-    """Carry out `write`, and raise the version accordingly. Validity is not judged here.
+    """Apply `write` and raise the CIB version, without validating the result.
 
-    Returns the transaction, which the caller keeps or rolls back. Raises Refusal with the document as it was.
+    Return the transaction, which the caller keeps or rolls back. Raises Refusal, and leaves the document unchanged
+    then.
     """
     operand = parse(write.xml) if write.xml else None
     transaction = Transaction(document, may_see)
@@ -66,7 +67,9 @@ def _is_raised_by_hand(present: Version, wanted: Version | None) -> bool:
 
 
 def _raise_version(transaction: Transaction, write: Write, wanted: Version | None) -> None:
-    """epoch rises with the configuration, num_updates with the status; a higher version by hand is kept."""
+    """Raise epoch for a change of the configuration, or num_updates for a status update. A higher `wanted` version
+    wins.
+    """
     before = transaction.before
     if write.operation == "erase":
         version = Version(before.admin_epoch + 1, before.epoch, 0)
@@ -97,7 +100,9 @@ def set_version(transaction: Transaction, version: Version) -> None:
 
 
 def stamp(transaction: Transaction, write: Write, program: str, unix_ms: int) -> None:
-    """Say in <cib> when the configuration was changed last, by which program, user and node."""
+    """Record in the attributes of <cib> when the configuration was last changed, and by which program, user
+    and node.
+    """
     root = transaction.document.root
     when = datetime.fromtimestamp(unix_ms / 1000, UTC)
     attributes = attributes_of(root)
@@ -120,7 +125,7 @@ def _required(write: Write, operand: etree._Element | None) -> etree._Element:
 
 
 def _scope(transaction: Transaction, write: Write, operand: etree._Element) -> etree._Element:
-    """The element of the scope; created when it is a known section that the document lacks."""
+    """Return the section that the write applies to, and create it if the document lacks it."""
     root = transaction.document.root
     name = write.scope or (operand.tag if operand.tag in _SECTION_TAGS else "")
     found = section(root, name)
@@ -183,7 +188,10 @@ def _modify(transaction: Transaction, write: Write, operand: etree._Element | No
 
 
 def _merge(transaction: Transaction, target: etree._Element, operand: etree._Element) -> None:
-    """Attributes of the operand win; children are merged by tag and id, or added."""
+    """Merge the operand into `target`.
+
+    Its attributes overwrite, and its children are merged by tag and id, or added.
+    """
     attributes = attributes_of(target)
     for name, value in attributes_of(operand).items():
         if target is transaction.document.root and name in COUNTERS:
@@ -192,7 +200,7 @@ def _merge(transaction: Transaction, target: etree._Element, operand: etree._Ele
     transaction.set_attributes(target, attributes, line_of(operand))
     known = {key_of(child): child for child in reversed(target)} if len(operand) > FEW else None
     for child in operand:
-        match = known.get(key_of(child)) if known is not None else _twin(target, child)
+        match = known.get(key_of(child)) if known is not None else _matching_child(target, child)
         if match is None:
             transaction.append(target, _counted_from_zero(child))
             if known is not None:
@@ -201,15 +209,17 @@ def _merge(transaction: Transaction, target: etree._Element, operand: etree._Ele
             _merge(transaction, match, child)
 
 
-def _twin(target: etree._Element, child: etree._Element) -> etree._Element | None:
-    """The child of `target` that is the same one as `child`."""
+def _matching_child(target: etree._Element, child: etree._Element) -> etree._Element | None:
+    """Return the child of `target` that has the same tag and id as `child`, or None."""
     if isinstance(child.tag, str):
         return child_of(target, child.tag, child.get("id"))
     return next((other for other in target if key_of(other) == key_of(child)), None)
 
 
 def _incremented(old: str, name: str, value: str) -> str:
-    """`value="value++"` and `value="value+=2"` count from the present value, up to INFINITY."""
+    """Return the new score for an increment such as `value="value++"` or `value="value+=2"`, and other values
+    unchanged.
+    """
     step = _step_of(name, value)
     return value if step is None else scores.readable(scores.add(scores.parse_or(old), step))
 
@@ -240,7 +250,7 @@ def _counted_from_zero(operand: etree._Element) -> etree._Element:
 
 
 def _find(place: etree._Element, operand: etree._Element) -> etree._Element | None:
-    """The first element at or below `place` with the operand's tag and, when it has one, its id."""
+    """Return the first element at or below `place` with the operand's tag and, if the operand has an id, that id."""
     identity = operand.get("id")
     for element in place.iter(operand.tag):
         if identity is None or element.get("id") == identity:
@@ -291,7 +301,7 @@ def _refuse_older(present: Version, offered: Version) -> None:
 
 
 def reconcile_whole(transaction: Transaction, operand: etree._Element) -> None:
-    """Make the document equal to `operand` in all but the counters, which `operand` loses to the present ones."""
+    """Make the document equal to `operand`, except that it keeps its version. The operand's version is overwritten."""
     for name, value in counters(transaction.document.version).items():
         operand.set(name, value)
     reconcile(transaction, transaction.document.root, operand)
@@ -317,7 +327,7 @@ def _delete(transaction: Transaction, write: Write, operand: etree._Element | No
 
 
 def _erase(transaction: Transaction, write: Write, operand: etree._Element | None) -> None:
-    """Back to an empty CIB that keeps its attributes. Deleting a whole configuration wants `force`."""
+    """Empty the CIB, keeping the attributes of its root. Raises Refusal without `force`."""
     if not write.force:
         raise Refusal(Rc.UNSAFE, "erasing the whole CIB requires --force")
     root = transaction.document.root
@@ -359,9 +369,10 @@ def _bump(transaction: Transaction, write: Write, operand: etree._Element | None
 
 
 def _upgrade(transaction: Transaction, write: Write, operand: etree._Element | None) -> None:
-    """One grammar takes all schema versions: an upgrade rewrites what has newer words and names the newest version.
+    """Convert obsolete ACL syntax and set validate-with to the default schema, unless it names that or a newer one
+    already.
 
-    It never names an older one.
+    Nothing else needs converting, because one grammar covers all schema versions.
     """
     root = transaction.document.root
     if schema_number(root.get("validate-with", "")) < schema_number(SCHEMA_DEFAULT):
@@ -370,13 +381,13 @@ def _upgrade(transaction: Transaction, write: Write, operand: etree._Element | N
 
 
 def schema_number(name: str) -> tuple[int, int]:
-    """pacemaker-3.9 -> (3, 9); (0, 0) for anything else."""
+    """Return the version in a schema name, such as (3, 9) for pacemaker-3.9, or (0, 0) for any other text."""
     match = re.fullmatch(r"pacemaker-(\d{1,3})\.(\d{1,3})", name)
     return (int(match.group(1)), int(match.group(2))) if match else (0, 0)
 
 
 def _sync(transaction: Transaction, write: Write, operand: etree._Element | None) -> None:
-    """Give the present content a new epoch, so that every member takes and confirms it."""
+    """Raise the epoch without changing the content, so that every member stores and acknowledges the CIB."""
     _bump(transaction, write, operand)
 
 

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The paths that v2 diffs use to name one element: /cib/configuration/resources/primitive[@id='web'].
+"""The paths by which v2 diffs identify an element, such as /cib/configuration/resources/primitive[@id='web'].
 
-Source: the observed form of Pacemaker's patch sets. An element without an id is named by its tag alone, which is a
-good name only where it fits one child; comments have no name.
+An element without an id is identified by its tag alone, which works only if no sibling has that tag. Comments have no
+path. Source: Pacemaker's patch sets.
 """
 
 from __future__ import annotations
@@ -17,16 +17,18 @@ MAX_PATH_LENGTH = 16 * 1024
 
 
 def key_of(element: etree._Element) -> tuple[str, str | None]:
-    """What makes two elements of the same parent the same one: tag and id; a comment is its text."""
+    """Return the key that identifies an element among its siblings: its tag and id or, for a comment, its text."""
     if isinstance(element.tag, str):
         return element.tag, element.get("id")
     return "#comment", element.text
 
 
-def _step(element: etree._Element, twins: int) -> str | None:
-    """The step that names `element` among its siblings, of which so many fit it; None when none can."""
+def _step(element: etree._Element, matches: int) -> str | None:
+    """Return the path step for `element`, or None if it has no unique one. `matches` is how many siblings the step
+    matches.
+    """
     identity = element.get("id")
-    if not isinstance(element.tag, str) or twins != 1:
+    if not isinstance(element.tag, str) or matches != 1:
         return None
     if identity is None:
         return f"/{element.tag}"
@@ -35,28 +37,28 @@ def _step(element: etree._Element, twins: int) -> str | None:
 
 
 def path_of(element: etree._Element) -> str | None:
-    """The path of `element`, or None when it or an element above cannot be told from its siblings."""
+    """Return the path of `element`, or None if it or an ancestor cannot be distinguished from its siblings."""
     return Paths().of(element)
 
 
 class Paths:
     """Computes the paths of many elements of one document, counting the children of each parent only once.
 
-    Whoever changes the document meanwhile calls `count` for every child that comes, goes or changes its id.
+    If the document changes meanwhile, call `count` for every child that is added, removed or given another id.
     """
 
     def __init__(self) -> None:
-        self._twins: dict[etree._Element, Counter[tuple[object, str | None]]] = {}
+        self._matches: dict[etree._Element, Counter[tuple[object, str | None]]] = {}
 
     def of(self, element: etree._Element) -> str | None:
-        """As path_of."""
+        """Return the path of `element`, or None if it has no unique one."""
         parent = element.getparent()
         if parent is None:
             return _step(element, 1)
-        if parent not in self._twins:
-            self._twins[parent] = _count(parent)
+        if parent not in self._matches:
+            self._matches[parent] = _count(parent)
         above = self.of(parent)
-        step = _step(element, self._twins[parent][element.tag, element.get("id")])
+        step = _step(element, self._matches[parent][element.tag, element.get("id")])
         if above is None or step is None or len(above) + len(step) > MAX_PATH_LENGTH:
             return None
         return above + step
@@ -64,41 +66,41 @@ class Paths:
     def count(self, child: etree._Element, change: int) -> None:
         """Record that `child` has just been added to its parent (+1), or is about to leave it (-1)."""
         parent = child.getparent()
-        if parent is not None and parent in self._twins:
+        if parent is not None and parent in self._matches:
             for identity in {child.get("id"), None}:
-                self._twins[parent][child.tag, identity] += change
+                self._matches[parent][child.tag, identity] += change
 
 
 def _count(parent: etree._Element) -> Counter[tuple[object, str | None]]:
-    """The children by tag and id. Whoever has no id is known by the tag alone, so all with that tag are its twins."""
-    twins = Counter[tuple[object, str | None]]((child.tag, child.get("id")) for child in parent)
+    """Count an element's children by (tag, id). The key (tag, None) counts all children with that tag."""
+    matches = Counter[tuple[object, str | None]]((child.tag, child.get("id")) for child in parent)
     for tag, count in Counter(child.tag for child in parent).items():
-        twins[tag, None] = count
-    return twins
+        matches[tag, None] = count
+    return matches
 
 
 FEW = 4
-"""So many children of one element are looked for one by one; for more an index of them pays."""
+"""Up to this many children of one element are searched for linearly. For more, building an index is faster."""
 
 
 def child_of(parent: etree._Element, tag: str, identity: str | None) -> etree._Element | None:
-    """The first child with this tag and id (None: without an id)."""
+    """Return the first child with this tag and id, or None. An `identity` of None matches a child without an id."""
     return next((child for child in parent.iterchildren(tag) if child.get("id") == identity), None)
 
 
 class Finder:
-    """Finds elements by their paths in one document, which loses and changes elements meanwhile but gains none."""
+    """Finds elements by path in one document. Meanwhile elements may be removed or changed, but not added."""
 
     def __init__(self, root: etree._Element) -> None:
         self._root = root
         self._indices: dict[etree._Element, dict[tuple[str, str | None], list[etree._Element]]] = {}
-        """The children of a parent by tag and id, the first of several twins last."""
+        """The children of each parent by tag and id, in reverse document order."""
         self._searched: dict[etree._Element, int] = {}
         self._latest: tuple[str, etree._Element | None] | None = None
 
     def resolve(self, path: str) -> etree._Element | None:
-        """The first element at `path`, or None. Raises ValueError for what is no such path."""
-        if self._latest is None or self._latest[0] != path:  # what is created together often has one parent
+        """Return the first element at `path`, or None. Raises ValueError if the path is malformed."""
+        if self._latest is None or self._latest[0] != path:  # consecutive creations often share a parent
             self._latest = path, self._follow(path)
         return self._latest[1]
 
@@ -127,18 +129,18 @@ class Finder:
             index = self._indices[parent] = {}
             for child in reversed(parent):
                 index.setdefault(key_of(child), []).append(child)
-        twins = index.get((step.group(1), identity), [])
-        while twins and twins[-1].getparent() is not parent:
-            twins.pop()
-        return twins[-1] if twins else None
+        matches = index.get((step.group(1), identity), [])
+        while matches and matches[-1].getparent() is not parent:
+            matches.pop()
+        return matches[-1] if matches else None
 
     def gone(self) -> None:
-        """An element is about to be taken out."""
+        """Drop the cached last result. Call it before an element is removed."""
         self._latest = None
 
 
 def resolve(root: etree._Element, path: str) -> etree._Element | None:
-    """As Finder.resolve, for one path."""
+    """Return the first element at `path`, or None. Raises ValueError if the path is malformed."""
     return Finder(root).resolve(path)
 
 

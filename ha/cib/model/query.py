@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Finding things in a CIB: sections by name, and XPath within limits."""
+"""Queries on a CIB: sections by name, and XPath expressions of limited cost."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from ha.cib.model.sections import SECTIONS
 
 MAX_XPATH_LENGTH = 4096
 MAX_XPATH_STEPS = 64
-"""Predicates, unions and `//` in one expression: their product is the work of a search."""
+"""The most predicates, unions and axes in one expression. Each can multiply the cost of a search."""
 MAX_XPATH_HITS = 100_000
 
 TEXT = r"""(?:'[^']*'|"[^"]*")"""
@@ -32,8 +32,10 @@ _PLACES = {"cib": "", "all": "", "configuration": "configuration", "status": "st
 
 
 def section(root: etree._Element, scope: str) -> etree._Element | None:
-    """The element of a section; the root for "", "cib" and "all"; None when absent. Raises Refusal (78) for a
-    name that is no section."""
+    """Return the section named `scope`, or None if the CIB lacks it. "", "cib" and "all" give the root.
+
+    Raises Refusal (105) if `scope` is not the name of a section.
+    """
     if not scope:
         return root
     place = _PLACES.get(scope)
@@ -43,15 +45,15 @@ def section(root: etree._Element, scope: str) -> etree._Element | None:
 
 
 def container_of(root: etree._Element, scope: str) -> etree._Element | None:
-    """Where a section that is absent would have to be created."""
+    """Return the element in which the section `scope` must be created if it is missing."""
     return root.find("configuration") if scope in SECTIONS else root
 
 
 def select(root: etree._Element, xpath: str, *, owners: bool = False) -> list[etree._Element]:
-    """The elements that an XPath finds, in document order. Raises Refusal (64) for a bad or too costly one.
+    """Return the elements that an XPath matches, in document order. Raises Refusal (64) if it is invalid or too costly.
 
-    With `owners`, an attribute that is found counts as its element.
-    XPath 1.0 without extension functions: an expression reaches nothing outside the document.
+    With `owners`, a matched attribute is returned as its element. Only XPath 1.0 without extension functions is
+    allowed, so an expression cannot reach outside the document.
     """
     if len(xpath) > MAX_XPATH_LENGTH or _steps(xpath) > MAX_XPATH_STEPS:
         raise Refusal(
@@ -81,25 +83,25 @@ def _is_attribute(hit: object) -> bool:
 
 
 def _steps(xpath: str) -> int:
-    """What stands in quotes is none."""
+    """Return the number of predicates, unions and axes in an XPath, ignoring string literals."""
     bare = re.sub(TEXT, "''", xpath)
     return sum(bare.count(mark) for mark in ("[", "//", "|", "::"))
 
 
 def is_direct(xpath: str) -> bool:
-    """Whether it leads down to its places, comparing attributes on the way: then its cost grows with the CIB.
+    """Return True if an XPath only descends and compares attributes, so that its cost is linear in the size of the CIB.
 
-    That of others has no limit that could be seen in them: `//*//*` takes a minute where there are 30,000 elements, and
-    `//*|//*` five seconds where there are 60,000. So the cib takes none of them from programs, which look for the
-    places themselves.
+    Other XPaths have no evident bound: `//*//*` takes a minute on 30,000 elements, and `//*|//*` five seconds on
+    60,000. The cib rejects them, and client programs evaluate them on their own copy.
     """
     return len(xpath) <= MAX_XPATH_LENGTH and _DIRECT.fullmatch(xpath) is not None
 
 
 def answer(root: etree._Element, scope: str = "", xpath: str = "", no_children: bool = False) -> etree._Element:
-    """What a query gives: one element, or several wrapped in <xpath-query>. Raises Refusal (105) for nothing.
+    """Return the result of a query: one element, or several wrapped in <xpath-query>. Raises Refusal (105) for no
+    match.
 
-    The result is part of the document, not to be changed, unless it is a wrapper or was asked without children.
+    A single element with its children is part of the document, and must not be modified.
     """
     if not xpath:
         found = section(root, scope)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a grammar cannot say: ids are unique in the configuration, and references lead somewhere.
+"""Checks beyond the schema: ids are unique within the configuration, and every reference has a target.
 
-A write may not add a second element with an id, nor a reference to something that is missing (`--force` permits the
-latter). What an older CIB brings along is reported, not refused, so that it can be repaired step by step.
+A write may not add a duplicate id, nor a dangling reference unless it has `--force`. Violations that an older CIB
+already has are reported but not refused, so that it can be repaired step by step.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ _pointing = [
     for path in ("resources//primitive[@template]", "constraints/*", "constraints//resource_ref", "/*[@id-ref]",
                  "acls//*[self::role or self::role_ref]")
 ]  # fmt: skip
-"""Not one XPath with `|`: libxml2 takes quadratic time to unite node sets."""
+"""Separate XPaths for the elements with references, because libxml2 takes quadratic time for a union with `|`."""
 _RSC_ATTRIBUTES = ("rsc", "with-rsc", "first", "then")
 
 
 def duplicates(root: etree._Element, line: Callable[[etree._Element], int] = line_of) -> list[Refusal]:
-    """A breach for each element of the configuration whose id another one before it has.
+    """Return a refusal for each element of the configuration whose id an earlier element already has.
 
-    Nodes have names of their own: a remote node is called as the resource that connects to it.
+    Node ids are a separate namespace, because a remote node has the same id as its connection resource.
     """
     seen: dict[tuple[bool, str], etree._Element] = {}
     found: list[Refusal] = []
@@ -49,7 +49,7 @@ def duplicates(root: etree._Element, line: Callable[[etree._Element], int] = lin
 
 
 def dangling(root: etree._Element, line: Callable[[etree._Element], int] = line_of) -> dict[tuple[str, str], Refusal]:
-    """References that lead nowhere, by (element, what it wants)."""
+    """Return a refusal for each reference to a missing element, by (referring element, missing id)."""
     sections = root.iterfind("configuration/resources")
     resources = {resource.get("id") for section in sections for resource in section.iter(*_RESOURCES)}
     resources.update(tag.get("id") for tag in root.iterfind("configuration/tags/tag"))

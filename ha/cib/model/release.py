@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Whether a CIB is of a later release than this one.
+"""Detects a CIB that was written by a later release than this one.
 
-The CIB's feature version is its schema, `validate-with`. A release that adds what earlier ones must not overlook gives
-it a schema of a new major number, which `cibadmin --upgrade` writes. `crm_feature_set` cannot serve: it is what crmsh
-and pcs choose their words by, and a CIB from Pacemaker has any.
+The indicator is the schema, `validate-with`. A release that adds something which earlier ones must not ignore uses a
+new major schema number, set by `cibadmin --upgrade`. `crm_feature_set` is unsuitable: crmsh and pcs choose their syntax
+by it, and a CIB from Pacemaker can have any value.
 
-A node keeps and replicates such a CIB as it is, and carries out a DC's orders. It decides nothing on it, but what it
-has to stop without quorum: the others count on that (P1).
+A node still stores and replicates such a CIB, and executes the DC's actions. It runs the scheduler on it only to stop
+resources after losing quorum, because the other nodes rely on that to avoid split brain.
 """
 
 from __future__ import annotations
@@ -20,7 +20,9 @@ _WITHOUT_QUORUM = re.compile(rb'<cib\b[^>]*? have-quorum="0"')
 
 
 def too_new(xml: bytes) -> str:
-    """Why this release does not understand the CIB that begins so, as the cib writes it; "" when it does."""
+    """Return a message if the CIB whose canonical text begins with `xml` has a schema of a later release, and ""
+    otherwise.
+    """
     schema = _SCHEMA.match(xml)
     if schema is None or int(schema[2]) <= NEWEST_SCHEMA_MAJOR:
         return ""
@@ -31,5 +33,8 @@ def too_new(xml: bytes) -> str:
 
 
 def why_not_to_decide(xml: bytes) -> str:
-    """As `too_new`, but "" where the DC has written that it has no quorum."""
+    """Return why the scheduler must not run on this CIB, or "".
+
+    A too new CIB is still scheduled if it has no quorum.
+    """
     return "" if _WITHOUT_QUORUM.match(xml) else too_new(xml)

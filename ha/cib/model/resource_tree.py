@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The configured resources as a tree: the outermost ones, and which of them each part belongs to."""
+"""Helpers for the tree of configured resources: outermost resources, templates, references and inherited
+meta-attributes.
+"""
 
 from __future__ import annotations
 
@@ -13,14 +15,16 @@ REFERRING = ("nvpair", "meta_attributes", "instance_attributes", "cluster_proper
 
 
 def outermost(configuration: etree._Element) -> Iterator[etree._Element]:
-    """Every resource that is in no other one, in the order of the configuration."""
+    """Yield every resource that is not part of a group, clone or bundle, in the order of the configuration."""
     for element in configuration.iterfind("resources/*"):
         if element.tag in ("primitive", *CONTAINERS):
             yield element
 
 
 def homes(configuration: etree._Element) -> dict[str, list[str]]:
-    """Ids of outermost resources, by each name that a constraint may use: of a resource, a template or a tag."""
+    """Map each resource, template and tag id that a constraint may use to the ids of the outermost resources
+    it covers.
+    """
     found: dict[str, list[str]] = {}
     for top in outermost(configuration):
         for part in top.iter("primitive", *CONTAINERS):
@@ -34,7 +38,7 @@ def homes(configuration: etree._Element) -> dict[str, list[str]]:
 
 
 def spell_out(configuration: etree._Element) -> None:
-    """Put a copy of what each `id-ref` refers to in its place, inner kinds first."""
+    """Replace each `id-ref` element of the configuration with a copy of its target, in place."""
     for kind in REFERRING:
         references = configuration.findall(f".//{kind}[@id-ref]")
         known = {element.get("id"): element for element in configuration.iter(kind)} if references else {}
@@ -48,9 +52,11 @@ def spell_out(configuration: etree._Element) -> None:
 def meta_values(
     primitive: etree._Element, name: str, known: dict[str, etree._Element], defaults: etree._Element | None
 ) -> Iterator[list[str]]:
-    """What is said of a meta attribute, the nearest word first: the primitive's own, its template's, that of what it is
-    part of, the default. What depends on a rule, or may be outranked by a score, comes together with the next word.
-    `known` are the templates."""
+    """Yield the possible values of a meta-attribute in order of precedence: primitive, template, parents, defaults.
+
+    A value that depends on a rule, or that a score may outrank, is yielded in one list with the next level's values.
+    `known` has the templates by id.
+    """
     values: list[str] = []
     template = known.get(primitive.get("template", ""))
     scored = f"meta_attributes[@score]/nvpair[@name='{name}']"
@@ -67,5 +73,5 @@ def meta_values(
 
 
 def templates(configuration: etree._Element) -> dict[str, etree._Element]:
-    """By id."""
+    """Return the resource templates by id."""
     return {template.get("id", ""): template for template in configuration.iterfind("resources/template")}

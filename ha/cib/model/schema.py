@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Whether a CIB obeys the grammar, and if not, which element on which line breaks which rule.
+"""Validates a CIB against the RELAX NG schema, and reports the element, the line and the rule of a violation.
 
-libxml2 judges, and `schema_faults` explains its refusals.
-
-Only what a transaction touched is judged: a section of the configuration, an entry of the status, or what of these has
-a definition of its own (UNITS).
+libxml2 validates, and `schema_faults` explains the failures. After a transaction only the changed parts are validated:
+a section of the configuration, a child of the status, or one of the UNITS within them.
 """
 
 from __future__ import annotations
@@ -28,14 +26,13 @@ from ha.cib.model.version import COUNTERS
 
 _STATUS_PARTS = ("node_state", "tickets")
 UNITS = ("primitive", "lrm_resource", "transient_attributes")
-"""Elements that the grammar defines once, for wherever they stand. If nothing but the inside of one has changed, all
-around it obeys as before: to judge 1000 others again took 9 ms."""
+"""Elements that can be validated on their own when only their content changes. That saves 9 ms with 1,000 resources."""
 _too_deep = etree.XPath(f"(*/*/*{'/*' * MAX_NESTING})[1]")
 _KNOWN_SCHEMAS = re.compile(rf"pacemaker-[1-{NEWEST_SCHEMA_MAJOR}]\.\d{{1,3}}")
 
 
 def _drop_unused(grammar: etree._Element, begin: etree._Element) -> None:
-    """Definitions that `begin` does not lead to: libxml2 would compile them too, into 0.7 MB."""
+    """Remove the definitions that `begin` does not use, because libxml2 would compile them into 0.7 MB of memory."""
     defines: dict[str, list[etree._Element]] = {}
     for define in grammar.iterchildren(f"{RNG}define"):
         defines.setdefault(str(define.get("name")), []).append(define)
@@ -49,7 +46,7 @@ def _drop_unused(grammar: etree._Element, begin: etree._Element) -> None:
 
 
 class Schema:
-    """A compiled grammar. `grammar` is one <grammar> without includes."""
+    """Validates CIBs against `grammar`, which is one RELAX NG <grammar> without includes."""
 
     def __init__(self, grammar: etree._Element) -> None:
         self._grammar = grammar
@@ -58,12 +55,14 @@ class Schema:
         self._faults = FaultFinder(grammar)
 
     def prepare(self) -> None:
-        """Compile now what a recovery's writes are judged by; all else is compiled at its first use."""
+        """Compile in advance the parts of the grammar that validate status updates. The others are compiled on first
+        use.
+        """
         for start in ("cib", "node_state", "lrm_resource", "transient_attributes"):
             self._relaxng(start)
 
     def _relaxng(self, start: str) -> etree.RelaxNG:
-        """The grammar that begins with the definition `start`."""
+        """Return the compiled grammar that starts at the definition `start`."""
         if start not in self._compiled:
             grammar = copy.deepcopy(self._grammar)
             for old in grammar.findall(f"{RNG}start"):
@@ -79,30 +78,34 @@ class Schema:
         unknown = _check_name(document.root) or _beyond_limits(document.root)
         if unknown is not None or _is_off(document.root):
             return unknown
-        return _doubled_section(document.root) or self._judge("cib", document.root)
+        return _doubled_section(document.root) or self._validate("cib", document.root)
 
     def check_changes(self, transaction: Transaction) -> Refusal | None:
-        """As `check`, for what `transaction` touched. The document was valid before it."""
+        """Return the first schema violation in the parts that `transaction` changed, or None. The rest is assumed
+        valid.
+        """
         root = transaction.document.root
         if _is_off(root):
             return None
-        if "validate-with" in transaction.root_changes():  # what was not judged so far may stand anywhere
-            return _check_name(root) or _doubled_section(root) or self._judge("cib", root, transaction.line)
+        if "validate-with" in transaction.root_changes():  # any part may never have been validated
+            return _check_name(root) or _doubled_section(root) or self._validate("cib", root, transaction.line)
         if self._changes_outline(transaction):
             unknown = _check_name(root)
-            refusal = unknown or _doubled_section(root) or self._judge("cib", _outline(root))
-            # The CIB of a later release is not ours to configure, but it must tell when we have lost the quorum (P1).
+            refusal = unknown or _doubled_section(root) or self._validate("cib", _outline(root))
+            # A later release's CIB may not be configured here, but must record a loss of quorum to avoid split brain.
             if refusal is not None and (unknown is None or transaction.touches_configuration):
                 return refusal
         for element in self._concerned(transaction):
             start = str(element.tag)
-            refusal = self._judge(start, element, transaction.line) if start in self._defines else None
+            refusal = self._validate(start, element, transaction.line) if start in self._defines else None
             if refusal is not None:
                 return refusal
         return None
 
     def _changes_outline(self, transaction: Transaction) -> bool:
-        """Whether the frame around the parts may have changed, or a part may be where it does not belong."""
+        """Return True if the transaction may have changed the root, the containers or the set of sections, or misplaced
+        a part.
+        """
         if "configuration" in transaction.sections or any(n not in COUNTERS for n in transaction.root_changes()):
             return True
         for part in self._touched(transaction):
@@ -120,7 +123,9 @@ class Schema:
                 yield part
 
     def _concerned(self, transaction: Transaction) -> Iterator[etree._Element]:
-        """Each touched part, or the units of it outside of which it is as before."""
+        """Yield the elements to validate: each changed part, or only its changed UNITS if the rest of it
+        is untouched.
+        """
         units: dict[etree._Element, dict[etree._Element, None]] = {}
         for element in transaction.altered():
             part = transaction.document.part_of(element)
@@ -130,9 +135,12 @@ class Schema:
             inside = units.get(part, {part: None})
             yield from (part,) if part in inside or transaction.is_new(part) else inside
 
-    def _judge(
+    def _validate(
         self, start: str, element: etree._Element, line: Callable[[etree._Element], int] = line_of
     ) -> Refusal | None:
+        """Validate an element against the definition `start`, and return the refusal for its first violation,
+        or None.
+        """
         relaxng = self._relaxng(start)
         if relaxng.validate(element):
             return None
@@ -148,7 +156,7 @@ class Schema:
 
 
 def _unit_of(element: etree._Element, part: etree._Element) -> etree._Element:
-    """The innermost unit that holds `element`, else the whole part."""
+    """Return the innermost of the UNITS that contains `element`, or `part` if there is none."""
     node = element
     while node is not part and node.tag not in UNITS:
         above = node.getparent()
@@ -182,7 +190,7 @@ def _is_off(root: etree._Element) -> bool:
 
 
 def _outline(root: etree._Element) -> etree._Element:
-    """The root with its containers and sections, all of them empty: the grammar allows every section to be empty."""
+    """Return a copy of the root with its containers and empty sections, which is valid if that outline is."""
     outline = etree.Element(root.tag, attributes_of(root))
     for child in root.iterchildren(etree.Element):
         copied = etree.SubElement(outline, child.tag, attributes_of(child))

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Why an element breaks the grammar, in terms of its attributes and children.
+"""Explains why an element violates the schema, in terms of its attributes and children.
 
 libxml2 decides whether a CIB is valid, but its messages often name the wrong element. So the same grammar is read here
-as a list of forms for each element: one for each combination of its alternatives. The fault is described against the
-form that the element is closest to.
+as a list of forms for each element, one for each combination of its alternatives. The violation is described against
+the form that is closest to the element.
 """
 
 from __future__ import annotations
@@ -36,17 +36,17 @@ _SHOWN_CHARACTERS = 200
 
 
 class _Form(Struct, frozen=True):
-    """One way to write an element."""
+    """One combination of attributes and children that the grammar allows for an element."""
 
     attributes: Mapping[str, Element] = {}
     """The <attribute> pattern of each allowed name."""
     children: Mapping[str, Element] = {}
     """The <element> pattern of each allowed tag."""
     required: tuple[str, ...] = ()
-    """Attributes as `'id'`, children as `<op>`."""
+    """The required attributes, written as `'id'`, and children, written as `<op>`."""
     repeatable: frozenset[str] = frozenset()
     order: frozenset[tuple[str, str]] = frozenset()
-    """(a, b) if the grammar has a child a before a child b."""
+    """The pairs (a, b) for which the grammar has a child a before a child b."""
     takes_any_attribute: bool = False
 
     def __add__(self, other: _Form) -> _Form:
@@ -157,7 +157,9 @@ class FaultFinder:
             yield from self._leaves(self._defines[str(node.get("name"))]) if node.tag == f"{RNG}ref" else (node,)
 
     def _compile_value_test(self, pattern: Element) -> Callable[[str], bool]:
-        """Let libxml2 judge single values: Python's regular expressions and names differ from XML Schema's."""
+        """Return a function that validates one attribute value with libxml2, whose patterns and names differ from
+        Python's.
+        """
         library = "http://www.w3.org/2001/XMLSchema-datatypes"
         holder = etree.Element(f"{RNG}element", name="holder", datatypeLibrary=library)
         choice = etree.SubElement(etree.SubElement(holder, f"{RNG}attribute", name="value"), f"{RNG}choice")
@@ -199,7 +201,9 @@ def _form_faults(forms: list[_Form], element: Element, children: list[Element]) 
 
 
 def _lack(alternatives: list[list[str]]) -> str:
-    """Name what all alternatives need, if anything; else list the alternatives."""
+    """Return the message for a missing attribute or child: one that all alternatives need, or else the list of
+    alternatives.
+    """
     for needed in alternatives[0]:
         if all(needed in other for other in alternatives):
             return f"contains no {needed}" if needed[0] == "<" else f"lacks the attribute {needed}"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a CIB is divided into. Apart from the document, for tools that start often and look at one section."""
+"""The names of the CIB's top-level containers, and of the sections of its configuration."""
 
 from __future__ import annotations
 

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How long a node that is cut off may need to stop everything: the longest ordered chain of stops, by timeouts.
+"""How long a partitioned node may need to stop all its resources: the longest chain of ordered stops, by their
+timeouts.
 
-Promise P1: without fencing, a lost node's resources are taken over only after it had this time. The chain is read
-generously: every order constraint counts whatever its kind but Serialize, a group stops one member after another,
-promotable clones demote first, notifications are waited for. Too long a grace delays a takeover, too short a one runs
-a resource twice.
+Without fencing, an unreachable node's resources are recovered only after this time. Too long an estimate delays the
+failover, but too short a one causes split brain, so it errs on the long side. Every ordering constraint counts except
+those of kind Serialize, a group stops its members one by one, promotable clones demote first, and notifications are
+awaited.
 """
 
 from __future__ import annotations
@@ -22,25 +23,30 @@ DEFAULT_STOP_TIMEOUT_MS = 20_000  # Pacemaker's default-action-timeout
 
 
 class StopOrder(Struct, frozen=True, kw_only=True):
-    """What the configuration says of stops. `waits_for` is a graph without circles, of all primitives and of what
-    stands between them (groups, constraints). `timeouts_ms`: by primitive, of its stop and its demote."""
+    """The order and timeouts with which a node stops all its resources on its own."""
 
     waits_for: dict[str, list[str]] = {}
+    """An acyclic graph of what must stop before each primitive. Groups and constraints appear as intermediate vertices.
+    """
     timeouts_ms: dict[str, dict[str, int]] = {}
+    """The timeouts of each primitive's stop and demote."""
 
 
 def longest_stop_chain_ms(configuration: etree._Element, cut_off: int = 1) -> int:
-    """Milliseconds; 0 when nothing is configured. References are spelled out already. `cut_off`: how many nodes may be
-    cut off together."""
+    """Return the duration of the longest chain of ordered stops, or 0 without resources.
+
+    The configuration's id-refs must have been resolved. `cut_off` is how many nodes may be partitioned together.
+    """
     timeouts = _Timeouts(configuration)
     weights = {
-        top.get("id", ""): _weight_ms(top, timeouts) * _in_a_row(top, cut_off) for top in outermost(configuration)
+        top.get("id", ""): _weight_ms(top, timeouts) * _sequential_instances(top, cut_off)
+        for top in outermost(configuration)
     }
     return max(_longest_paths(weights, _orders(configuration, homes(configuration))).values(), default=0)
 
 
 def stop_order(cib: bytes) -> StopOrder:
-    """The same chains, for an LRM that has to stop everything by itself, from a CIB as it is published."""
+    """Return the stop order and timeouts of a published CIB, for an LRM that must stop all resources without a DC."""
     configuration = parse(cib, is_own=True).find("configuration")
     assert configuration is not None, "the schema asks for it"
     spell_out(configuration)
@@ -61,13 +67,15 @@ def stop_order(cib: bytes) -> StopOrder:
 
 
 def longest_probe_ms(configuration: etree._Element) -> int:
-    """What may come before the stops, where a node has to find out first what it runs."""
+    """Return the longest monitor timeout, which bounds the probes that a node may have to run before it can stop
+    resources.
+    """
     timeouts = _Timeouts(configuration)
     return max((timeouts.of_ms(each, "monitor") for each in configuration.iter("primitive")), default=0)
 
 
 class _Timeouts:
-    """Of operations, as templates and defaults make them."""
+    """Looks up the timeouts of operations, taking templates and defaults into account."""
 
     def __init__(self, configuration: etree._Element) -> None:
         defaults = configuration.find("op_defaults")
@@ -83,7 +91,9 @@ class _Timeouts:
         return self.of_ms(primitive, task) + self._setting_ms(primitive, task, "start-delay", self._default_delay_ms)
 
     def _setting_ms(self, primitive: etree._Element, task: str, name: str, default_ms: int) -> int:
-        """The longest that may hold: there may be an operation for each role."""
+        """Return the longest value that a time setting can have for a task, which may have one operation for
+        each role.
+        """
         for source in (primitive, self._templates.get(primitive.get("template", ""))):
             operations = source.findall(f"operations/op[@name='{task}']") if source is not None else []
             if operations:
@@ -92,7 +102,9 @@ class _Timeouts:
 
 
 def _longest_ms(holder: etree._Element | None, name: str, otherwise_ms: int) -> int:
-    """The longest that the holder's sets of attributes may give: one with a rule may not apply."""
+    """Return the longest value that `holder`'s attribute sets can give, including the default if all of them have
+    rules.
+    """
     pairs = holder.findall(f"*/nvpair[@name='{name}']") if holder is not None else []
     found = [interval_ms(pair.get("value")) or otherwise_ms for pair in pairs]
     if all(pair.xpath("../rule") for pair in pairs):
@@ -101,6 +113,7 @@ def _longest_ms(holder: etree._Element | None, name: str, otherwise_ms: int) -> 
 
 
 def _weight_ms(resource: etree._Element, timeouts: _Timeouts) -> int:
+    """Return the longest time that stopping a resource can take, including its members, demotion and notifications."""
     if resource.tag == "primitive":
         return timeouts.with_delay_ms(resource, "stop")
     if resource.tag == "bundle":  # its container and, inside, its primitive
@@ -114,37 +127,40 @@ def _weight_ms(resource: etree._Element, timeouts: _Timeouts) -> int:
     return total
 
 
-def _in_a_row(resource: etree._Element, cut_off: int) -> int:
-    """The instances of an ordered clone stop one after another."""
+def _sequential_instances(resource: etree._Element, cut_off: int) -> int:
+    """Return how many instances of a resource may have to stop one after another. It is 1 except for ordered clones."""
     if resource.tag not in ("clone", "master") or not _may_be_on(resource, "ordered"):
         return 1
-    return cut_off * max([1, *(integer(value) or 1 for value in _told(resource, "clone-node-max"))])
+    return cut_off * max([1, *(integer(value) or 1 for value in _meta_values(resource, "clone-node-max"))])
 
 
 def _may_be_on(clone: etree._Element, name: str) -> bool:
-    return clone.tag != "group" and any(map(boolean, _told(clone, name)))
+    return clone.tag != "group" and any(map(boolean, _meta_values(clone, name)))
 
 
-def _told(clone: etree._Element, name: str) -> list[str]:
-    """A meta attribute: of the clone or of what is in it, else the default."""
+def _meta_values(clone: etree._Element, name: str) -> list[str]:
+    """Return the values of a meta-attribute in a clone and its members, or else those in the resource defaults."""
     path = f"meta_attributes/nvpair[@name='{name}']"
     pairs = clone.findall(f".//{path}") or clone.findall(f"../../rsc_defaults/{path}")
     return [pair.get("value", "") for pair in pairs]
 
 
-def _orders(configuration: etree._Element, home: dict[str, list[str]]) -> dict[str, list[str]]:
-    """Who waits -> for whose stops, in document order. Between the outermost resources of its two ends stands the
-    constraint itself, which takes no time: a tag of a thousand on each side would make a million pairs."""
+def _orders(configuration: etree._Element, outermost_ids: dict[str, list[str]]) -> dict[str, list[str]]:
+    """Return, for each outermost resource, what must stop before it according to the ordering constraints.
+
+    The constraint itself is an intermediate vertex that takes no time. Otherwise two tags of 1,000 resources each would
+    need a million edges.
+    """
     edges: dict[str, list[str]] = {}
     for order in configuration.iterfind("constraints/rsc_order"):
         if order.get("kind") == "Serialize":
             continue
         name = order.get("id", "")
-        pairs = [(first, name) for first in home.get(order.get("first", ""), ())]
-        pairs += [(name, then) for then in home.get(order.get("then", ""), ())]
-        pairs += pairwise(top for ref in order.iter("resource_ref") for top in home.get(ref.get("id", ""), ()))
+        pairs = [(first, name) for first in outermost_ids.get(order.get("first", ""), ())]
+        pairs += [(name, then) for then in outermost_ids.get(order.get("then", ""), ())]
+        pairs += pairwise(top for ref in order.iter("resource_ref") for top in outermost_ids.get(ref.get("id", ""), ()))
         actions = {order.get("first-action"), *(each.get("action") for each in order.iterfind("resource_set"))}
-        is_of_stops = not actions.isdisjoint(("stop", "demote"))  # else they go the other way round
+        is_of_stops = not actions.isdisjoint(("stop", "demote"))  # else stops run in reverse order
         for first, then in pairs:
             waits, stops = (then, first) if is_of_stops else (first, then)
             edges.setdefault(waits, []).append(stops)
@@ -152,8 +168,10 @@ def _orders(configuration: etree._Element, home: dict[str, list[str]]) -> dict[s
 
 
 def _longest_paths(weights: dict[str, int], edges: dict[str, list[str]]) -> dict[str, int]:
-    """From each name, which comes after all that it waits for. By repeated depth-first descent without recursion. An
-    edge that closes a circle is ignored."""
+    """Return the weight of the longest path from each vertex, with every vertex listed after those it waits for.
+
+    The search is depth-first, without recursion. An edge that closes a cycle is ignored.
+    """
     longest: dict[str, int] = {}
     for start in weights:
         stack = {} if start in longest else {start: iter(edges.get(start, []))}

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the cib asks of its disk and its shared memory (`Execute`), and the records of its journal.
+"""The cib's I/O requests for its disk and shared memory, and the records of its journal.
 
-The durable CIB is a whole document (cib.xml) and the journal's records since. Replay applies each Entry whose `before`
-is the digest at hand and skips the others, so a crash between the two files of a checkpoint does no harm.
+The stored CIB is a whole document, cib.xml, plus the journal's later records. Replay applies each entry whose `before`
+digest matches and skips the others, so a crash between writing the two files of a checkpoint is harmless.
 """
 
 from __future__ import annotations
@@ -12,30 +12,30 @@ import msgspec
 from ha.cib.msg import Ballot, Entry, Known, Version
 
 MAX_REQUESTS = 1024
-"""Requests whose fate is remembered. A caller repeats within seconds; the oldest are forgotten."""
+"""How many recent writes are remembered in order to recognise retries, which come within seconds."""
 MAX_JOURNAL_BYTES = 4 * 1024 * 1024
-"""A longer journal is folded into cib.xml (or one longer than the document itself, if that is more)."""
+"""A checkpoint is written when the journal exceeds both this size and twice the size of the CIB."""
 
 
 class Base(msgspec.Struct, frozen=True, kw_only=True, tag="base"):
-    """The journal's first record: what belongs to the document of `digest` beside its text. `committed` is whether
-    every member of the view had it."""
+    """The journal's first record: the replication state that belongs to the document with this `digest`."""
 
     digest: str
     committed: bool = True
+    """That document was committed when the record was written."""
     state: Ballot | None = None
     promised: Ballot | None = None
     requests: tuple[Known, ...] = ()
 
 
 class Promise(msgspec.Struct, frozen=True, kw_only=True, tag="promise"):
-    """No ballot lower than this will be obeyed."""
+    """A journal record: this node has promised to reject all ballots below this one."""
 
     ballot: Ballot
 
 
 class Change(msgspec.Struct, frozen=True, kw_only=True, tag="change"):
-    """An entry that was applied, or (`adopted`) the whole document of another node."""
+    """A journal record: this node has applied this entry."""
 
     entry: Entry
 
@@ -51,7 +51,7 @@ def encode_record(record: Record) -> bytes:
 
 
 def decode_record(data: bytes) -> Record:
-    """Raises ValueError for anything that is no record."""
+    """Decode a journal record. Raises ValueError if the data is invalid."""
     try:
         return _decoder.decode(data)
     except msgspec.DecodeError as error:
@@ -66,37 +66,40 @@ def encode_requests(requests: tuple[Known, ...]) -> bytes:
 
 
 def decode_requests(data: bytes) -> tuple[Known, ...]:
-    """Raises ValueError."""
+    """Decode the result of `encode_requests`; empty data gives no requests. Raises ValueError if it is invalid."""
     return _request_decoder.decode(data) if data else ()
 
 
 class LoadCib(msgspec.Struct, frozen=True):
-    """Read what earlier runs left. Outcome: LoadedCib."""
+    """A request to read the CIB that earlier runs left on disk and in shared memory. The outcome is a LoadedCib."""
 
 
 class LoadedCib(msgspec.Struct, frozen=True, kw_only=True):
-    """`xml` is empty at the first start. `generation` is that of the last publication in shared memory (0: none),
-    `published` its bytes, `term` and `requests` what belongs to it. `notes` tell of damage that was found and what was
-    taken instead."""
+    """The CIB data that the cib found on disk and in shared memory at its start."""
 
     xml: bytes = b""
+    """The document on disk; empty at the first start."""
     records: tuple[bytes, ...] = ()
     generation: int = 0
+    """The last generation in shared memory, or 0. `published`, `term` and `requests` are its contents."""
     published: bytes = b""
     term: int = 0
     requests: bytes = b""
     notes: tuple[str, ...] = ()
+    """Warnings about damaged files, and about what was used instead."""
 
 
 class AppendRecords(msgspec.Struct, frozen=True):
-    """Append to the journal. Outcome None: written, and if `durable` on stable storage; or an OSError."""
+    """A request to append records to the journal, with an fsync if `durable`. The outcome is None or an OSError."""
 
     records: tuple[bytes, ...]
     durable: bool
 
 
 class CheckpointCib(msgspec.Struct, frozen=True):
-    """Replace cib.xml (keeping the old one as a backup when `backup`), then the journal. Outcome None or OSError."""
+    """A request to replace cib.xml and then the journal, keeping the old cib.xml if `backup`. The outcome is None or an
+    OSError.
+    """
 
     xml: bytes
     records: tuple[bytes, ...]
@@ -105,25 +108,24 @@ class CheckpointCib(msgspec.Struct, frozen=True):
 
 
 class PublishCib(msgspec.Struct, frozen=True):
-    """Make this version the one that readers of shared memory see. Outcome None or OSError.
-
-    `diffs` lead to it one after the other from the generation before; without any, it must be read whole. `term` is the
-    instance of the last view with quorum that changed it; `requests` (`encode_requests`) come while the disk fails.
-    """
+    """A request to publish a CIB version in shared memory. The outcome is None or an OSError."""
 
     generation: int
     version: Version
     digest: str
     parts: tuple[bytes, ...]
     diffs: tuple[bytes, ...]
+    """The diffs from the previous generation, in order. Without any, readers must parse the whole CIB."""
     term: int = 0
+    """The instance number of the last view with quorum that changed the CIB."""
     requests: bytes = b""
+    """The ids of recent writes (`encode_requests`), set only while the disk fails and cannot keep them."""
 
 
 class FindUser(msgspec.Struct, frozen=True):
-    """Whose rights has a program of this uid and gid that would act as the user `wanted`?
+    """A request to look up the user whose rights apply to a process with this uid and gid that asks to act as `wanted`.
 
-    Outcome: ha.cib.model.acl.User, or an OSError.
+    The outcome is a `ha.cib.model.acl.User` or an OSError.
     """
 
     uid: int
@@ -132,7 +134,7 @@ class FindUser(msgspec.Struct, frozen=True):
 
 
 class KeepDropped(msgspec.Struct, frozen=True):
-    """Keep a CIB that a merge dropped. Outcome: the path (str) or an OSError."""
+    """A request to save a discarded CIB in a file. The outcome is the file's path or an OSError."""
 
     version: Version
     xml: bytes

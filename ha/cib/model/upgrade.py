@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""From an older schema's words to the present ones. What has no other words stays as it is: the grammar takes it still.
+"""Converts obsolete ACL syntax for `cibadmin --upgrade`. Other old syntax is left as it is, since the grammar accepts
+it.
 
-Until pacemaker-1.3, <acl_user> held <role_ref>, and rules were <read>, <write>, <deny> with tag and ref. Since 2.0 they
-are <acl_target> with <role>, and <acl_permission> with object-type and reference. A user's own rules become a role
-"auto-USER". Source: the documents before and after `cibadmin --upgrade` of Pacemaker 2.1.
+Until pacemaker-1.3, <acl_user> held <role_ref>, and permissions were <read>, <write> and <deny> with tag and ref. Since
+2.0 they are <acl_target> with <role>, and <acl_permission> with object-type and reference. A user's own permissions
+become a role "auto-USER". Source: documents before and after `cibadmin --upgrade` of Pacemaker 2.1.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ _KINDS = ("read", "write", "deny")
 
 
 def upgrade_acls(transaction: Transaction) -> None:
-    """Rewrite the rules and users of before 2.0, in place and in their order."""
+    """Convert the ACL permissions and users of schemas before 2.0 to the current syntax, keeping their order."""
     acls = transaction.document.root.find("configuration/acls")
     if acls is None:
         return
@@ -48,7 +49,9 @@ def _permission(rule: etree._Element) -> etree._Element:
 
 
 def _target(ids: FreeIds, user: etree._Element) -> list[etree._Element]:
-    """The <acl_target> of a user, and before it the role of the rules that were his own."""
+    """Return the elements that replace an <acl_user>: a role for its own permissions, if it has any, and its
+    <acl_target>.
+    """
     name = user.get("id", "")
     target = etree.Element("acl_target", {"id": name})
     rules = [rule for rule in user if rule.tag in _KINDS]

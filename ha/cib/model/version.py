@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The three counters of a CIB as attributes of an element (`<cib>`, `<source>`, `<target>`)."""
+"""The three version counters of a CIB, as attributes of <cib> or of a diff's <source> and <target>."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ha.cib.msg import Version
 COUNTERS = ("admin_epoch", "epoch", "num_updates")
 MAX_COUNTER = 2**62
 MAX_BY_HAND = MAX_COUNTER // 2
-"""The rest is for the cluster, which must count on from there."""
+"""The highest counter that a user may set. The range above it lets the cluster keep counting."""
 
 
 def _counter(element: etree._Element, name: str) -> int:
@@ -28,17 +28,19 @@ def _counter(element: etree._Element, name: str) -> int:
 
 
 def numbers_of(element: etree._Element) -> tuple[int, int, int]:
-    """An absent counter is 0. Raises Refusal (78) for anything but digits."""
+    """Return an element's admin_epoch, epoch and num_updates, with 0 for an absent one. Raises Refusal (78) if one is
+    invalid.
+    """
     return _counter(element, "admin_epoch"), _counter(element, "epoch"), _counter(element, "num_updates")
 
 
 def version_of(element: etree._Element) -> Version:
-    """Raises Refusal, as `numbers_of`."""
+    """Return the CIB version in an element's attributes. Raises Refusal (78) if a counter is invalid."""
     return Version(*numbers_of(element))
 
 
 def counters(version: Version) -> dict[str, str]:
-    """The attributes that say `version`."""
+    """Return a version as the attributes admin_epoch, epoch and num_updates."""
     return {
         "admin_epoch": str(version.admin_epoch),
         "epoch": str(version.epoch),

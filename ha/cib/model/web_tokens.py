@@ -24,7 +24,7 @@ def entries_of(cib: etree._Element) -> Entries:
 
 
 def protect_tokens(transaction: Transaction, write: Write, user: User, before: Entries) -> Refusal | None:
-    """Undo what a write has done to tokens in passing. Return the refusal if it may not change them on purpose."""
+    """Restore the tokens that a write changed as a side effect. Return a refusal if it targets them and may not."""
     after = entries_of(transaction.document.root)
     if after == before:
         return None

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The grammar of a CIB, in RELAX NG of our own writing (one file for each area; cib.rng includes the others)."""
+"""The CIB's grammar, written for this project in RELAX NG.
+
+There is one file per area, and cib.rng includes the others.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ def grammar(name: str) -> etree._Element:
 
 @lru_cache(maxsize=1)
 def load() -> Schema:
-    """The one schema, read from the package and compiled once in a process."""
+    """Return the CIB schema. It is read from the package once per process."""
     return Schema(grammar("cib.rng"))
 
 

@@ -18,7 +18,10 @@ _PATTERNS = {"nonNegativeInteger": r"\s*\+?[0-9]+\s*"}
 
 
 class AttributeType(Struct, frozen=True):
-    """Without `words`, `pattern` and `is_id`, any text is allowed."""
+    """The values that the grammar allows for one attribute.
+
+    Without `words`, `pattern` or `is_id`, any text is allowed.
+    """
 
     name: str = ""
     """The definition in values.rng, such as "interval", if the attribute uses one."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What callers ask of attrd, what every node then knows, and what the CIB has."""
+"""Requests to attrd, and their effect on every node's table and on the CIB."""
 
 from __future__ import annotations
 

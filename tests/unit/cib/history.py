@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What writers were told, held against the CIB that came of it: every acknowledged write is there, or superseded.
+"""Checks the answers to writes against the resulting CIB: every acknowledged write is there, or superseded.
 
 A history is a list of Fates: who asked for which value when, and what was answered when. Each value is written once.
 The rules are those of a register that is written by many (linearizability, Herlihy and Wing 1990), with the versions

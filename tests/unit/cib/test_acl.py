@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Who may see and change what: roles, kinds, ways to select, reads filtered, writes judged by the CIB before them."""
+"""ACLs: roles, kinds of permission, selectors, filtered reads, and writes checked against the previous CIB."""
 
 from __future__ import annotations
 

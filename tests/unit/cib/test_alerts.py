@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The alerts section: what is taken, and what is refused with which words."""
+"""Validation of the alerts section, and the messages of its refusals."""
 
 from __future__ import annotations
 

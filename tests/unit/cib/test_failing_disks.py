@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Replication step by step, while disks fail and checkpoints are cut short."""
+"""Replication step by step, while disks fail and checkpoints are interrupted."""
 
 from __future__ import annotations
 

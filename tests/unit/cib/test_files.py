@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The durable CIB under damage: what was acknowledged is found, what was torn is cut off, and both are told."""
+"""Damaged CIB files: acknowledged changes are recovered, torn records are dropped, and the damage is reported."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The checker of histories finds what is wrong in bad ones, and nothing in good ones."""
+"""The checker of write histories rejects bad histories and accepts good ones."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A copy is rebuilt from its disk piece by piece, and is what it was."""
+"""The replica is rebuilt from disk in batches, and equals the state before the restart."""
 
 from __future__ import annotations
 

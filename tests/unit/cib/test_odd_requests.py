@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What programs may ask for without harm: no write ends the writer, or keeps the members from taking the next."""
+"""Unusual requests: no write crashes the CIB primary or stops the members from accepting the next one."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What each order of cibadmin does to a document, with Pacemaker's exit codes."""
+"""The effect of each cibadmin operation on a document, with Pacemaker's exit codes."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Text from outside: what is taken, and what is refused with which words."""
+"""XML and XPath from outside: which input is accepted, and the messages for the rest."""
 
 from __future__ import annotations
 

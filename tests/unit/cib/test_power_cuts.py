@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A power cut between any two system calls loses nothing that was acknowledged; the player itself sees what would."""
+"""A power cut between any two system calls loses no acknowledged change, and the checker detects planted losses."""
 
 from __future__ import annotations
 

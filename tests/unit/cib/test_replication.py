@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Replication step by step: becoming the writer, writing, losing workers and nodes, splitting and merging."""
+"""Replication step by step: becoming the CIB primary, writing, losing workers and nodes, partitions and merges."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The CIB in shared memory: what readers see, and what damage does to them."""
+"""The CIB in shared memory: what readers get, also when segments are damaged."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`upgrade`: old words become new ones, rights stay what they were, and nothing is dropped."""
+"""`cibadmin --upgrade` converts old ACL syntax without changing rights or dropping anything."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The transition engine: order of actions, failures, aborts, limits, timers and what P1 forbids."""
+"""The transition engine: order of actions, failures, aborts, limits, timers, and the single instance checks."""
 
 from __future__ import annotations
 
