@@ -14,7 +14,7 @@ from ha.pe.model.document import lxml_tree
 from ha.runner.places import SYSTEM_PATH
 from ha.stonith.io.scsi_keys import FENCE_SCSI
 from ha.stonith.model.configuration import parse_configuration
-from ha.stonith.model.device import AgentTraits, Device
+from ha.stonith.model.device import AgentCapabilities, Device
 
 FENCE_MPATH = "fence_mpath"
 PROGRAMS = {
@@ -100,7 +100,7 @@ def _key(device: Device, node: str) -> str:
     if key := device.parameters.get("key"):
         return key
     if device.agent == FENCE_MPATH:
-        return device.outlet(node, AgentTraits())
+        return device.outlet(node, AgentCapabilities())
     if device.parameters.get("key_value") == "hash":
         return hashlib.md5(node.encode(), usedforsecurity=False).hexdigest()[:4]
     return node

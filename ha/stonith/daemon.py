@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The process stonithd: makes sure that a lost node is down, by fence agents."""
+"""The entry point of the stonithd worker."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ha.stonith.io import FenceAdapter, SbdAdapter
 def main(root: Root) -> int:
     node = root.node_name()
     spool = Spool(root.run_dir / "stonith")
-    # First of all: the fork server must be forked from a process of one thread.
+    # This comes first, because the fork server must be forked while the process has only one thread.
     server = ForkServer.start(spool, f"ha-runners {node} stonithd")
     adapters: list[Adapter] = [FenceAdapter(root, spool, server), SbdAdapter(root)]
     return run_worker("stonithd", build(node=node), root=root, adapters=adapters, settings={"node": node})

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What stonithd is asked to shoot, and what is known of it afterwards."""
+"""The messages of stonithd: fencing requests and results, history, watchdog and sbd reports, and device tests.
+
+The coordinator of a fencing is the stonithd that received the request. The executor is the one that calls the device.
+"""
 
 from __future__ import annotations
 
@@ -12,18 +15,16 @@ from ha.ccm.msg import ViewId
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"stonith.{name}"):
-    """Base of stonithd's messages."""
+    """The base class of stonithd's messages."""
 
 
 FenceAction = Literal["on", "off", "reboot"]
 
 
 class FenceNode(Message, frozen=True, kw_only=True):
-    """From the DC's crmd, or a program: fence `target`. Answered by Fenced, once, whatever happens.
+    """Asks stonithd to fence `target`. Sent by the DC's crmd or a client, and always answered by one Fenced.
 
-    Equal requests under way are merged. A request of an older view than the newest known is refused (P2). `cause` is
-    for people: why it has to be. `race_delay_ms`: two halves shoot each other, and this one is to be so much later,
-    unless the devices' own delays say who is first.
+    Equal pending requests are merged. A request from an older view than the newest known is refused.
     """
 
     request_id: str
@@ -32,44 +33,46 @@ class FenceNode(Message, frozen=True, kw_only=True):
     timeout_ms: int
     delay_ms: int = 0
     race_delay_ms: int = 0
+    """A delay that makes this side of a partition lose a fence race. Ignored if the devices' delays pick a winner."""
     view: ViewId | None = None
     cause: str = ""
+    """Why the node must be fenced, as text for the log and the history."""
 
 
 BY_HAND = "a person's word"
-"""The `device` of a fence that a person vouches for."""
+"""The `device` of a fencing that an operator has confirmed manually."""
 
 
 class Fenced(Message, frozen=True, kw_only=True):
-    """To the asker, and to every connected crmd when `ok`: the confirmed fate of the target.
-
-    `ok` is said only after the device confirmed. `at_s` is Unix time; `exec_ms` the fence agent's own time.
-    `is_back`: the target has joined anew since the fence was asked for, so it is not known to be down. `life` is the
-    one of the target (as ccm names it) that was to end, "" when it was not known.
-    """
+    """The result of a fencing. It is sent to the requester and, if successful, to the crmd of every node."""
 
     request_id: str
     target: str
     action: FenceAction
     ok: bool
+    """A device or an operator has confirmed the fencing."""
     is_back: bool = False
+    """The target has rejoined since the request, so it is not known to be down."""
     life: str = ""
+    """The target's incarnation that was to be fenced, or "" if it was not known."""
     device: str = ""
     executor: str = ""
     reason: str = ""
     at_s: int = 0
+    """The Unix time of the result."""
     exec_ms: int = 0
+    """The run time of the fence agents."""
 
 
 class ConfirmFenced(Message, frozen=True, kw_only=True):
-    """From a program: a person vouches that `target` is down (stonith_admin --confirm). Answered by Fenced."""
+    """An operator's confirmation that `target` is down (stonith_admin --confirm). Answered by Fenced."""
 
     request_id: str
     target: str
 
 
 class ListDevices(Message, frozen=True, kw_only=True):
-    """From a program: devices that can fence `target`, all of them when "". Answered by Devices."""
+    """Asks for the devices that can fence `target`, or for all devices if it is "". Answered by Devices."""
 
     request_id: str
     target: str = ""
@@ -86,7 +89,7 @@ class GetFenceHistory(Message, frozen=True, kw_only=True):
 
 
 class FenceEvent(msgspec.Struct, frozen=True):
-    """`cause` says why it was asked for, `reason` why it failed."""
+    """One entry of the fencing history. `cause` is why the fencing was requested, and `reason` why it failed."""
 
     target: str
     action: FenceAction
@@ -107,11 +110,11 @@ class FenceHistory(Message, frozen=True, kw_only=True):
 
 
 class DeviceOperation(Message, frozen=True, kw_only=True):
-    """From the local lrmd: a resource operation of class stonith.
+    """Asks stonithd to run a resource operation on a fence device. Sent by the local lrmd.
 
-    start and migrate_from register the device here and try it (the agent's monitor action), stop unregisters it,
-    monitor tries it, and is "not running" (7) when it isn't registered. migrate_to changes nothing. Answered by
-    DeviceOperationDone; repeatable by request_id.
+    start and migrate_from call the agent's monitor action, and mark the device as started on this node. stop removes
+    the mark. monitor calls the agent if the device is started, and otherwise returns "not running" (7). migrate_to
+    changes nothing. The answer is DeviceOperationDone, and the request may be repeated with the same `request_id`.
     """
 
     request_id: str
@@ -123,7 +126,7 @@ class DeviceOperation(Message, frozen=True, kw_only=True):
 
 
 class DeviceOperationDone(Message, frozen=True, kw_only=True):
-    """To the local lrmd. `rc` is an OCF code; `timed_out` tells a timeout from a failure."""
+    """The result of a DeviceOperation, sent to the local lrmd. `rc` is an OCF exit code."""
 
     request_id: str
     rc: int
@@ -133,12 +136,10 @@ class DeviceOperationDone(Message, frozen=True, kw_only=True):
 
 
 class RunDevice(Message, frozen=True, kw_only=True):
-    """From the stonithd that leads a fence to one that shall carry it out: use `device` against `target`.
+    """Asks an executor node to run one action of `device` against `target`. Sent by the coordinator.
 
-    Answered by DeviceRan with the same `key`; a repeated one is answered again, not done again. The receiver refuses
-    an older view than its newest, itself as the target, and devices it does not know or may not use.
-    `confirms`: with this step the target counts as fenced, so an executor may say so in place of a leader that is
-    itself the target, or gone, and why it had to be: `cause`.
+    The answer is DeviceRan with the same `key`. A repeated request is answered again, but not executed again. The
+    receiver refuses an outdated view, itself as the target, and a device that it does not know or may not use.
     """
 
     key: str
@@ -148,13 +149,15 @@ class RunDevice(Message, frozen=True, kw_only=True):
     timeout_ms: int
     view: ViewId | None = None
     confirms: bool = False
+    """A success of this step fences the target. The executor announces that if the coordinator is the target or gone.
+    """
     then_on: tuple[str, ...] = ()
-    """Of a step that confirms: the devices to be switched on again, should the leader be unable to say so."""
+    """The devices that the executor must switch on again if it announces the fencing itself."""
     cause: str = ""
 
 
 class DeviceRan(Message, frozen=True, kw_only=True):
-    """To the stonithd that asked. `ok` only after the agent confirmed."""
+    """The result of a RunDevice, sent to the coordinator. `ok` is True only if the agent succeeded."""
 
     key: str
     ok: bool
@@ -163,9 +166,9 @@ class DeviceRan(Message, frozen=True, kw_only=True):
 
 
 class FenceReport(Message, frozen=True, kw_only=True):
-    """From the stonithd that led a fence to those of all nodes, at its end: for their history and their crmd.
+    """Announces a finished fencing to the stonithd of every node, which adds it to its history and informs its crmd.
 
-    From the executor instead when the leader was the target, or has left before it could be told.
+    The coordinator sends it. The executor does if the coordinator was the target or has left the cluster.
     """
 
     fenced: Fenced
@@ -173,42 +176,46 @@ class FenceReport(Message, frozen=True, kw_only=True):
 
 
 class ForgetFenceHistory(Message, frozen=True, kw_only=True):
-    """From a program: drop the history of `target`, of all when "". Answered by FenceHistory with what is left."""
+    """Asks stonithd to delete the history of `target`, or all history for "".
+
+    Answered by the remaining FenceHistory.
+    """
 
     request_id: str
     target: str = ""
 
 
 class KnownFences(Message, frozen=True, kw_only=True):
-    """From the stonithd of the least member to one that has just come: the history it may have missed."""
+    """The fencing history, sent to a stonithd that has just started by the member whose name sorts first."""
 
     events: list[FenceEvent]
 
 
 class GetSelfFencingOption(Message, frozen=True, kw_only=True):
-    """From the local crmd, where there is a watchdog. Answered by SelfFencingOption once the configuration is known."""
+    """Asks for SelfFencingOption, which is sent once the configuration is known. Sent by a crmd that has a watchdog."""
 
 
 class SelfFencingOption(Message, frozen=True, kw_only=True):
-    """To the local crmd when it has asked, or links while the option is set, and on each change.
-
-    Peers take a lost node for reset by its watchdog after `wait_ms` (stonith-watchdog-timeout); -1: twice the
-    watchdog's timeout, 0: never. `in_force`: some node is known to fence itself.
-    """
+    """Gives the local crmd stonith-watchdog-timeout: on request, on connecting while it is set, and on each change."""
 
     wait_ms: int
+    """A lost node counts as reset after this time. -1 means twice its watchdog's timeout, and 0 never."""
     in_force: bool = False
+    """At least one node is known to have an active watchdog."""
 
 
 class FencesItself(Message, frozen=True, kw_only=True):
-    """From the local crmd, when it links and on change: this node's watchdog is petted by lease only, and has reset it
-    `wait_ms` after peers lost it, unless it has quorum then or nothing is active on it. 0: do not count on it."""
+    """The local crmd's report that this node's watchdog resets it within `wait_ms` after its peers have lost it.
+
+    The node is not reset if it has quorum or runs no resources. 0 means that peers must not rely on the watchdog. Sent
+    on connecting and on each change.
+    """
 
     wait_ms: int
 
 
 class SelfFencer(msgspec.Struct, frozen=True):
-    """A node's FencesItself in one `life` of it (ccm's word), as known since `view`."""
+    """A node's watchdog report (FencesItself) for its incarnation `life`, last known to hold in `view`."""
 
     node: str
     life: str
@@ -235,13 +242,15 @@ class SbdReport(msgspec.Struct, frozen=True):
 
 
 class SbdStatus(Message, frozen=True, kw_only=True):
-    """To the local crmd, when it links and on each change: the reports of all nodes. Not sent while there are none."""
+    """Gives the local crmd the sbd reports of all nodes, on connecting and on each change. Not sent while there are
+    none.
+    """
 
     reports: list[SbdReport]
 
 
 class SelfFencers(Message, frozen=True, kw_only=True):
-    """Between stonithds: the sender's own word, and what it knows of nodes that are absent."""
+    """Gives other stonithds the sender's watchdog and sbd reports, and those of nodes that are not members."""
 
     known: list[SelfFencer]
     sbd: list[SbdReport] = []
@@ -249,17 +258,19 @@ class SelfFencers(Message, frozen=True, kw_only=True):
 
 
 class ResetYourself(Message, frozen=True, kw_only=True):
-    """To the stonithd of a member that is to be fenced by its own watchdog, and from there to its crmd. Repeated until
-    the node is lost."""
+    """Asks a member to fence itself with its watchdog. Its stonithd passes the message on to its crmd.
+
+    It is repeated until the node leaves the membership.
+    """
 
     reason: str
 
 
-# Drills --------------------------------------------------------------------------------------------------------------
+# Fence device tests --------------------------------------------------------------------------------------------------
 
 
 class DrillCheck(msgspec.Struct, frozen=True):
-    """One harmless call of a fence agent: `monitor`, `list`, or `status` of `target`. `reason` says what is wrong."""
+    """The result of one check in a fence device test. If it failed, `reason` says why and `remedy` what to do."""
 
     action: Literal["monitor", "list", "status"]
     ok: bool
@@ -270,18 +281,17 @@ class DrillCheck(msgspec.Struct, frozen=True):
 
 
 class DeviceDrill(msgspec.Struct, frozen=True):
-    """What trying `device` from `node` gave. `at_s`, `proved_at_s` (when all was well last; 0: never) are Unix times.
-
-    `definition` names the agent and options that were tried, so that a drill of a former definition proves nothing.
-    """
+    """The result of testing the fence device `device` from `node`, at the Unix time `at_s`."""
 
     device: str
     node: str
     definition: str
+    """A digest of the tested agent and parameters. The result does not count once they have changed."""
     at_s: int
     exec_ms: int
     checks: list[DrillCheck]
     proved_at_s: int = 0
+    """The Unix time of the last test that passed, or 0."""
 
     @property
     def ok(self) -> bool:
@@ -289,42 +299,44 @@ class DeviceDrill(msgspec.Struct, frozen=True):
 
 
 class DrillDevices(Message, frozen=True, kw_only=True):
-    """From a program: have `device` ("": all) tried now by every member that may use it. Answered by DrillsBegun."""
+    """Asks for an immediate test of `device` ("" for all) by every member that may use it. Answered by DrillsBegun."""
 
     request_id: str
     device: str = ""
 
 
 class DrillsBegun(Message, frozen=True, kw_only=True):
-    """`expected`: device and node of each drill. They are over when FencingStatus names each with `order`."""
+    """Confirms that the requested device tests have started."""
 
     request_id: str
     order: str
+    """The id of the request. FencingStatus.orders lists each finished test under it."""
     expected: list[tuple[str, str]]
+    """The (device, node) of each test."""
 
 
 class DrillOrder(Message, frozen=True, kw_only=True):
-    """Between stonithds: try `device` ("": all) now."""
+    """Asks every stonithd to test `device` ("" for all) now. `order` is the id of the operator's request."""
 
     order: str
     device: str = ""
 
 
 class DrillReport(Message, frozen=True, kw_only=True):
-    """To the stonithds of all nodes: a drill is over. `order` is the DrillOrder it answers, if any."""
+    """Gives every stonithd the result of a device test. `order` is the id of the request that it answers, if any."""
 
     drill: DeviceDrill
     order: str = ""
 
 
 class GetFencingStatus(Message, frozen=True, kw_only=True):
-    """From a program. Answered by FencingStatus."""
+    """Asks stonithd for FencingStatus. Sent by a client."""
 
     request_id: str
 
 
 class Finding(msgspec.Struct, frozen=True):
-    """Something that would hinder a fence; `node`, `device` are "" when it concerns all of them."""
+    """A problem that could prevent a fencing. `node` and `device` are "" if it is not specific to one."""
 
     what: str
     remedy: str
@@ -335,7 +347,7 @@ class Finding(msgspec.Struct, frozen=True):
 
 
 class NodeFencing(msgspec.Struct, frozen=True):
-    """Which devices would shoot `node`: levels in their order, within a level all of them."""
+    """The devices that would fence `node`. The levels are tried in order, and all devices of a level must succeed."""
 
     node: str
     levels: list[list[str]]
@@ -343,11 +355,7 @@ class NodeFencing(msgspec.Struct, frozen=True):
 
 
 class FencingStatus(Message, frozen=True, kw_only=True):
-    """`disarmed_until_s` (Unix time) is 0 while fencing is armed; `held` are targets that the brake holds back.
-
-    `orders` are the DrillOrders answered so far, with device and node. `watchdogs`: nodes that fence themselves, and
-    how long after their loss they are taken for reset, in milliseconds.
-    """
+    """The data that `ha fencing status` shows."""
 
     request_id: str
     enabled: bool
@@ -356,9 +364,13 @@ class FencingStatus(Message, frozen=True, kw_only=True):
     findings: list[Finding]
     drill_interval_ms: int
     disarmed_until_s: int = 0
+    """The Unix time until which fencing is disarmed, or 0 while it is armed."""
     held: list[str] = []
+    """The targets whose fencing the rate limit is delaying."""
     orders: list[tuple[str, str, str]] = []
+    """The (request id, device, node) of each requested device test that has finished."""
     watchdogs: dict[str, int] = {}
+    """For each node with an active watchdog: the milliseconds after its loss at which it counts as reset."""
 
 
 def shown_device(device: str) -> str:

@@ -16,7 +16,7 @@ from ha.cib.language.node_names import node_key
 from ha.cib.model.upgrade import FreeIds
 from ha.config.convert.cib_text import add_pair, parent_of
 from ha.config.convert.model import Remarks
-from ha.stonith.model.device import AgentTraits, Device
+from ha.stonith.model.device import AgentCapabilities, Device
 
 _REFERENCES = (
     ("configuration/nodes/node", "uname"),
@@ -61,7 +61,7 @@ def _keep_outlets(element: etree._Element, renamed: Mapping[str, str], ids: Free
     """Map each renamed node to its old name, which the fence agent used to get as the outlet."""
     pairs = {pair.get("name", ""): pair for pair in element.iterfind("instance_attributes/nvpair")}
     device = Device("", element.get("type", ""), {name: pair.get("value", "") for name, pair in pairs.items()})
-    unknown_agent = AgentTraits()
+    unknown_agent = AgentCapabilities()
     reached = device.host_list or renamed
     entries = ";".join(
         f"{key}:{name}"

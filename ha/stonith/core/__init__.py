@@ -1,36 +1,40 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""stonithd's decisions: which device, on which node, in which order, and when a target counts as fenced.
+"""The core of stonithd: chooses the fence device and the node that calls it, and decides when a target is fenced.
 
-    crmd, program ──FenceNode──► leader: plan of levels, steps, executors ──RunDevice──► executor of a member
-          ▲                        │                                                        │ Fence
-          └────────Fenced──────────┴────────────────────DeviceRan───────────────────────────┘
+The node that receives a request is its coordinator. The node that calls a fence device for it is the executor.
 
-    manager           the machine: takes events apart
-    registry          devices, who may use them, what they reach: from the CIB, meta-data and the agents' lists
-    request           a fence as it was asked for, and how far it has come
-    leader            requests that came to this node, each through its plan to its answer
-    plan              levels and steps for one target
-    confirmations     what was told of fences that are over
-    orders            steps that this node carries out, for a leader here or elsewhere
-    executor          what this node's devices do, one action a device at a time, fences first
-    watchdogs         which nodes fence themselves, by their own word
-    self_fencing      fences by the target's own watchdog: waited for
-    sbd_monitor       whether an sbd daemon runs on this node
-    sbd_reports       which nodes run one; without it a fence by fence_sbd does not count
-    history           what was fenced, by whom, for whom
-    drills            every device tried before it is needed, harmlessly, on a schedule
-    readiness         which device would shoot whom, and what would hinder it
-    brake             fences held back: disarmed by a person, or too many nodes lost at once
-    device_resources  devices as resources of the LRM
-    questions         what programs ask
+    crmd, client ──FenceNode──► coordinator ──RunDevice──► executor node ──► fence agent
+         ▲                          │                           │
+         └─────────Fenced───────────┴─────────DeviceRan─────────┘
 
-Rules of this package
+    manager           the Machine: dispatches events
+    cluster           the membership, the newest view and the wall clock
+    registry          the configured devices, their agents' metadata, and the nodes that each can fence
+    request           one fencing request and its progress
+    coordinator       accepts, merges, delays and answers the requests that this node receives
+    plan              the levels and steps for one target
+    attempts          follows a plan: asks one executor after another for each step
+    confirmations     recent answers, for requests that are repeated
+    rate_limit        disarmed fencing, and the limit on fencing many nodes at once
+    device_calls      runs the steps that a coordinator has assigned to this node
+    executor          the queue of agent calls for each device
+    watchdogs         which nodes have reported an active watchdog
+    self_fencing      waits until the target's watchdog must have reset it
+    sbd_monitor       checks whether an sbd daemon runs on this node
+    sbd_reports       which nodes run sbd; without it, fence_sbd does not count
+    history           the fencing history
+    device_tests      scheduled read-only tests of every fence device
+    readiness         the findings of `ha fencing status`
+    device_resources  start, stop and monitor of fence devices, for lrmd
+    client_requests   the requests of command-line tools
 
-* A target counts as fenced only when an agent said so, a person did (ConfirmFenced), or its watchdog must have acted.
-* A target never carries out its own fence.
-* A request repeated after a restart finds what was done for it; no device is told twice (P4).
-* What is held back is never taken for done: a node that is not fenced keeps its resources (P1).
-* Requests of older views are refused, by the leader and by every executor (P2).
+Rules
+
+* A target is fenced only if an agent succeeded, an operator confirmed it, or its watchdog must have reset it.
+* A target never executes its own fencing.
+* A request that is repeated after a restart gets the earlier result. No device is called twice (worker recovery).
+* A delayed or refused request never counts as done, so the node's resources start nowhere else (single instance).
+* The coordinator and every executor reject requests from older membership views (single DC).
 """
 
 from __future__ import annotations
@@ -40,7 +44,7 @@ from ha.stonith.core.manager import FenceManager
 
 
 def build(*, node: str) -> Machine:
-    """The stonithd of `node`."""
+    """Return the stonithd core for `node`."""
     return FenceManager(node=node)
 
 

@@ -1,5 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Attempts."""
+"""Follows the plan of a fencing request. An attempt is one step of the plan, sent to one executor node.
+
+If an attempt fails, the next node that may use the device is asked. If all have failed, the next level is tried. The
+request succeeds when all steps of one level have.
+
+Each attempt gets the request's whole timeout, or the device's own pcmk_*_timeout. The request's deadline moves back
+accordingly.
+"""
 
 from __future__ import annotations
 
@@ -8,12 +15,12 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from ha.machine import Outbox, Remote
-from ha.stonith.core.brake import Brake
 from ha.stonith.core.cluster import Cluster
-from ha.stonith.core.orders import Orders
+from ha.stonith.core.device_calls import DeviceCalls
 from ha.stonith.core.plan import executors, make_plan
+from ha.stonith.core.rate_limit import RateLimit
 from ha.stonith.core.registry import Registry
-from ha.stonith.core.request import Request, is_clusters
+from ha.stonith.core.request import Request, is_automatic
 from ha.stonith.msg import (
     DeviceRan,
     FenceAction,
@@ -21,34 +28,37 @@ from ha.stonith.msg import (
 )
 
 REPEAT_MS = 1_000
-"""How often an order to another node is said again until it is answered."""
+"""A step is resent to its executor at this interval until it is answered."""
 ATTEMPT_MARGIN_MS = 2_000
-"""Beyond the action's time and delay, for the message there and back."""
+"""The time for the messages to and from the executor, in addition to the action's timeout and delay."""
 SELF_FENCING_MARGIN_MS = 10_000
-"""Beyond the wait for the target's own watchdog: a member has first to be told, and to be missed."""
+"""Added to the wait for a watchdog: a member must first be asked to reset itself, and then be declared dead."""
 
 
 class Attempts:
+    """Tries the steps of each started request, and calls `on_finished` with the request and whether it succeeded."""
+
     def __init__(
         self,
         outbox: Outbox,
         cluster: Cluster,
         registry: Registry,
-        brake: Brake,
-        orders: Orders,
+        rate_limit: RateLimit,
+        device_calls: DeviceCalls,
         on_finished: Callable[[Request, bool], None],
     ) -> None:
         self._outbox = outbox
         self._cluster = cluster
         self._node = cluster.node
         self._registry = registry
-        self._brake = brake
-        self._orders = orders
+        self._rate_limit = rate_limit
+        self._device_calls = device_calls
         self._on_finished = on_finished
         self._requests: dict[str, Request] = {}
-        orders.subscribe(self.ran)
+        device_calls.subscribe(self.on_device_result)
 
     def start(self, request: Request) -> None:
+        """Make the plan for a request and try its first step."""
         self._requests[request.key] = request
         request.state = "trying"
         request.plan = make_plan(self._registry, request.target, request.action, self._cluster.members)
@@ -64,7 +74,7 @@ class Attempts:
         self._requests.pop(request.key, None)
 
     def _reserve(self, request: Request) -> None:
-        """The target's own watchdog takes its time, whatever the request grants: it gets that on top."""
+        """Extend the request's deadline by the wait for the target's watchdog, if the plan relies on that."""
         assert request.plan is not None
         steps = [step for level in request.plan.levels for step in level]
         wait_ms = max((self._registry.self_fencing_ms(name, request.target) for name, _, _ in steps), default=0)
@@ -75,6 +85,7 @@ class Attempts:
         self._outbox.arm_at(f"expire {request.key}", request.deadline_ms)
 
     def _enter_step(self, request: Request) -> None:
+        """Choose the executors of the current step and ask the first. Finish the request if no step is left."""
         assert request.plan is not None
         if request.level >= len(request.plan.levels):
             self._on_finished(request, False)
@@ -86,7 +97,7 @@ class Attempts:
         request.step_until_ms = self._outbox.now + request.timeout_ms
         device, action, _ = level[request.step]
         usable = executors(self._registry, device, request.target, action, self._node, self._cluster.members)
-        wanted = request.put_off.pop(request.level, usable)
+        wanted = request.postponed.pop(request.level, usable)
         request.candidates = [node for node in usable if node in wanted]
         if objection := self._registry.sbd_objection(device, request.target, action):
             request.failures.append(f"{device}: {objection}")
@@ -100,18 +111,19 @@ class Attempts:
         self._try_next(request)
 
     def _try_next(self, request: Request) -> None:
+        """Send the current step to the next executor. If none is left, go on to the next level or optional step."""
         assert request.plan is not None
-        device, action, matters = request.plan.levels[request.level][request.step]
-        stale = self._stale_reason(request) if matters else ""
+        device, action, required = request.plan.levels[request.level][request.step]
+        stale = self._stale_reason(request) if required else ""
         if stale:
             request.failures.append(stale)
             self._on_finished(request, False)
             return
         is_last = request.level + 1 >= len(request.plan.levels)
-        if request.candidates and matters and not is_last and self._outbox.now >= request.step_until_ms:
-            self._put_off(request)
+        if request.candidates and required and not is_last and self._outbox.now >= request.step_until_ms:
+            self._postpone_executors(request)
         if not request.candidates:
-            if matters:
+            if required:
                 request.level, request.step = request.level + 1, 0
             else:
                 request.step += 1
@@ -120,47 +132,52 @@ class Attempts:
         request.executor = request.candidates.pop(0)
         request.attempts += 1
         left_ms = request.deadline_ms - self._outbox.now
-        order = RunDevice(
-            # Named by what it is, not by a count: asked again after a restart, the executor knows what it has done.
+        step = RunDevice(
+            # The key describes the step and holds no counter, so that an executor recognises it after a restart.
             key=f"{self._node} {request.key} {request.level}.{request.step} {device} {action}",
             device=device,
             action=action,
             target=request.target,
             timeout_ms=max(1, self._attempt_ms(request, device, action, left_ms)),
-            view=request.view if matters else None,  # the power comes back in the view that its cut has made
+            view=request.view if required else None,  # "on" follows in the newer view that "off" caused
             confirms=self._confirms(request),
             then_on=tuple(name for name, _, counts in request.plan.levels[request.level] if not counts),
             cause=request.cause,
         )
-        request.attempt = order
+        request.attempt = step
         known = self._registry.device(device)
         delay_ms = max(known.delay_max_ms, known.delay_base_ms(request.target)) if known else 0
-        request.attempt_deadline_ms = self._outbox.now + order.timeout_ms + delay_ms + ATTEMPT_MARGIN_MS
+        request.attempt_deadline_ms = self._outbox.now + step.timeout_ms + delay_ms + ATTEMPT_MARGIN_MS
         request.deadline_ms = max(request.deadline_ms, request.attempt_deadline_ms)
         self._outbox.arm_at(f"expire {request.key}", request.deadline_ms)
         if request.executor == self._node:
-            self._orders.run(order, self._node)
+            self._device_calls.run(step, self._node)
             return
-        self._outbox.log("info", f"{order.action} of {order.target} by {device} on {request.executor}")
+        self._outbox.log("info", f"{step.action} of {step.target} by {device} on {request.executor}")
         self.repeat(request.key)  # fmt: skip
 
-    def _put_off(self, request: Request) -> None:
-        """A device that has lost its power with its node hangs from wherever it is asked: the next level is not to wait
-        for as many times as there are nodes. If it was the way from one node to the device, others are asked in the
-        end."""
+    def _postpone_executors(self, request: Request) -> None:
+        """Postpone the remaining executors of a slow step until all other levels have been tried.
+
+        A device that lost power together with its node hangs for every executor, and the next level must not wait for
+        each of them. They are still tried last, in case only one node's route to the device is broken.
+        """
         assert request.plan is not None
         levels = request.plan.levels
         request.plan = replace(request.plan, levels=(*levels, levels[request.level][request.step :]))
-        request.put_off[len(levels)], request.candidates = request.candidates, []
+        request.postponed[len(levels)], request.candidates = request.candidates, []
 
     def _confirms(self, request: Request) -> bool:
-        """Whether the step is the last that cuts power: what follows, if anything, switches on again."""
+        """Return True if the current step is the last of its level that cuts power, so that its success fences the
+        target.
+        """
         assert request.plan is not None
-        _, action, matters = request.plan.levels[request.level][request.step]
+        _, action, required = request.plan.levels[request.level][request.step]
         later = request.plan.levels[request.level][request.step + 1 :]
-        return matters and action != "on" and not any(other_matters for _, _, other_matters in later)
+        return required and action != "on" and not any(other_required for _, _, other_required in later)
 
     def _attempt_ms(self, request: Request, device_id: str, action: FenceAction, left_ms: int) -> int:
+        """Return the timeout of one attempt with this device."""
         assert request.plan is not None
         if self._registry.self_fencing_ms(device_id, request.target):
             return max(left_ms, request.reserved_ms)
@@ -168,10 +185,13 @@ class Attempts:
         return device.timeout_ms(action, request.timeout_ms) if device else request.timeout_ms
 
     def _stale_reason(self, request: Request) -> str:
-        """A target that came back in a newer view is not shot for what happened in the old one; nor does the cluster
-        begin another try once fencing is disarmed."""
-        disarmed = self._brake.disarmed() if request.action != "on" else ""
-        if disarmed and all(is_clusters(asker) for asker, _ in request.askers):
+        """Return the reason to make no further attempt, or "".
+
+        An automatic request ends when fencing is disarmed. A lost target that has rejoined in a newer view is not
+        fenced for what happened in the old one.
+        """
+        disarmed = self._rate_limit.disarmed_reason() if request.action != "on" else ""
+        if disarmed and all(is_automatic(requester) for requester, _ in request.requesters):
             return disarmed
         if request.view is None or self._cluster.newest_view is None or request.view >= self._cluster.newest_view:
             return ""
@@ -180,18 +200,21 @@ class Attempts:
         return ""
 
     def repeat(self, key: str) -> None:
-        """Say the order to the other node, first or again; give up on it at the attempt's deadline."""
+        """Send the current step to its remote executor, for the first time or again.
+
+        Fail the attempt at its deadline.
+        """
         request = self._requests.get(key)
         if request is None or request.attempt is None or request.executor == self._node:
-            return  # the timer had run out when it was disarmed
+            return  # the timer fired just before it was disarmed
         if self._outbox.now >= request.attempt_deadline_ms:
             self.fail_attempt(request, f"{request.executor} did not respond")
             return
         self._outbox.send(Remote(request.executor, "stonithd"), request.attempt)
         self._outbox.arm_at(f"repeat {key}", min(self._outbox.now + REPEAT_MS, request.attempt_deadline_ms))
 
-    def ran(self, message: DeviceRan, executor: str) -> None:
-        """An executor's answer; a late one, to an attempt that was given up, says nothing new."""
+    def on_device_result(self, message: DeviceRan, executor: str) -> None:
+        """Handle an executor's result. A late result of an attempt that has already failed is ignored."""
         for request in self._requests.values():
             if request.attempt is not None and request.attempt.key == message.key and request.executor == executor:
                 break
@@ -202,7 +225,7 @@ class Attempts:
             self.fail_attempt(request, message.reason)
             return
         if objection := self._registry.sbd_objection(request.attempt.device, request.target, request.attempt.action):
-            request.candidates = []  # the report came while the agent ran
+            request.candidates = []  # the target's sbd report arrived while the agent ran
             self.fail_attempt(request, objection)
             return
         request.used.append((request.attempt.device, executor))
@@ -212,6 +235,7 @@ class Attempts:
         self._enter_step(request)
 
     def fail_attempt(self, request: Request, reason: str) -> None:
+        """Log why the current attempt failed, and make the next one."""
         assert request.attempt is not None
         text = f"{request.attempt.device} on {request.executor}: {reason}"
         request.failures.append(text)

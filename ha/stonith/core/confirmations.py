@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What was told of fences that are over, as long as it answers somebody who asks again."""
+"""Remembers the answers to finished fencing requests, so that a repeated request does not fence a node twice."""
 
 from __future__ import annotations
 
@@ -8,50 +8,58 @@ from collections import OrderedDict
 from msgspec.structs import replace
 
 from ha.machine import Instant, Outbox
-from ha.stonith.core.request import Asker, answer, request_key
+from ha.stonith.core.request import Requester, answer, request_key
 from ha.stonith.msg import FenceAction, Fenced
 
 MAX_ANSWERS = 100
-"""Answers kept for requests that are repeated."""
+"""The number of answers that are kept by request id."""
 CONFIRMATION_VALID_MS = 60_000
-"""How long a confirmed fence answers a crmd that has forgotten it, if the target is not seen meanwhile."""
+"""For this long, a successful fencing also answers a restarted crmd that asks under a new request id."""
 
 
 class Confirmations:
     def __init__(self, outbox: Outbox) -> None:
         self._outbox = outbox
         self._answers: OrderedDict[str, Fenced] = OrderedDict()
-        self._down: dict[tuple[str, FenceAction], tuple[Fenced, Instant]] = {}  # led here, not seen since
+        self._fenced: dict[tuple[str, FenceAction], tuple[Fenced, Instant]] = {}
+        """The successful fencings coordinated here, with their times, whose targets have not been seen since."""
         self._former_members: set[str] = set()
 
-    def of_request(self, asker: Asker, request_id: str) -> Fenced | None:
-        return self._answers.get(request_key(asker, request_id))
+    def earlier_answer(self, requester: Requester, request_id: str) -> Fenced | None:
+        """Return the answer that this request has already been given, or None."""
+        return self._answers.get(request_key(requester, request_id))
 
-    def tell(self, asker: Asker, request_id: str, told: Fenced) -> None:
-        message = replace(told, request_id=request_id)
-        self._answers[request_key(asker, request_id)] = message
+    def send_answer(self, requester: Requester, request_id: str, result: Fenced) -> None:
+        """Send the result to a requester, and remember it under the request id."""
+        message = replace(result, request_id=request_id)
+        self._answers[request_key(requester, request_id)] = message
         if len(self._answers) > MAX_ANSWERS:
             self._answers.popitem(last=False)
-        answer(self._outbox, asker, message)
+        answer(self._outbox, requester, message)
 
-    def keep_down(self, told: Fenced) -> None:
-        """A device has confirmed it, and the target is no member."""
-        self._down[(told.target, told.action)] = (told, self._outbox.now)
+    def remember_fenced(self, result: Fenced) -> None:
+        """Remember that a device has fenced a target that is not a member."""
+        self._fenced[(result.target, result.action)] = (result, self._outbox.now)
 
-    def down(self, target: str, action: FenceAction) -> Fenced | None:
-        """A confirmation that still counts: the target was not seen since."""
-        known = self._down.get((target, action))
+    def recent_fencing(self, target: str, action: FenceAction) -> Fenced | None:
+        """Return the recent successful fencing of `target`, or None if there is none or it has expired."""
+        known = self._fenced.get((target, action))
         if known is None:
             return None
-        told, at = known
-        return told if self._outbox.now - at < CONFIRMATION_VALID_MS else None
+        result, at = known
+        return result if self._outbox.now - at < CONFIRMATION_VALID_MS else None
 
-    def members_changed(self, members: tuple[str, ...]) -> None:
-        """Who comes from another partition may have let in a node that was fenced for us, and lost it since (P1)."""
+    def on_members_changed(self, members: tuple[str, ...]) -> None:
+        """Forget the fencing of nodes that are members again, and all fencings if any node has joined.
+
+        The joining node may come from a partition in which a fenced node rejoined and was lost again. That node may be
+        running resources.
+        """
         if not set(members) <= self._former_members:
-            self._down.clear()
+            self._fenced.clear()
         self._former_members = set(members)
-        self.seen(members)
+        self.on_nodes_up(members)
 
-    def seen(self, nodes: tuple[str, ...]) -> None:
-        self._down = {key: known for key, known in self._down.items() if key[0] not in nodes}
+    def on_nodes_up(self, nodes: tuple[str, ...]) -> None:
+        """Forget that these nodes were fenced, because they are up again."""
+        self._fenced = {key: known for key, known in self._fenced.items() if key[0] not in nodes}

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Fence devices as resources of the LRM: started, stopped and monitored like any other.
+"""Starts, stops and monitors fence devices for lrmd, which treats them as resources.
 
-Where a device is started does not say who may use it: every node that its constraints allow may.
+Starting a device on a node only makes that node monitor it. Every node that the device's location constraints allow may
+use it for fencing.
 """
 
 from __future__ import annotations
@@ -25,18 +26,20 @@ class DeviceResources:
         self._executor = executor
         self._registry = registry
         self._registered: set[str] = set()
+        """The ids of the devices that are started on this node."""
 
     def restore(self, data: bytes) -> None:
-        """Raises RecordError."""
+        """Load the started devices from the previous stonithd's record. Raises RecordError."""
         self._registered = set(decode(data, Registered).devices)
 
-    def operate(self, message: DeviceOperation) -> None:
+    def on_operation(self, message: DeviceOperation) -> None:
+        """Run one resource operation and answer lrmd. A repeated request for a pending operation is ignored."""
         if self._executor.find(message.request_id) is not None:
             return
         match message.operation:
             case "start" | "migrate_from":
                 self._monitor(message, register=True)
-            case "migrate_to":  # with allow-migrate among the rsc_defaults: the target takes it up, then we stop it
+            case "migrate_to":  # sent if rsc_defaults has allow-migrate; a stop on this node follows
                 self._answer(message, OK if message.device in self._registered else NOT_RUNNING)
             case "stop":
                 self._register(message.device, False)
@@ -51,8 +54,9 @@ class DeviceResources:
                 self._answer(message, UNIMPLEMENTED, reason=reason)
 
     def _monitor(self, message: DeviceOperation, *, register: bool) -> None:
+        """Call the agent's monitor action. With `register`, a success also marks the device as started."""
         if message.agent == FENCE_WATCHDOG:
-            self._look_at_option(message, register=register)
+            self._check_watchdog_option(message, register=register)
             return
         device = Device(message.device, message.agent, message.parameters)
 
@@ -70,8 +74,11 @@ class DeviceResources:
         )  # fmt: skip
         self._executor.submit(task)
 
-    def _look_at_option(self, message: DeviceOperation, *, register: bool) -> None:
-        """The agent only stands for the watchdogs. Whose is in force `ha fencing status` knows."""
+    def _check_watchdog_option(self, message: DeviceOperation, *, register: bool) -> None:
+        """Answer a start or monitor of fence_watchdog, which succeeds if stonith-watchdog-timeout is set.
+
+        No agent is called. `ha fencing status` shows which nodes have an active watchdog.
+        """
         if not self._registry.configuration.options.watchdog_wait_ms:
             self._answer(message, GENERIC_ERROR, reason="self-fencing is off: set stonith-watchdog-timeout")
             return
@@ -80,6 +87,7 @@ class DeviceResources:
         self._answer(message, OK)
 
     def _register(self, device_id: str, registered: bool) -> None:
+        """Mark a device as started or stopped, and save the change."""
         if registered == (device_id in self._registered):
             return
         (self._registered.add if registered else self._registered.discard)(device_id)

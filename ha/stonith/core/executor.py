@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What this node's fence agents do: one action at a time for each device, fences before everything else.
+"""Runs fence agents on this node: one call at a time for each device (pcmk_action_limit), with fencing first.
 
-    waiting ──begin──► running ──end──► over, or begun again (retries of a fence), or waiting again (preempted)
+    waiting ──► running ──► finished, or retried (fencing only), or waiting again (preempted)
 
-A monitor or list under way when a fence comes for the same device is killed and repeated afterwards: nobody waits for
-a monitor to time out before a node is shot.
+If a fencing arrives while a monitor or list runs on the same device, that call is killed and repeated afterwards.
+Fencing therefore never waits for a monitor to time out.
 """
 
 from __future__ import annotations
@@ -27,33 +27,37 @@ from ha.stonith.model.execution import (
 from ha.stonith.model.records import Kind, Ticket, encode
 
 GUARD_MARGIN_MS = 5_000
-"""How long after an action's timeout its runner may still be silent before it is killed itself."""
+"""If a runner has not finished this long after its agent's timeout, it is killed."""
 RETRY_SHARE = 0.3
-"""A failed fence is tried again only with more than this share of its time left. Source: Pacemaker's fenced."""
+"""A failed fencing is retried only if more than this share of its timeout is left. Source: Pacemaker's fenced."""
 MAX_WAITING_TASKS = 100
-"""Per device. Beyond, a task fails at once."""
+"""The number of tasks that may wait for one device. A further task fails at once."""
 
 OnEnd = Callable[[FenceAgentResult], None]
-"""What is to be told when a task is over. For a fence: before its job is dropped."""
+"""Receives the final result of a task. For a fencing, this function must record the result and drop the job."""
 
 
 class Task(Struct, eq=False):
-    """`key` names a fence among all nodes. `deadline_ms` bounds all tries together. `why_not` is asked when its turn
-    has come, which may be long after it was ordered."""
+    """One action of a fence agent, including its retries."""
 
     kind: Kind
     key: str
+    """Identifies the task. The key of a fencing is unique in the cluster."""
     device: Device
     action: str
     target: str
     timeout_ms: int
+    """The time for all tries together."""
     requester: str
+    """The node that receives the result."""
     on_end: OnEnd
-    why_not: Callable[[], str] = str
+    skip_reason: Callable[[], str] = str
+    """Called just before the agent, possibly after a long wait. Returns a reason to fail without calling it, or ""."""
     begun_ms: Instant = 0
     tries_left: int = 1
     job: str = ""
     preempted: bool = False
+    """The agent is being killed to let a fencing go first."""
 
     @property
     def deadline_ms(self) -> Instant:
@@ -61,6 +65,8 @@ class Task(Struct, eq=False):
 
 
 class DeviceQueue(Struct):
+    """The tasks of one device. Those in `delayed` wait for pcmk_delay_base or pcmk_delay_max."""
+
     running: list[Task] = []
     waiting: list[Task] = []
     delayed: list[Task] = []
@@ -73,8 +79,10 @@ class Executor:
         self._chance = random.Random(0)
         self._registry = registry
         self._queues: dict[str, DeviceQueue] = {}
-        self._running: dict[str, Task] = {}  # by job
-        self._delays: dict[str, Task] = {}  # by timer
+        self._running: dict[str, Task] = {}
+        """The running tasks, by job id."""
+        self._delays: dict[str, Task] = {}
+        """The delayed tasks, by timer name."""
         self._jobs = 0
         self._delay_serial = 0
 
@@ -83,7 +91,7 @@ class Executor:
         self._chance.seed(seed)
 
     def find(self, key: str) -> Task | None:
-        """The task of that key, wherever it is."""
+        """Return the running, waiting or delayed task with this key, or None."""
         for queue in self._queues.values():
             for task in [*queue.running, *queue.waiting, *queue.delayed]:
                 if task.key == key:
@@ -91,6 +99,7 @@ class Executor:
         return None
 
     def submit(self, task: Task) -> None:
+        """Queue a task, and start it if its device is free. A fencing first waits for the device's configured delay."""
         queue = self._queues.setdefault(task.device.id, DeviceQueue())
         if len(queue.waiting) >= MAX_WAITING_TASKS:
             full = FenceAgentResult(ok=False, fate="error", reason=f"the device has {MAX_WAITING_TASKS} queued actions")
@@ -98,7 +107,7 @@ class Executor:
             return
         if task.kind != "fence":
             queue.waiting.append(task)
-            self._pump(queue)
+            self._start_waiting(queue)
             return
         task.tries_left = task.device.tries(task.action)
         delay_ms = self._delay_ms(task)
@@ -113,34 +122,39 @@ class Executor:
             return
         self._submit_fence(queue, task)
 
-    def delay_over(self, timer: str) -> None:
-        task = self._delays.pop(timer)  # never disarmed
+    def on_delay_passed(self, timer: str) -> None:
+        task = self._delays.pop(timer)  # this timer is never disarmed
         queue = self._queues[task.device.id]
         queue.delayed.remove(task)
         self._submit_fence(queue, task)
 
     def _delay_ms(self, task: Task) -> int:
-        """A base, and up to the maximum by chance, so that halves of a split do not shoot each other at once."""
+        """Return pcmk_delay_base plus a random time, together at most pcmk_delay_max.
+
+        The delay keeps the two sides of a partition from fencing each other at the same moment.
+        """
         if task.action == "on":
             return 0
         base = task.device.delay_base_ms(task.target)
         return base + self._chance.randint(0, max(0, task.device.delay_max_ms - base))
 
     def _submit_fence(self, queue: DeviceQueue, task: Task) -> None:
+        """Queue a fencing ahead of all monitors and lists, and kill those that are running."""
         behind = next((i for i, waiting in enumerate(queue.waiting) if waiting.kind != "fence"), len(queue.waiting))
         queue.waiting.insert(behind, task)
         for running in queue.running:
             if running.kind != "fence" and not running.preempted:
                 running.preempted = True
                 self._outbox.emit(Execute(f"kill {running.job}", KillFenceAgent(job=running.job)))
-        self._pump(queue)
+        self._start_waiting(queue)
 
-    # Begin and end ---------------------------------------------------------------------------------------------------
+    # Starting and finishing ------------------------------------------------------------------------------------------
 
-    def _pump(self, queue: DeviceQueue) -> None:
+    def _start_waiting(self, queue: DeviceQueue) -> None:
+        """Start waiting tasks for as long as the device's action limit allows."""
         while queue.waiting and self._may_begin(queue):
             task = queue.waiting.pop(0)
-            needless = task.why_not()
+            needless = task.skip_reason()
             if needless:
                 task.on_end(FenceAgentResult(ok=False, fate="error", reason=needless))
                 continue
@@ -156,6 +170,7 @@ class Executor:
         return len(queue.running) < max(1, limit)
 
     def _call(self, task: Task) -> None:
+        """Start one try of the task, with the time that is left of its timeout."""
         self._jobs += 1
         task.job = f"{self._incarnation}.{self._jobs}"
         task.tries_left -= 1
@@ -173,7 +188,7 @@ class Executor:
             agent=device.agent,
             action=device.action_name(task.action),
             target=task.target,
-            options=device.options(task.action, task.target, self._registry.traits(device.agent)),
+            options=device.options(task.action, task.target, self._registry.metadata(device.agent)),
             timeout_ms=left_ms,
             ticket=encode(ticket),
         )
@@ -182,7 +197,7 @@ class Executor:
         self._outbox.emit(effect(f"run {task.job}", request))
 
     def adopt(self, job: str, task: Task) -> None:
-        """Await a fence that an earlier incarnation began."""
+        """Wait for the result of a fence agent that the previous stonithd started."""
         task.job = job
         task.begun_ms = self._outbox.now
         task.tries_left = 0
@@ -191,15 +206,17 @@ class Executor:
         self._outbox.arm_in(f"guard {job}", task.timeout_ms + GUARD_MARGIN_MS)
         self._outbox.emit(Fence(f"run {job}", AwaitFenceAgent(job=job)))
 
-    def overdue(self, job: str) -> None:
+    def on_overdue(self, job: str) -> None:
+        """Kill a runner that has not finished although its agent's timeout is long past."""
         task = self._running.get(job)
         if task is None:
-            return  # the timer had run out when it was disarmed
+            return  # the timer fired just before it was disarmed
         text = f"{task.action} by {task.device.id}: killing its runner, which does not respond"
         self._outbox.log("error", text)
         self._outbox.emit(Execute(f"kill {job}", KillFenceAgent(job=job)))
 
-    def ended(self, job: str, result: FenceAgentResult) -> None:
+    def on_job_ended(self, job: str, result: FenceAgentResult) -> None:
+        """Retry, requeue or complete the task whose agent has exited, then start the device's next task."""
         task = self._running.pop(job)
         queue = self._queues[task.device.id]
         self._outbox.disarm(f"guard {job}")
@@ -214,11 +231,11 @@ class Executor:
             queue.waiting.append(task)
             self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
         elif task.kind == "fence":
-            task.on_end(result)  # which records the outcome, and drops the job
+            task.on_end(result)  # saves the result and drops the job
         else:
             self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
             task.on_end(result)
-        self._pump(queue)
+        self._start_waiting(queue)
 
     def _should_retry(self, task: Task, result: FenceAgentResult) -> bool:
         if task.kind != "fence" or result.ok or task.tries_left <= 0 or result.fate not in ("done", "error"):

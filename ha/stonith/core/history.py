@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The fence history of the cluster as this node has seen it; durable, bounded."""
+"""This node's copy of the cluster's fencing history, which is saved on disk."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from ha.stonith.model.records import HISTORY, History, RecordError, decode, enco
 from ha.stonith.msg import FenceEvent
 
 MAX_EVENTS = 500
-"""Beyond it the oldest are dropped."""
+"""The length of the history. The oldest events are dropped first."""
 
 
 class FenceLog:
@@ -32,11 +32,12 @@ class FenceLog:
         self._persist()
 
     def forget(self, target: str) -> None:
+        """Delete the events of `target`, or all events for ""."""
         self._events = [event for event in self._events if target and event.target != target]
         self._persist()
 
     def merge(self, events: list[FenceEvent]) -> None:
-        """What another node knows: events that are not known here are put in their places."""
+        """Add the events of another node's history that are missing here, in order of time."""
         missing = [event for event in events if event not in self._events and event.state != "pending"]
         if not missing:
             return
@@ -44,6 +45,7 @@ class FenceLog:
         self._persist()
 
     def of(self, target: str) -> list[FenceEvent]:
+        """Return the events of `target`, or all events for "", oldest first."""
         return [event for event in self._events if target in ("", event.target)]
 
     def _persist(self) -> None:

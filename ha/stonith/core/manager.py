@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""stonithd's machine: takes events apart and hands them to registry, leader and executor."""
+"""The Machine of stonithd: builds its parts, adopts the previous stonithd's jobs, and dispatches events."""
 
 from __future__ import annotations
 
@@ -31,14 +31,14 @@ from ha.machine import (
     Wire,
 )
 from ha.runner.model import Adopted, AdoptedJob
+from ha.stonith.core.client_requests import ClientRequests
 from ha.stonith.core.cluster import CRMD, Cluster
+from ha.stonith.core.coordinator import Coordinator
+from ha.stonith.core.device_calls import DeviceCalls
 from ha.stonith.core.device_resources import DeviceResources
-from ha.stonith.core.drills import DrillMaster
+from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.executor import Executor, Task
 from ha.stonith.core.history import FenceLog
-from ha.stonith.core.leader import Leader
-from ha.stonith.core.orders import Orders
-from ha.stonith.core.questions import Questions
 from ha.stonith.core.registry import CIB, Registry
 from ha.stonith.core.sbd_monitor import SbdMonitor
 from ha.stonith.core.sbd_reports import SbdReports
@@ -85,7 +85,7 @@ from ha.stonith.msg import (
 )
 
 MAX_HELD_MESSAGES = 1_000
-"""Messages that wait for the adoption of earlier jobs to end. Beyond it they are dropped: askers repeat."""
+"""The number of messages that may wait for adoption to finish. Further ones are dropped, and their senders retry."""
 LIST_TIMEOUT_MS = 60_000
 
 
@@ -103,17 +103,20 @@ class FenceManager:
         self._sbd_monitor = SbdMonitor(outbox, node, registry)
         self._log = log = FenceLog(outbox)
         self._executor = executor = Executor(outbox, registry)
-        self._drills = DrillMaster(outbox, cluster, registry, executor)
-        self._orders = Orders(outbox, cluster, registry, log, executor, self._self_fencing)
-        self._leader = Leader(outbox, cluster, registry, log, self._orders)
+        self._device_tests = DeviceTests(outbox, cluster, registry, executor)
+        self._device_calls = DeviceCalls(outbox, cluster, registry, log, executor, self._self_fencing)
+        self._coordinator = Coordinator(outbox, cluster, registry, log, self._device_calls)
         self._devices = DeviceResources(outbox, node, executor, registry)
-        self._questions = Questions(outbox, cluster, registry, self._leader, log, self._drills)
+        self._client_requests = ClientRequests(outbox, cluster, registry, self._coordinator, log, self._device_tests)
         self._disarmed = False
         self._asks_self_fencing = False
-        """A crmd here has, since there is a watchdog."""
-        self._told_crmd: SelfFencingOption | None = None
-        self._held: deque[Event] | None = deque()  # None once adoption is over
-        self._abandoned: set[str] = set()  # adopted jobs that nobody waits for
+        """The local crmd has asked for stonith-watchdog-timeout, which it does if this node has a watchdog."""
+        self._sent_watchdog_option: SelfFencingOption | None = None
+        """The watchdog option as it was last sent to the crmd."""
+        self._held: deque[Event] | None = deque()
+        """The events that wait for adoption to finish. None once it has."""
+        self._abandoned: set[str] = set()
+        """The adopted jobs that are being killed, because their results are not needed."""
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
         self._outbox.begin(now)
@@ -123,7 +126,7 @@ class FenceManager:
     def _dispatch(self, event: Event) -> None:
         match event:
             case Started():
-                self._start(event)
+                self._on_started(event)
             case Wall(offset_ms):
                 self._cluster.on_wall_clock(offset_ms)
             case Finished("adopt", Adopted() as adopted):
@@ -131,26 +134,26 @@ class FenceManager:
             case Received() | Connected() if self._held is not None:
                 self._hold(event)
             case Received(sender, message):
-                self._receive(sender, message)
+                self._on_message(sender, message)
             case Connected(Local("crmd")):
-                self._told_crmd = None
-                self._tell_self_fencing()
-                self._sbd.tell_crmd()
+                self._sent_watchdog_option = None
+                self._send_watchdog_option()
+                self._sbd.send_to_crmd()
             case Connected(Local("cib")):
                 self._outbox.send(CIB, Subscribe(but_status=True))
             case Fired(timer):
-                self._fired(timer)
+                self._on_timer(timer)
             case Finished(operation, outcome):
-                self._finish(operation, outcome)
+                self._on_finished(operation, outcome)
             case Connected() | Lost() | Stopping():
                 pass  # a peer that reconnects repeats its requests, and runners outlive stonithd
 
     # Start -----------------------------------------------------------------------------------------------------------
 
-    def _start(self, event: Started) -> None:
+    def _on_started(self, event: Started) -> None:
         self._executor.on_started(event.incarnation, event.seed)
         self._log.restore(event.persisted.get(HISTORY))
-        self._drills.restore(event.persisted.get(DRILLS))
+        self._device_tests.restore(event.persisted.get(DRILLS))
         self._watchdogs.restore(event.persisted.get(WATCHDOGS))
         self._sbd.restore(event.persisted.get(SBD))
         self._cluster.restore(event.persisted.get(VIEW))
@@ -164,6 +167,7 @@ class FenceManager:
         self._held.append(event)
 
     def _adopt(self, adopted: Adopted) -> None:
+        """Take over the records and jobs of the previous stonithd, then handle the events that waited for that."""
         for complaint in adopted.complaints:
             self._outbox.log("error", complaint)
         self._restore(adopted.records)
@@ -177,7 +181,7 @@ class FenceManager:
     def _restore(self, records: dict[str, bytes]) -> None:
         try:
             if OUTCOMES in records:
-                self._orders.restore(records[OUTCOMES])
+                self._device_calls.restore(records[OUTCOMES])
             if REGISTERED in records:
                 self._devices.restore(records[REGISTERED])
         except RecordError as error:
@@ -185,7 +189,7 @@ class FenceManager:
             return
 
     def _adopt_job(self, job: AdoptedJob) -> None:
-        """A fence is awaited; monitors and lists are ended, whoever wants them asks again."""
+        """Wait for an adopted fencing job. Kill any other job: its requester asks again."""
         try:
             ticket = decode(job.ticket, Ticket)
         except RecordError as error:
@@ -195,7 +199,7 @@ class FenceManager:
         if ticket.kind != "fence":
             self._abandon(job.job)
             return
-        self._orders.adopt(job.job, ticket)
+        self._device_calls.adopt(job.job, ticket)
 
     def _abandon(self, job: str) -> None:
         self._abandoned.add(job)
@@ -204,71 +208,72 @@ class FenceManager:
 
     # Messages --------------------------------------------------------------------------------------------------------
 
-    def _receive(self, sender: Local | Remote | Client | Wire, message: Message) -> None:
+    def _on_message(self, sender: Local | Remote | Client | Wire, message: Message) -> None:
         match sender, message:
             case Local("cib"), Changed():
-                self._registry.changed(message)
+                self._registry.on_cib_changed(message)
                 if message.whole:
-                    self._configured()
+                    self._on_configuration()
             case Local("cib"), Answer():
-                self._registry.answered(message)
-                self._configured()
+                self._registry.on_answer(message)
+                self._on_configuration()
             case Local("ccm"), MembershipEvent():
-                self._membership(message)
+                self._on_membership_event(message)
             case Local("heartbeat"), ModuleStatus():
                 is_back = message.up and message.module == "stonithd"
                 if is_back:
-                    self._peer_is_back(message.node)
+                    self._on_peer_started(message.node)
             case Local("heartbeat"), _:
-                pass  # nodes and links are ccm's affair
+                pass  # ccm handles the status of nodes and links
             case Local("lrmd"), DeviceOperation():
-                self._devices.operate(message)
+                self._devices.on_operation(message)
             case ((Local("crmd") | Client()), FenceNode()):
                 self._cluster.learn_view(message.view)
-                self._leader.fence(message, sender)
+                self._coordinator.fence(message, sender)
             case Local("crmd"), GetSelfFencingOption():
-                self._asks_self_fencing, self._told_crmd = True, None
-                self._tell_self_fencing()
+                self._asks_self_fencing, self._sent_watchdog_option = True, None
+                self._send_watchdog_option()
             case Local("crmd"), FencesItself(wait_ms=wait_ms):
-                self._watchdogs.own(wait_ms)
-                self._tell_self_fencing()
+                self._watchdogs.report_own(wait_ms)
+                self._send_watchdog_option()
             case Client(), _:
-                self._questions.asked(sender, message)
+                self._client_requests.on_request(sender, message)
             case Remote(node, "stonithd"), RunDevice():
                 self._cluster.learn_view(message.view)
-                self._orders.run(message, node)
+                self._device_calls.run(message, node)
             case Remote(node, "stonithd"), DeviceRan():
-                self._leader.attempts.ran(message, node)
+                self._coordinator.attempts.on_device_result(message, node)
             case Remote(node, "stonithd"), SelfFencers():
-                self._watchdogs.heard(node, message)
+                self._watchdogs.on_reports(node, message)
                 self._sbd.on_reports(node, message.sbd)
-                self._tell_self_fencing()
+                self._send_watchdog_option()
             case Remote(node, "stonithd"), ResetYourself():
                 self._outbox.send(CRMD, message)
             case Remote(node, "stonithd"), FenceReport():
-                self._reported(message, node)
+                self._on_fence_report(message, node)
             case Remote(_, "stonithd"), KnownFences(events=events):
                 self._log.merge(events)
             case Remote(node, "stonithd"), DrillOrder(order=order, device=device):
                 if node != self._node:
-                    self._drills.ordered(order, device)
+                    self._device_tests.on_test_request(order, device)
             case Remote(node, "stonithd"), DrillReport():
-                # Our own comes back too, and tells nothing new.
+                # This node receives its own reports too, which changes nothing.
                 if node == message.drill.node:
-                    self._drills.reported(message.drill, message.order)
+                    self._device_tests.on_result(message.drill, message.order)
             case Remote(node, "stonithd"), ForgetFenceHistory():
                 if node != self._node:
                     self._log.forget(message.target)
             case _:
                 self._outbox.log("warning", f"ignoring unexpected {type(message).__name__} from {sender}")
 
-    def _reported(self, message: FenceReport, node: str) -> None:
-        """Another leader's. Our own comes back too: the crmd here has heard it, and it is in the history."""
+    def _on_fence_report(self, message: FenceReport, node: str) -> None:
+        """Add a fencing that another node coordinated to the history, and pass a success on to the crmd."""
         if node == self._node:
             return
         fenced = message.fenced
         for device in fenced.device.split(",") if fenced.ok else ():
-            if objection := self._registry.sbd_objection(device, fenced.target, fenced.action):  # led by release 0.1.0
+            # Coordinated by release 0.1.0.
+            if objection := self._registry.sbd_objection(device, fenced.target, fenced.action):
                 self._outbox.log(
                     "error", f"ignoring the {fenced.action} of {fenced.target} that {node} coordinated: {objection}"
                 )
@@ -278,16 +283,18 @@ class FenceManager:
             self._outbox.send(CRMD, message.fenced)
         self._log.add(message.event)
 
-    def _peer_is_back(self, node: str) -> None:
-        """A stonithd that has come or was restarted: repeat our orders, and tell it what it may have missed."""
-        self._leader.executor_is_back(node)
+    def _on_peer_started(self, node: str) -> None:
+        """Send a stonithd that has just started its pending steps, and the reports and history that it may
+        have missed.
+        """
+        self._coordinator.on_peer_started(node)
         if node == self._node:
             return
         peer = Remote(node, "stonithd")
         if self._watchdogs.armed():
             self._outbox.send(peer, self._watchdogs.report())
-        self._sbd.tell_peer(node)
-        for report in self._drills.own():
+        self._sbd.send_to_peer(node)
+        for report in self._device_tests.own_results():
             self._outbox.send(peer, report)
         others = sorted(member for member in self._cluster.members if member != node)
         if others[:1] == [self._node] and self._log.of(""):
@@ -295,45 +302,48 @@ class FenceManager:
 
     # Views -----------------------------------------------------------------------------------------------------------
 
-    def _membership(self, message: MembershipEvent) -> None:
+    def _on_membership_event(self, message: MembershipEvent) -> None:
         is_first_view = not self._cluster.incarnations
         self._cluster.on_view(message.view)
         if message.view is None:
-            self._self_fencing.heard_ccm(message)
+            self._self_fencing.on_membership_event(message)
             return
-        self._watchdogs.new_view(message.view)
+        self._watchdogs.on_view(message.view)
         self._sbd.on_view(message.view)
         self._sbd_monitor.check()
         if is_first_view:
-            self._leader.on_first_view()
-        self._self_fencing.heard_ccm(message)
-        self._leader.members_changed()
+            self._coordinator.on_first_view()
+        self._self_fencing.on_membership_event(message)
+        self._coordinator.on_members_changed()
 
     # The configuration -----------------------------------------------------------------------------------------------
 
-    def _configured(self) -> None:
-        """After any reading: ask devices that say themselves what they reach, then begin what waited for this."""
-        self._tell_self_fencing()
+    def _on_configuration(self) -> None:
+        """Act on a new configuration or agent metadata: list dynamic devices, schedule tests and start held
+        requests.
+        """
+        self._send_watchdog_option()
         self._sbd_monitor.check()
-        for device in self._registry.wants_list(self._node):
+        for device in self._registry.devices_to_list(self._node):
             if self._executor.find(f"list {device.id}") is None:
                 self._executor.submit(self._list_task(device))
-        self._drills.configured()
+        self._device_tests.on_configuration()
         self._watch_disarming()
-        self._leader.begin_held()
+        self._coordinator.begin_held()
 
-    def _tell_self_fencing(self) -> None:
+    def _send_watchdog_option(self) -> None:
+        """Send stonith-watchdog-timeout to the crmd if it has changed, and whether any node can fence itself."""
         wait_ms = self._registry.configuration.options.watchdog_wait_ms
-        word = SelfFencingOption(wait_ms=wait_ms, in_force=bool(self._registry.armed()))
-        if not self._registry.known or word == self._told_crmd:
+        option = SelfFencingOption(wait_ms=wait_ms, in_force=bool(self._registry.armed()))
+        if not self._registry.known or option == self._sent_watchdog_option:
             return
-        if not (wait_ms or self._told_crmd or self._asks_self_fencing):
-            return  # nobody has watchdogs or wants them
-        self._told_crmd = word
-        self._outbox.send(CRMD, word)
+        if not (wait_ms or self._sent_watchdog_option or self._asks_self_fencing):
+            return  # watchdog fencing is neither configured nor available
+        self._sent_watchdog_option = option
+        self._outbox.send(CRMD, option)
 
     def _watch_disarming(self) -> None:
-        """Say it when fencing is disarmed, and when it is armed again."""
+        """Log when fencing is disarmed or armed again, and set a timer for the end of the disarmed time."""
         options = self._registry.configuration.options
         left_ms = options.disarmed_until_s * 1_000 - self._cluster.unix_ms
         was, self._disarmed = self._disarmed, left_ms > 0
@@ -348,9 +358,11 @@ class FenceManager:
             self._outbox.log("notice", "fencing is armed again")
 
     def _list_task(self, device: Device) -> Task:
+        """Return a task that asks the device which nodes it can fence, and stores the answer in the registry."""
+
         def on_end(result: FenceAgentResult) -> None:
             if result.ok:
-                self._registry.listed(device.id, result.output)
+                self._registry.store_list(device.id, result.output)
                 return
             self._outbox.log("warning", f"fence device {device.id} cannot list its targets: {result.reason}")
 
@@ -359,35 +371,35 @@ class FenceManager:
             timeout_ms=device.timeout_ms("list", LIST_TIMEOUT_MS), requester=self._node, on_end=on_end,
         )  # fmt: skip
 
-    # Timers and ends -------------------------------------------------------------------------------------------------
+    # Timers and finished operations ----------------------------------------------------------------------------------
 
-    def _fired(self, timer: str) -> None:
+    def _on_timer(self, timer: str) -> None:
         kind, _, name = timer.partition(" ")
         match kind:
             case "begin":
-                self._leader.begin(name)
+                self._coordinator.begin(name)
             case "expire":
-                self._leader.expire(name)
+                self._coordinator.on_deadline(name)
             case "repeat":
-                self._leader.attempts.repeat(name)
+                self._coordinator.attempts.repeat(name)
             case "delay":
-                self._executor.delay_over(timer)
+                self._executor.on_delay_passed(timer)
             case "guard":
-                self._executor.overdue(name)
+                self._executor.on_overdue(name)
             case "drill":
-                self._drills.fired(name)
+                self._device_tests.on_timer(name)
             case "watchdog":
-                self._self_fencing.fired(name)
+                self._self_fencing.on_timer(name)
             case "sbd":
                 self._sbd_monitor.check()
             case "armed":
                 self._watch_disarming()
             case "query":
-                self._registry.query_overdue()
+                self._registry.on_query_timeout()
             case _:
                 raise AssertionError(f"no timer of stonithd: {timer}")
 
-    def _finish(self, operation: str, outcome: object) -> None:
+    def _on_finished(self, operation: str, outcome: object) -> None:
         kind, _, name = operation.partition(" ")
         match kind, outcome:
             case "run", FenceAgentResult():
@@ -395,12 +407,12 @@ class FenceManager:
                     self._abandoned.discard(name)
                     self._outbox.emit(Execute(f"drop {name}", DropFenceJob(job=name)))
                     return
-                self._executor.ended(name, outcome)
+                self._executor.on_job_ended(name, outcome)
             case "sbd", (SbdWatchers() | OSError()):
                 self._sbd_monitor.on_result(outcome)
             case "metadata", FenceMetadata():
-                self._registry.metadata_read(name, outcome)
-                self._configured()
+                self._registry.on_metadata(name, outcome)
+                self._on_configuration()
             case (("keep" | "drop" | "kill"), FenceDone()):
                 pass
             case (("keep" | "drop" | "kill"), OSError()):

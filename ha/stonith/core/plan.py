@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What may be tried for one target, in order: levels of steps, each step by one device and a choice of executors.
+"""Makes the plan for fencing one target: levels that are tried in order, each a list of steps with one device each.
 
-With a topology the levels are the configured ones; every device of a level must succeed. Without, each device that
-reaches the target is a level of its own. `reboot` across several devices is: all off, then all on again; so is it for
-an agent that knows no reboot. The target is fenced once everything is off, whatever becomes of "on". What only
-guards a disk or a port stays off: the target still runs all that it ran (P1).
+With a fencing topology, the levels are the configured ones, and every device of a level must succeed. Without one, each
+device that can fence the target is a level of its own.
 
-`on` of a member is unfencing: it is there and wants to use what a device guards, so that every device whose meta-data
-calls `on` automatic, or that `provides` it, must let it, and no power switch has anything to do. Where such an agent
-works on the node itself (on_target), no other node can do it.
+A reboot with several devices, or with an agent that lacks the action, becomes "off" on all devices and then "on". The
+target is fenced once all are off, even if "on" fails. A device that only blocks a disk or a port stays off, because the
+target is still running its resources.
+
+"on" for a member is unfencing. It needs every device whose metadata calls "on" automatic or that has
+provides=unfencing, and no power switch. If the metadata says on_target, only the target can execute it.
 """
 
 from __future__ import annotations
@@ -21,13 +22,13 @@ from ha.stonith.model.sbd import sbd_devices
 from ha.stonith.msg import FenceAction
 
 Step = tuple[str, FenceAction, bool]
-"""Device, action, and whether its failure matters."""
+"""The device, the action, and whether the level fails if this step does."""
 
 
 class Plan(Struct, frozen=True):
     levels: tuple[tuple[Step, ...], ...]
     missing: tuple[str, ...] = ()
-    """Devices that a level names and the configuration does not have."""
+    """The devices that the topology names but that are not configured."""
 
     @property
     def size(self) -> int:
@@ -35,13 +36,19 @@ class Plan(Struct, frozen=True):
 
 
 def make_plan(registry: Registry, target: str, action: FenceAction, members: tuple[str, ...] = ()) -> Plan:
+    """Return the levels to try for this action on `target`.
+
+    A level is left out if one of its devices cannot fence it.
+    """
     if action == "on" and target in members:
-        guards = [device for device in registry.able(target, action) if _guards(registry, device)]
-        if guards:
-            return Plan((_steps(registry, guards, action),))
+        unfencing_devices = [
+            device for device in registry.devices_for(target, action) if _needs_unfencing(registry, device)
+        ]
+        if unfencing_devices:
+            return Plan((_steps(registry, unfencing_devices, action),))
     topology = registry.configuration.levels_of(target)
     if not topology:
-        return Plan(tuple(_steps(registry, [device], action) for device in registry.able(target, action)))
+        return Plan(tuple(_steps(registry, [device], action) for device in registry.devices_for(target, action)))
     levels: list[tuple[Step, ...]] = []
     missing: list[str] = []
     for names in topology:
@@ -61,37 +68,39 @@ def sbd_devices_for(registry: Registry, target: str) -> list[Device]:
 
 
 def _steps(registry: Registry, devices: list[Device], action: FenceAction) -> tuple[Step, ...]:
+    """Return the steps of one level. A reboot is split into "off" and "on" unless a single device can do it."""
     if action != "reboot" or (len(devices) == 1 and _can_reboot(registry, devices[0])):
         return tuple((device.id, action, True) for device in devices)
     off: list[Step] = [(device.id, "off", True) for device in devices]
-    switches = [each for each in devices if each.agent != FENCE_WATCHDOG and not _guards(registry, each)]
+    switches = [each for each in devices if each.agent != FENCE_WATCHDOG and not _needs_unfencing(registry, each)]
     return (*off, *((device.id, "on", False) for device in switches))
 
 
-def _guards(registry: Registry, device: Device) -> bool:
-    return device.provides_unfencing or registry.traits(device.agent).unfences
+def _needs_unfencing(registry: Registry, device: Device) -> bool:
+    """Return True if the device blocks the target's access to a disk or port, so that the target needs unfencing."""
+    return device.provides_unfencing or registry.metadata(device.agent).unfences
 
 
 def _can_reboot(registry: Registry, device: Device) -> bool:
-    traits = registry.traits(device.agent)
-    if _guards(registry, device) and device.action_name("reboot") == "reboot":
-        return False  # it would let the target in again
-    return not traits.known or device.action_name("reboot") in traits.actions
+    metadata = registry.metadata(device.agent)
+    if _needs_unfencing(registry, device) and device.action_name("reboot") == "reboot":
+        return False  # its reboot would unfence the target
+    return not metadata.known or device.action_name("reboot") in metadata.actions
 
 
 def executors(
     registry: Registry, device_id: str, target: str, action: FenceAction, node: str, members: tuple[str, ...]
 ) -> list[str]:
-    """Nodes that may carry out a step: this one first, it needs no message; never the target, but for `on`.
+    """Return the nodes that may execute a step, in the order in which they are asked.
 
-    Agents such as fence_scsi are switched on by the target itself, so for `on` it comes last.
+    The local `node` comes first, because it needs no message. The target is listed only for "on", and then last.
     """
     device = registry.device(device_id)
     if device is None:
         return []
     order = [node, *(member for member in members if member != node)]
     usable = [name for name in order if device.may_run_on(name)]
-    if action == "on" and registry.traits(device.agent).on_target:
+    if action == "on" and registry.metadata(device.agent).on_target:
         return [name for name in usable if name == target]
     others = [name for name in usable if name != target]
     return others + ([target] if action == "on" and target in usable else [])

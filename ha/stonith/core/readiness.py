@@ -1,23 +1,24 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which device would shoot whom, and what would hinder it: the answer to `ha fencing status`."""
+"""Builds the answer to `ha fencing status`: the devices that would fence each node, and what could prevent that."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ha.stonith.core.drills import DrillMaster
+from ha.stonith.core.device_tests import DeviceTests
 from ha.stonith.core.history import FenceLog
 from ha.stonith.core.plan import make_plan, sbd_devices_for
 from ha.stonith.core.registry import Registry
-from ha.stonith.model.drill import definition
+from ha.stonith.model.device_test import definition
 from ha.stonith.model.sbd import remedy
 from ha.stonith.msg import DeviceDrill, Finding, NodeFencing
 
 OVERDUE_INTERVALS = 2
-"""A proof older than so many drill intervals is said to be old."""
+"""A device test that is older than this many test intervals is reported as overdue."""
 
 
 def node_fencing(registry: Registry, log: FenceLog, nodes: list[str]) -> list[NodeFencing]:
+    """Return each node's fencing levels and its latest fencing event."""
     found = []
     for node in nodes:
         plan = make_plan(registry, node, "reboot")
@@ -28,9 +29,9 @@ def node_fencing(registry: Registry, log: FenceLog, nodes: list[str]) -> list[No
 
 
 def findings(
-    registry: Registry, drills: DrillMaster, members: tuple[str, ...], nodes: list[str], unix_s: int
+    registry: Registry, device_tests: DeviceTests, members: tuple[str, ...], nodes: list[str], unix_s: int
 ) -> Iterator[Finding]:
-    """Everything that would hinder a fence, the gravest first."""
+    """Yield every problem that could prevent a fencing, the most serious first."""
     options = registry.configuration.options
     if not options.enabled:
         yield Finding("fencing is off", "set stonith-enabled=true once a device covers every node")
@@ -47,12 +48,13 @@ def findings(
         yield from _node_findings(registry, node, members)
         yield from _sbd_findings(registry, node)
         is_unarmed = node in members and not registry.watchdogs.wait_ms(node)
-        if options.watchdog_wait_ms and is_unarmed and not sbd_devices_for(registry, node):  # else sbd owns it
+        # With sbd, that daemon has the watchdog.
+        if options.watchdog_wait_ms and is_unarmed and not sbd_devices_for(registry, node):
             yield Finding(f"{node} does not fence itself, though stonith-watchdog-timeout is set",
                           f"watchdog_device and watchdog_timeout_ms in apphbd.cf on {node}; its log says what is amiss",
                           node=node, device=registry.configuration.watchdog.id)  # fmt: skip
     for device_id in registry.configuration.devices:
-        yield from _device_findings(registry, drills, members, device_id, unix_s)
+        yield from _device_findings(registry, device_tests, members, device_id, unix_s)
 
 
 def _node_findings(registry: Registry, node: str, members: tuple[str, ...]) -> Iterator[Finding]:
@@ -85,15 +87,16 @@ def _sbd_findings(registry: Registry, node: str) -> Iterator[Finding]:
 
 
 def _device_findings(
-    registry: Registry, drills: DrillMaster, members: tuple[str, ...], device_id: str, unix_s: int
+    registry: Registry, device_tests: DeviceTests, members: tuple[str, ...], device_id: str, unix_s: int
 ) -> Iterator[Finding]:
+    """Yield the failed, missing and overdue tests of one device in its current definition."""
     options = registry.configuration.options
     device = registry.configuration.devices[device_id]
-    number = definition(device)
+    digest = definition(device)
     known = [
         drill
-        for (name, node), drill in sorted(drills.known.items())
-        if name == device_id and drill.definition == number and device.may_run_on(node)
+        for (name, node), drill in sorted(device_tests.known.items())
+        if name == device_id and drill.definition == digest and device.may_run_on(node)
     ]
     for drill in known:
         yield from _failures(drill)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What is known of the devices: the CIB's word, the agents' meta-data, and the lists of those that can say themselves.
+"""Knows the fence devices: their configuration, their agents' metadata, and the nodes that each can fence.
 
-The configuration is read again whenever the cib reports a change that may concern fencing. One reading is under way at
-a time; changes meanwhile cause one more.
+The configuration is queried again whenever the cib reports a change that may affect fencing. Only one query is pending
+at a time. Changes that arrive meanwhile cause one more.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ from ha.stonith.core.sbd_reports import SbdReports
 from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.model.change import may_concern
 from ha.stonith.model.configuration import Configuration, ConfigurationError, parse_configuration
-from ha.stonith.model.device import AgentTraits, Device, parse_host_list
+from ha.stonith.model.device import AgentCapabilities, Device, parse_host_list
 from ha.stonith.model.execution import FenceMetadata, ReadFenceMetadata
 from ha.stonith.msg import FenceAction
 
 CIB = Local("cib")
 QUERY_RETRY_MS = 1_000
-UNREADABLE = AgentTraits(known=False)
+UNREADABLE = AgentCapabilities(known=False)
 
 
 class Registry:
@@ -29,33 +29,43 @@ class Registry:
         self.watchdogs = watchdogs
         self.configuration = Configuration()
         self.known = False
-        """Whether a configuration has been read since the start."""
-        self.lists: dict[str, frozenset[str]] = {}  # device -> hosts it said it reaches
-        self._traits: dict[str, AgentTraits] = {}
+        """True once a configuration has been read."""
+        self.lists: dict[str, frozenset[str]] = {}
+        """For each device that has answered the action `list`: the names that it printed."""
+        self._metadata: dict[str, AgentCapabilities] = {}
         self._reading: set[str] = set()
+        """The agents whose metadata is being read."""
         self._serial = 0
-        self._asked = ""  # request_id of the query under way
+        self._asked = ""
+        """The request id of the pending query, or ""."""
         self._stale = False
+        """A change arrived while the query was pending."""
         self._is_current = False
-        """Whether `configuration` has all that the cib has told of so far."""
+        """True if `configuration` includes every relevant change that the cib has reported."""
 
     # The CIB ---------------------------------------------------------------------------------------------------------
 
-    def changed(self, message: Changed) -> None:
+    def on_cib_changed(self, message: Changed) -> None:
+        """Handle a CIB change: read the configuration if it is included, or query it if fencing may be affected."""
         if message.whole:
             self.read(message.whole)
             return
         if message.sections and set(message.sections) <= {"status", "cib"}:
-            return  # "cib" are the attributes of the root, such as the version that every change raises
+            return  # "cib" stands for the root's attributes, such as the version
         if self._may_concern(message.diff):
             self.query()
 
     def _may_concern(self, diff: str) -> bool:
-        """Judged by what the diff follows on, if that is known. A missing agent is looked for at any change."""
-        is_complete = all(self.traits(device.agent).known for device in self.configuration.devices.values())
+        """Return True if the configuration must be read again after this diff.
+
+        Any change counts while the local copy is out of date, or while an agent is missing, which may have been
+        installed since.
+        """
+        is_complete = all(self.metadata(device.agent).known for device in self.configuration.devices.values())
         return not self._is_current or not is_complete or may_concern(diff, self.configuration)
 
     def query(self) -> None:
+        """Ask the cib for the configuration. If a query is pending, another follows its answer."""
         self._is_current = False
         if self._asked:
             self._stale = True
@@ -66,25 +76,26 @@ class Registry:
         self._outbox.send(CIB, Query(request_id=self._asked, scope="configuration"))
         self._outbox.arm_in("query", QUERY_RETRY_MS)
 
-    def answered(self, message: Answer) -> None:
+    def on_answer(self, message: Answer) -> None:
         if message.request_id != self._asked:
             return
         if message.rc != 0:
             self._outbox.log("warning", f"cannot read the configuration: {message.reason}")
-            return  # the timer asks again
+            return  # the timer repeats the query
         self._asked = ""
         self.read(message.xml)
         if self._stale:
             self.query()
 
-    def query_overdue(self) -> None:
+    def on_query_timeout(self) -> None:
+        """Repeat a query that has failed or was not answered."""
         if not self._asked:
             return
         self._asked = ""
         self.query()
 
     def read(self, xml: str) -> None:
-        """Take over a configuration; one that cannot be read leaves the devices as they were."""
+        """Replace the configuration with `xml`. If that is invalid, log an error and keep the previous devices."""
         try:
             fresh = parse_configuration(xml)
         except ConfigurationError as error:
@@ -104,20 +115,21 @@ class Registry:
     # Agents ----------------------------------------------------------------------------------------------------------
 
     def _read_metadata(self) -> None:
+        """Start reading the metadata of every configured agent for which it is not known."""
         agents = sorted({device.agent for device in self.configuration.devices.values()})
-        # One that could not be read may have been installed since.
-        wanted = [agent for agent in agents if not self.traits(agent).known and agent not in self._reading]
+        # An agent that was missing may have been installed since.
+        wanted = [agent for agent in agents if not self.metadata(agent).known and agent not in self._reading]
         self._reading.update(wanted)
         for agent in wanted:
             self._outbox.emit(Execute(f"metadata {agent}", ReadFenceMetadata(agent)))
 
-    def metadata_read(self, agent: str, found: FenceMetadata) -> None:
+    def on_metadata(self, agent: str, found: FenceMetadata) -> None:
         self._reading.discard(agent)
         if found.reason:
-            self._traits[agent] = UNREADABLE
+            self._metadata[agent] = UNREADABLE
             self._outbox.log("warning", f"fence agent {agent}: {found.reason}")
             return
-        self._traits[agent] = AgentTraits(
+        self._metadata[agent] = AgentCapabilities(
             frozenset(found.parameters), frozenset(found.actions), known=True, unfences=found.unfences,
             on_target=found.on_target,
         )  # fmt: skip
@@ -126,50 +138,58 @@ class Registry:
     def is_reading(self) -> bool:
         return bool(self._reading)
 
-    def traits(self, agent: str) -> AgentTraits:
-        return self._traits.get(agent, UNREADABLE)
+    def metadata(self, agent: str) -> AgentCapabilities:
+        """Return the agent's metadata. Its field `known` is False if it has not been or cannot be read."""
+        return self._metadata.get(agent, UNREADABLE)
 
-    # What reaches what -----------------------------------------------------------------------------------------------
+    # Devices and their targets ---------------------------------------------------------------------------------------
 
     def device(self, device_id: str) -> Device | None:
         watchdog = self.configuration.watchdog
         return watchdog if device_id == watchdog.id else self.configuration.devices.get(device_id)
 
     def sbd_objection(self, device_id: str, target: str, action: str) -> str:
-        """Return why a success of the device must not count for want of sbd on the target, or "" if it counts."""
+        """Return why a success of the device must not count because the target lacks sbd, or "" if it counts."""
         return self.sbd.objection(self.device(device_id), target, action)
 
     def self_fencing_ms(self, device_id: str, target: str) -> int:
-        """How long after its loss the target's own watchdog has reset it; 0 when the device is none, or not for it."""
+        """Return how long after its loss the target's watchdog has reset it, or 0 if this device does not
+        fence it so.
+        """
         watchdog = self.configuration.watchdog
         if device_id != watchdog.id or not self.configuration.options.watchdog_wait_ms:
             return 0
         return self.watchdogs.wait_ms(target) if not watchdog.host_list or target in watchdog.host_list else 0
 
     def armed(self) -> dict[str, int]:
-        """Nodes that are fenced by their own watchdogs if need be, with the wait for each in milliseconds."""
+        """Return the nodes that can be fenced by their watchdogs, each with the wait in milliseconds."""
         watchdog = self.configuration.watchdog.id
         waits = {node: self.self_fencing_ms(watchdog, node) for node in self.watchdogs.armed()}
         return {node: wait_ms for node, wait_ms in waits.items() if wait_ms}
 
-    def wants_list(self, node: str) -> list[Device]:
-        """Devices usable here that must be asked which nodes they reach, and have not been."""
+    def devices_to_list(self, node: str) -> list[Device]:
+        """Return the devices that `node` may use whose targets must be read with the action `list`, and
+        have not been.
+        """
         return [
             device
             for device in self.configuration.devices.values()
             if device.id not in self.lists
             and device.may_run_on(node)
             and device.agent not in self._reading
-            and device.host_check(self.traits(device.agent)) == "dynamic-list"
+            and device.host_check(self.metadata(device.agent)) == "dynamic-list"
         ]
 
-    def listed(self, device_id: str, output: str) -> None:
+    def store_list(self, device_id: str, output: str) -> None:
+        """Store the output of a device's action `list`."""
         if device_id in self.configuration.devices:
             self.lists[device_id] = parse_host_list(output)
 
     def reach(self, device: Device, target: str) -> bool | None:
-        """Whether the device can fence the target; None when only trying would tell."""
-        match device.host_check(self.traits(device.agent)):
+        """Return True if the device can fence the target, False if it cannot, and None if only an attempt
+        would show.
+        """
+        match device.host_check(self.metadata(device.agent)):
             case "none":
                 return True
             case "static-list":
@@ -182,19 +202,24 @@ class Registry:
     def _has_listed(self, device: Device, target: str) -> bool:
         return device.host_map.get(target, target).lower() in self.lists.get(device.id, ())
 
-    def may_hit_another(self, device: Device, target: str) -> bool:
-        """Whether trying is dangerous: neither its list nor a level for this very node says that it is right."""
+    def may_fence_wrong_node(self, device: Device, target: str) -> bool:
+        """Return True if the device might fence the wrong node: it ignores the target's name and has not listed it.
+
+        A fencing level that names this very target and device counts as proof that they belong together.
+        """
         if any(level.target == target and device.id in level.devices for level in self.configuration.levels):
             return False
-        return device.must_list(self.traits(device.agent)) and not self._has_listed(device, target)
+        return device.must_list(self.metadata(device.agent)) and not self._has_listed(device, target)
 
     def delay_base_ms(self, target: str) -> int:
-        """What is configured to hold up the fencing of the target, whatever chance adds."""
-        return max((device.delay_base_ms(target) for device in self.able(target)), default=0)
+        """Return the longest pcmk_delay_base that any of the target's devices has for it."""
+        return max((device.delay_base_ms(target) for device in self.devices_for(target)), default=0)
 
-    def able(self, target: str, action: FenceAction = "reboot") -> list[Device]:
-        """Devices for the target: those that surely reach it first, then those that may, by id; its own watchdog last,
-        which switches nothing on."""
+    def devices_for(self, target: str, action: FenceAction = "reboot") -> list[Device]:
+        """Return the devices to try for the target: those known to reach it, then those that may, each sorted by id.
+
+        The target's own watchdog comes last, and is left out for "on".
+        """
         found = [(self.reach(device, target), device) for device in self.configuration.devices.values()]
         devices = [device for sure in (True, None) for reach, device in found if reach is sure]
         watchdog = self.configuration.watchdog

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One fence as it was asked for: by whom, against whom, and how far its plan has come."""
+"""One fencing request: its target, its requesters, and its progress through the plan."""
 
 from __future__ import annotations
 
@@ -13,80 +13,92 @@ from ha.stonith.core.plan import Plan
 from ha.stonith.msg import FenceAction, Fenced, FenceEvent, RunDevice
 
 MAX_NAME_LENGTH = 256
-"""Of request ids and targets; what a program sends beyond it is refused."""
+"""A request with a longer id or target name is refused."""
 
-Asker = Local | Client
+Requester = Local | Client
 
 
 class Request(Struct, eq=False):
-    """One fence. `askers` are all who asked for the same, with their request ids; the first asked first."""
+    """A pending fencing on its coordinator. Equal requests share one."""
 
     key: str
     target: str
     action: FenceAction
     view: ViewId | None
     timeout_ms: int
-    askers: list[tuple[Asker, str]]
+    requesters: list[tuple[Requester, str]]
+    """Everyone who is waiting for the result, with their request ids, in order of arrival."""
     deadline_ms: Instant
     target_was_member: bool
-    reserved_ms: int = 0  # of the time until then, for the target's own watchdog
-    due_ms: Instant = 0  # when its delay is over
+    """The target was a member when the request arrived."""
+    reserved_ms: int = 0
+    """The part of the time until the deadline that was added for the target's watchdog."""
+    due_ms: Instant = 0
+    """The time at which the request's delay ends."""
     state: Literal["held", "delayed", "trying", "over"] = "held"
-    braked: bool = False  # delayed because too many nodes went at once
+    rate_limited: bool = False
+    """The rate limit is delaying the request."""
     plan: Plan | None = None
     level: int = 0
+    """The index of the current level in the plan."""
     step: int = 0
+    """The index of the current step in its level."""
     candidates: list[str] = []
+    """The executors that have not yet been asked for the current step."""
     attempt: RunDevice | None = None
+    """The step that `executor` is working on."""
     executor: str = ""
     attempt_deadline_ms: Instant = 0
     step_until_ms: Instant = 0
-    """When the next level, if there is one, has waited long enough for this step's other executors."""
-    put_off: dict[int, list[str]] = {}
-    """These, by the number of the level that they have become."""
+    """After this time, the step's remaining executors are postponed if another level exists."""
+    postponed: dict[int, list[str]] = {}
+    """The postponed executors, by the index of the extra level that was appended to the plan for them."""
     attempts: int = 0
     exec_ms: int = 0
-    used: list[tuple[str, str]] = []  # device, executor of successful steps
+    used: list[tuple[str, str]] = []
+    """The (device, executor) of each successful step."""
     failures: list[str] = []
     cause: str = ""
-    life: str = ""
-    """The latest one of the target that was known when the fence was asked for."""
+    target_incarnation: str = ""
+    """The target's latest known incarnation when the request arrived."""
 
     def pending_event(self, origin: str, at_s: int) -> FenceEvent:
         return FenceEvent(
-            target=self.target, action=self.action, client=name_of(self.askers[0][0]), origin=origin,
+            target=self.target, action=self.action, client=name_of(self.requesters[0][0]), origin=origin,
             device=self.attempt.device if self.attempt else "", executor=self.executor, state="pending", at_s=at_s,
             cause=self.cause,
         )  # fmt: skip
 
-    def final_event(self, origin: str, told: Fenced) -> FenceEvent:
+    def final_event(self, origin: str, result: Fenced) -> FenceEvent:
         return FenceEvent(
-            target=told.target, action=told.action, client=name_of(self.askers[0][0]), origin=origin,
-            device=told.device, executor=told.executor, state="success" if told.ok else "failed", at_s=told.at_s,
-            reason=told.reason, exec_ms=told.exec_ms, cause=self.cause,
+            target=result.target, action=result.action, client=name_of(self.requesters[0][0]), origin=origin,
+            device=result.device, executor=result.executor, state="success" if result.ok else "failed",
+            at_s=result.at_s,
+            reason=result.reason, exec_ms=result.exec_ms, cause=self.cause,
         )  # fmt: skip
 
 
 def is_name(text: str) -> bool:
+    """Return True if `text` is acceptable as a request id or a target name."""
     return 0 < len(text) <= MAX_NAME_LENGTH and text.isprintable()
 
 
-def answer(outbox: Outbox, asker: Asker, message: Fenced) -> None:
-    if isinstance(asker, Client):
-        outbox.reply(asker, message)
+def answer(outbox: Outbox, requester: Requester, message: Fenced) -> None:
+    if isinstance(requester, Client):
+        outbox.reply(requester, message)
     else:
-        outbox.send(asker, message)
+        outbox.send(requester, message)
 
 
-def request_key(asker: Asker, request_id: str) -> str:
-    """A program cannot lay claim to a request of the crmd's by choosing its id."""
-    return f"{'program' if isinstance(asker, Client) else asker.module} {request_id}"
+def request_key(requester: Requester, request_id: str) -> str:
+    """Return the key of a request. It includes the sender's kind, so that a client cannot reuse an id of the crmd."""
+    return f"{'program' if isinstance(requester, Client) else requester.module} {request_id}"
 
 
-def is_clusters(asker: Asker) -> bool:
-    """Whether the cluster asks, not a person or program."""
-    return not isinstance(asker, Client)
+def is_automatic(requester: Requester) -> bool:
+    """Return True if the request comes from a cluster daemon, and False if it comes from an operator's tool."""
+    return not isinstance(requester, Client)
 
 
-def name_of(asker: Asker) -> str:
-    return asker.program if isinstance(asker, Client) else asker.module
+def name_of(requester: Requester) -> str:
+    return requester.program if isinstance(requester, Client) else requester.module

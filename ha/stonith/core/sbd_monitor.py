@@ -11,7 +11,7 @@ from ha.stonith.model.sbd import FindSbdWatchers, SbdWatchers, disks_of, remedy,
 
 INTERVAL_MS = 1_000
 NAME = "sbd"
-"""Of the timer and of the operation."""
+"""The name of both the timer and the operation."""
 
 
 class SbdMonitor:
@@ -22,7 +22,7 @@ class SbdMonitor:
         self._checking: list[Device] = []
         """The devices of the check in flight."""
         self._problem = ""
-        """The last one that was logged."""
+        """The problem that was logged last, or ""."""
 
     def check(self) -> None:
         """Start a check. Called by the timer, and when the configuration or the view has changed."""
@@ -37,6 +37,7 @@ class SbdMonitor:
         self._outbox.emit(Execute(NAME, FindSbdWatchers(sum(disks, ()), with_configured=not all(disks))))
 
     def on_result(self, result: SbdWatchers | OSError) -> None:
+        """Report which devices sbd watches on this node, log a change, and schedule the next check."""
         devices, self._checking = self._checking, []
         if devices != sbd_devices(self._registry.configuration):
             self.check()

@@ -76,14 +76,15 @@ class SbdReports:
         self._outbox.send(EVERY_STONITHD, self._message())
 
     def on_view(self, view: View) -> None:
+        """Carry the members' reports over to a new view, and discard those of earlier node incarnations."""
         is_new = view.id != self._view
         self._view, self._members = view.id, lives(view.members)
         if not is_new or not self._known:
             return
-        # An empty report replaces that of a former incarnation, so that nobody can pass the old one on.
+        # An empty report replaces that of a former incarnation, so that no node can pass the old one on.
         renewed = [
-            replace(report, view=view.id) if report.life == life else SbdReport(node, life, view.id)
-            for node, life in self._members.items()
+            replace(report, view=view.id) if report.life == incarnation else SbdReport(node, incarnation, view.id)
+            for node, incarnation in self._members.items()
             if (report := self._known.get(node)) is not None and (report.view < view.id or node == self._node)
         ]
         self._learn(renewed)
@@ -92,15 +93,16 @@ class SbdReports:
     def on_reports(self, sender: str, reports: Iterable[SbdReport]) -> None:
         self._learn([report for report in reports if self._is_newer(sender, report)])
 
-    def tell_peer(self, node: str) -> None:
+    def send_to_peer(self, node: str) -> None:
         if self._known:
             self._outbox.send(Remote(node, "stonithd"), self._message())
 
-    def tell_crmd(self) -> None:
+    def send_to_crmd(self) -> None:
         if self._known:
             self._outbox.send(CRMD, SbdStatus(reports=self._sorted()))
 
     def _is_newer(self, sender: str, report: SbdReport) -> bool:
+        """Return True if a received report replaces the known one. For a member, only its own report does."""
         if self._node in (sender, report.node):
             return False
         if report.node == sender:
@@ -110,6 +112,7 @@ class SbdReports:
         return is_later and report.node not in self._members
 
     def _message(self) -> SelfFencers:
+        """Return the message for other nodes: this node's report, and those of nodes that are not members."""
         reports = [each for each in self._sorted() if each.node == self._node or each.node not in self._members]
         return SelfFencers(known=[], sbd=reports)
 
@@ -117,9 +120,10 @@ class SbdReports:
         return [self._known[node] for node in sorted(self._known)]
 
     def _learn(self, reports: list[SbdReport]) -> None:
+        """Store reports. If any has changed, save them and inform the crmd."""
         changed = {report.node: report for report in reports if report != self._known.get(report.node)}
         if not changed:
             return
         self._known.update(changed)
         self._outbox.emit(Persist(SBD, encode(KnownSbdReports(self._sorted()))))
-        self.tell_crmd()
+        self.send_to_crmd()

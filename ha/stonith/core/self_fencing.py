@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Fences by the target's own watchdog: nobody acts here, one waits until it must have acted (docs/internals/timing.md).
+"""Watchdog fencing: waits until the target's own watchdog must have reset it (docs/internals/timing.md).
 
-    a member ──told to reset itself──► lost ──its wait is over──► fenced
-                                         │
-                                         └── it is back, we lost our quorum, or its watchdog is not known: failed
+    member ──asked to reset itself──► lost ──the wait is over──► fenced
+                                        └── it rejoins, quorum is lost, or its watchdog is unknown ──► failed
 
-The wait counts from when any member of the view last had the node: where partitions meet it begins anew. Only a
-partition with quorum may wait: the lease of a node without one runs out, and of two halves without, neither may take
-the other for reset.
+The wait counts from the last moment at which any member may have seen the target, so it restarts when a node joins.
+Only a partition with quorum may wait. A node without quorum loses its watchdog lease, and if neither side has quorum,
+neither may assume that the other was reset.
 """
 
 from __future__ import annotations
@@ -23,15 +22,19 @@ from ha.stonith.model.execution import FAILURE, SUCCESS, FenceAgentResult
 from ha.stonith.msg import ResetYourself, RunDevice
 
 REPEAT_MS = 1_000
+"""A target that is still a member is asked to reset itself at this interval."""
 TIMER = "watchdog"
 
 
 class Wait(Struct, eq=False):
-    order: RunDevice
+    """One step of a fencing that waits for the target's watchdog."""
+
+    step: RunDevice
     requester: str
     on_end: OnEnd
     begun: Instant
     was_lost: bool = False
+    """The target has been seen outside the membership during this wait."""
 
 
 OnEnd = Callable[[Wait, FenceAgentResult], None]
@@ -45,35 +48,38 @@ class SelfFencing:
         self._members: frozenset[str] = frozenset()
         self._quorate = False
         self._in_doubt = False
+        """ccm has reported that the membership is changing (NOT_PRIMARY)."""
         self._lost_at: dict[str, Instant] = {}
-        self._met_at: Instant = 0
-        """When somebody came last, who may have had a node in his view until then."""
+        self._last_join_at: Instant = 0
+        """The time at which a node last joined. That node may have had the target in its view until then."""
 
     def find(self, key: str) -> Wait | None:
         return self._waits.get(key)
 
-    def begin(self, order: RunDevice, requester: str, on_end: OnEnd) -> None:
-        assert order.key not in self._waits
-        wait = self._waits[order.key] = Wait(order, requester, on_end, self._outbox.now)
-        self._look(wait)
+    def begin(self, step: RunDevice, requester: str, on_end: OnEnd) -> None:
+        assert step.key not in self._waits
+        wait = self._waits[step.key] = Wait(step, requester, on_end, self._outbox.now)
+        self._evaluate(wait)
 
-    def heard_ccm(self, event: MembershipEvent) -> None:
+    def on_membership_event(self, event: MembershipEvent) -> None:
+        """Update the membership, and reevaluate every wait."""
         view, self._in_doubt = event.view, event.event == "NOT_PRIMARY"
         members = frozenset(view.names()) if view is not None else frozenset()
         if members - self._members:
-            self._met_at = self._outbox.now
+            self._last_join_at = self._outbox.now
         self._lost_at.update(dict.fromkeys(self._members - members, self._outbox.now))
         self._members, self._quorate = members, view is not None and view.quorate
         for wait in list(self._waits.values()):
-            self._look(wait)
+            self._evaluate(wait)
 
-    def fired(self, key: str) -> None:
+    def on_timer(self, key: str) -> None:
         wait = self._waits.get(key)
         if wait is not None:
-            self._look(wait)
+            self._evaluate(wait)
 
-    def _look(self, wait: Wait) -> None:
-        target = wait.order.target
+    def _evaluate(self, wait: Wait) -> None:
+        """Fail the wait, complete it, or arm its timer, depending on the membership and the time that has passed."""
+        target = wait.step.target
         if target in self._members and wait.was_lost:
             self._end(wait, f"{target} is a member again")
             return
@@ -85,10 +91,10 @@ class SelfFencing:
             self._end(wait, f"cannot rely on the watchdog of {target} without quorum")
             return
         if target in self._members:
-            self._outbox.send(Remote(target, "stonithd"), ResetYourself(reason=f"{wait.order.action} requested"))
-            self._outbox.arm_in(f"{TIMER} {wait.order.key}", REPEAT_MS)
+            self._outbox.send(Remote(target, "stonithd"), ResetYourself(reason=f"{wait.step.action} requested"))
+            self._outbox.arm_in(f"{TIMER} {wait.step.key}", REPEAT_MS)
             return
-        due = max(self._lost_at.get(target, 0), self._met_at) + wait_ms
+        due = max(self._lost_at.get(target, 0), self._last_join_at) + wait_ms
         if self._outbox.now >= due and not self._in_doubt:
             self._end(wait, "")
             return
@@ -96,13 +102,13 @@ class SelfFencing:
         if not wait.was_lost:
             self._outbox.log("notice", text)
         wait.was_lost = True
-        # In doubt others may have let it in just now: ccm's next word decides.
+        # While the membership is changing, the target may just have rejoined elsewhere. The next view decides.
         if self._outbox.now < due:
-            self._outbox.arm_at(f"{TIMER} {wait.order.key}", due)
+            self._outbox.arm_at(f"{TIMER} {wait.step.key}", due)
 
     def _end(self, wait: Wait, failure: str) -> None:
-        del self._waits[wait.order.key]
+        del self._waits[wait.step.key]
         rc = FAILURE if failure else SUCCESS
         result = FenceAgentResult(ok=not failure, rc=rc, reason=failure, exec_ms=self._outbox.now - wait.begun)
-        self._outbox.disarm(f"{TIMER} {wait.order.key}")
+        self._outbox.disarm(f"{TIMER} {wait.step.key}")
         wait.on_end(wait, result)

@@ -1,9 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which nodes fence themselves by a watchdog, and how long after their loss they are reset: by their own word.
+"""Tracks which nodes have an active watchdog, and how long after its loss each has been reset.
 
-A word counts for one life of a node. It is durable, and those who come hear of nodes that are absent: what the latest
-view knew that had the node is true. So a cluster that starts anew without a node still knows of its watchdog, and a
-node that has come back without one is never taken for reset (P1). Where no node was ever armed, nothing is said.
+Problem. A node that is wrongly assumed to have reset itself causes a split brain. Yet a cluster that restarts without
+one of its nodes must still know about that node's watchdog.
+
+Rule. Each node reports for itself, and a report holds for one node incarnation.
+
+* Reports are saved on disk. Those of absent nodes are passed on, and the one from the latest view wins.
+* A node that rejoins as a new incarnation has no watchdog until it reports one.
+* A cluster in which no node ever had a watchdog sends and stores nothing.
 """
 
 from __future__ import annotations
@@ -22,7 +27,8 @@ class Watchdogs:
         self._outbox = outbox
         self._node = node
         self._known: dict[str, SelfFencer] = {}
-        self._members: dict[str, str] = {}  # node -> life
+        self._members: dict[str, str] = {}
+        """The incarnation of each member."""
         self._view: ViewId | None = None
         self._own_ms = 0
 
@@ -35,20 +41,23 @@ class Watchdogs:
             self._outbox.log("error", f"cannot read which nodes fence themselves: {error}")
             return
 
-    # What is known ---------------------------------------------------------------------------------------------------
+    # Queries ---------------------------------------------------------------------------------------------------------
 
     def wait_ms(self, node: str) -> int:
-        """How long after its loss the node has been reset for sure; 0: that is not known."""
+        """Return how long after its loss the node has certainly been reset, or 0 if it has no known watchdog."""
         known = self._known.get(node)
         return known.wait_ms if known is not None else 0
 
     def armed(self) -> dict[str, int]:
+        """Return the wait in milliseconds for each node that has reported an active watchdog."""
         return {node: known.wait_ms for node, known in sorted(self._known.items()) if known.wait_ms}
 
-    # Who says so -----------------------------------------------------------------------------------------------------
+    # Reports ---------------------------------------------------------------------------------------------------------
 
-    def own(self, wait_ms: int) -> None:
-        """The crmd here knows whether this node's watchdog can be counted on."""
+    def report_own(self, wait_ms: int) -> None:
+        """Store and broadcast this node's wait, as the local crmd reports it. 0 means that the watchdog is not
+        reliable.
+        """
         if wait_ms == self._own_ms:
             return
         self._own_ms = wait_ms
@@ -57,60 +66,67 @@ class Watchdogs:
         self._learn([SelfFencer(self._node, self._members[self._node], self._view, wait_ms)])
         self._outbox.send(EVERY_STONITHD, SelfFencers(known=[self._known[self._node]]))
 
-    def new_view(self, view: View) -> None:
+    def on_view(self, view: View) -> None:
+        """Carry the members' reports over to a new view, reset those of nodes that have joined, and broadcast them."""
         former, self._members = self._members, lives(view.members)
         is_new, self._view = view.id != self._view, view.id
-        news = [
-            SelfFencer(node, life, view.id, self._own_ms if node == self._node else 0)
-            for node, life in self._members.items()
-            if node not in former or former[node] != life or node == self._node
+        reports = [
+            SelfFencer(node, incarnation, view.id, self._own_ms if node == self._node else 0)
+            for node, incarnation in self._members.items()
+            if node not in former or former[node] != incarnation or node == self._node
         ]
-        # The others' words hold in this view too. Else a newcomer that has not heard them would seem to know better,
-        # and the next stonithd here would take them for words of the past.
+        # The other members' reports also hold in this view. Otherwise a joining node that has not received them would
+        # seem to know better, and a restarted stonithd would take them for outdated.
         held = [
             replace(each, view=max(view.id, each.view)) for each in self._known.values() if each.node in self._members
         ]
-        # A newcomer may have spoken before our ccm did.
-        self._learn([*held, *(each for each in news if not self._has_said(each))])
+        # A joining node's report may arrive before the view that includes it.
+        self._learn([*held, *(each for each in reports if not self._has_reported(each))])
         if not is_new or not self.armed():
             return
-        # Also to the same members: they may have had a view without us since, and take us for a newcomer.
+        # Sent even if the members are unchanged: they may have had a view without this node, and reset its report.
         self._outbox.send(EVERY_STONITHD, self.report())
 
-    def _has_said(self, newcomer: SelfFencer) -> bool:
+    def _has_reported(self, newcomer: SelfFencer) -> bool:
+        """Return True if a joining node has already reported for this incarnation and view."""
         known = self._known.get(newcomer.node)
         is_other = newcomer.node != self._node
         return is_other and known is not None and known.life == newcomer.life and known.view >= newcomer.view
 
     def report(self) -> SelfFencers:
-        """This node's word, and what was known last of those who are absent."""
+        """Return the message for other nodes: this node's report, and those of nodes that are not members."""
         return SelfFencers(known=[each for node, each in sorted(self._known.items())
                                   if node == self._node or node not in self._members])  # fmt: skip
 
-    def heard(self, sender: str, message: SelfFencers) -> None:
-        """A sender that knows less of somebody is told."""
-        stale = [each for each in message.known if each.node not in (sender, self._node) and self._knows_better(each)]
+    def on_reports(self, sender: str, message: SelfFencers) -> None:
+        """Merge another node's reports. If any of them is out of date, send it the current ones."""
+        stale = [
+            each for each in message.known if each.node not in (sender, self._node) and self._knows_later_report(each)
+        ]
         if stale:
             self._outbox.send(Remote(sender, "stonithd"), self.report())
-        self._learn([each for each in message.known if self._is_news(sender, each)])
+        self._learn([each for each in message.known if self._is_newer(sender, each)])
 
-    def _knows_better(self, said: SelfFencer) -> bool:
-        known = self._known.get(said.node)
-        return known is not None and known.view > said.view and known.wait_ms != said.wait_ms
+    def _knows_later_report(self, received: SelfFencer) -> bool:
+        """Return True if a later report that differs from the received one is known here."""
+        known = self._known.get(received.node)
+        return known is not None and known.view > received.view and known.wait_ms != received.wait_ms
 
-    def _is_news(self, sender: str, said: SelfFencer) -> bool:
-        known = self._known.get(said.node)
-        if said.node == self._node or (said.node in self._members and said.node != sender):
-            return False  # who can speak for itself does
-        if known is None or said.view > known.view:
+    def _is_newer(self, sender: str, received: SelfFencer) -> bool:
+        """Return True if a received report replaces the known one."""
+        known = self._known.get(received.node)
+        if received.node == self._node or (received.node in self._members and received.node != sender):
+            return False  # a member reports for itself
+        if known is None or received.view > known.view:
             return True
-        if said.node == sender:
-            return said.view == known.view or said.life == known.life
-        return said.view == known.view and said.wait_ms > known.wait_ms
+        if received.node == sender:
+            return received.view == known.view or received.life == known.life
+        return received.view == known.view and received.wait_ms > known.wait_ms
 
-    def _learn(self, news: list[SelfFencer]) -> None:
+    def _learn(self, reports: list[SelfFencer]) -> None:
+        """Store reports, and save them if they have changed and any node has or had a watchdog."""
         before, was_armed = dict(self._known), self.armed()
-        self._known.update({each.node: each for each in news})
+        self._known.update({each.node: each for each in reports})
         if before == self._known or not (was_armed or self.armed()):
             return
         known = [self._known[node] for node in sorted(self._known)]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""stonithd's hands: fence agents on disk, run under runners."""
+"""The I/O adapters of stonithd: they run fence agents and look for the sbd daemon."""
 
 from __future__ import annotations
 

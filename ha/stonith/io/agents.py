@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Serves the requests of `ha.stonith.model.execution` with the fence agents of this machine.
+"""Executes the requests of `ha.stonith.model.execution` by running this machine's fence agents.
 
-Source of the contract: ClusterLabs fence-agents, "FenceAgentAPI" (agents.md section 6).
+Source of the calling convention: ClusterLabs fence-agents, "FenceAgentAPI".
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ METADATA_JOB_PREFIX = "metadata-"
 METADATA_TIMEOUT_MS = 30_000
 MAX_METADATA_BYTES = 1_000_000
 TERM_GRACE_MS = 500
-"""Between SIGTERM and SIGKILL at the timeout: an agent may log out of its device."""
+"""The time between SIGTERM and SIGKILL at a timeout, in which an agent can log out of its device."""
 MAX_REASON_LENGTH = 500
 OPTION_NAME = re.compile(r"[^\x00-\x20=]{1,256}")
 NOT_PRINTABLE = re.compile("[\x00-\x08\x0b-\x1f\x7f\ud800-\udfff\ufffe\uffff]")
@@ -60,15 +60,18 @@ EXIT_CODES = {
     10: "password missing",
     11: "not enough privileges",
 }
-"""Of the fence-agents library; other codes mean failure."""
+"""The meaning of the exit codes of the fence-agents library. Any other code but 0 is a generic failure."""
 
 
 class OptionError(ValueError):
-    """An option cannot be written as a line; the text says which."""
+    """A device option cannot be passed as a `name=value` line. The message names the option."""
 
 
 def stdin_lines(action: str, options: dict[str, str]) -> bytes:
-    """The agent's standard input. Raises OptionError for what would break out of its line."""
+    """Return the agent's standard input, one `name=value` a line.
+
+    Raises OptionError if an option would break a line.
+    """
     lines = [f"action={action}"]
     for name, value in options.items():
         if not OPTION_NAME.fullmatch(name) or any(end in value for end in "\n\r\0"):
@@ -78,7 +81,7 @@ def stdin_lines(action: str, options: dict[str, str]) -> bytes:
 
 
 class FenceAdapter:
-    """`spool` and `server` are made before the worker has threads (see `ha.runner.server`)."""
+    """Runs fence agents under runners. `spool` and `server` must be created before the worker starts threads."""
 
     requests: tuple[type, ...] = (
         RunFenceAgent, AwaitFenceAgent, KillFenceAgent, DropFenceJob, KeepFenceRecord, AdoptFenceAgents,
@@ -156,7 +159,10 @@ class FenceAdapter:
     def _call(
         self, path: Path | None, plugin: Plugin | None, request: RunFenceAgent, options: dict[str, str]
     ) -> tuple[tuple[str, ...], dict[str, str], bytes]:
-        """Command, environment and standard input. Raises OptionError, PluginError, ClusterNameError."""
+        """Return the agent's command line, environment and standard input.
+
+        Raises OptionError, PluginError or ClusterNameError.
+        """
         if plugin is None:
             more_options, variables = key_source(self._root, request.agent, request.target, options)
             return (str(path),), self._environment | variables, stdin_lines(request.action, options | more_options)
@@ -181,7 +187,7 @@ class FenceAdapter:
 
         def on_end(end: End) -> None:
             self._runners.drop(job.id)
-            self._loop.finish(operation, _metadata(end) if plugin is None else _plugin_traits(end))
+            self._loop.finish(operation, _metadata(end) if plugin is None else _plugin_metadata(end))
 
         try:
             self._runners.start(job, on_end)
@@ -203,7 +209,7 @@ def _metadata(end: End) -> FenceMetadata:
     )
 
 
-def _plugin_traits(end: End) -> FenceMetadata:
+def _plugin_metadata(end: End) -> FenceMetadata:
     """Return the parameter names that a plug-in printed, and PLUGIN_TARGET to mark it as a plug-in."""
     result = fence_result(end, {})
     if not result.ok:
@@ -212,18 +218,18 @@ def _plugin_traits(end: End) -> FenceMetadata:
 
 
 def fence_result(end: End, codes: Mapping[int, str] = EXIT_CODES) -> FenceAgentResult:
-    """Success is the exit code 0 and nothing else. `codes` are the words for others."""
+    """Convert the end of an agent process to a result. Only exit code 0 is a success; `codes` describes the others."""
     output = end.stdout.decode("utf-8", "replace")
     match end.fate:
         case "exited" if end.code == 0:
             return FenceAgentResult(ok=True, output=output, exec_ms=end.exec_ms)
         case "exited":
             code = f"{codes.get(end.code, 'failed')} (exit code {end.code})"
-            return _failure(end, "done", f"{code}{_last_words(end)}", rc=end.code)
+            return _failure(end, "done", f"{code}{_last_output_line(end)}", rc=end.code)
         case "signalled":
             return _failure(end, "error", f"the agent was killed by signal {end.code}")
         case "timeout":
-            return _failure(end, "timeout", f"the agent timed out after {end.exec_ms} ms{_last_words(end)}")
+            return _failure(end, "timeout", f"the agent timed out after {end.exec_ms} ms{_last_output_line(end)}")
         case "not started":
             return _failure(end, "error", f"the agent cannot be executed: {os.strerror(end.code)}")
         case "lost":
@@ -237,8 +243,11 @@ def _failure(end: End, fate: str, reason: str, rc: int = FAILURE) -> FenceAgentR
     return FenceAgentResult(ok=False, rc=rc, fate=fate, reason=reason, output=output, exec_ms=end.exec_ms)  # type: ignore[arg-type]
 
 
-def _last_words(end: End) -> str:
-    """The last line that the agent wrote to its standard error, or else to its output."""
+def _last_output_line(end: End) -> str:
+    """Return ": " and the last line of the agent's standard error, or else of its output.
+
+    Return "" if both are empty.
+    """
     for stream in (end.stderr, end.stdout):
         lines = [line.strip() for line in stream.decode("utf-8", "replace").splitlines() if line.strip()]
         if lines:

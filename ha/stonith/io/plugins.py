@@ -1,15 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Linux-HA plug-ins of cluster-glue as fence agents: `external/NAME`, and compiled ones (`apcmaster`, `meatware` ...).
+"""Calls the Linux-HA plug-ins of cluster-glue as fence agents: `external/NAME`, and compiled ones such as `apcmaster`.
 
-| Ours | external/NAME (a script) | compiled, by /usr/sbin/stonith |
-|---|---|---|
-| off, on, reboot | SCRIPT off, on, reset NODE | -T off, on, reset NODE |
-| monitor | SCRIPT status | -S |
-| list | SCRIPT gethosts | -l |
-| metadata | SCRIPT getconfignames | -n |
+    action           external/NAME (a script)    compiled (through /usr/sbin/stonith)
+    off, on, reboot  SCRIPT off|on|reset NODE    -T off|on|reset NODE
+    monitor          SCRIPT status               -S
+    list             SCRIPT gethosts             -l
+    metadata         SCRIPT getconfignames       -n
 
-Parameters go into the environment. A plug-in has no state of a single node: `status` of one is not asked.
-Source: cluster-glue's README.external and stonith(8) (agents.md section 6).
+Parameters are passed in the environment. A plug-in cannot report the power state of a single node. Source:
+cluster-glue's README.external and stonith(8).
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ STONITH = "/usr/sbin/stonith"
 HELPERS = "/usr/share/cluster-glue"
 """Holds ha_log.sh, which most external plug-ins call by its bare name."""
 ACTIONS = ("on", "off", "reboot", "list", "monitor")
-ORDERS = {"on": "on", "off": "off", "reboot": "reset"}
+POWER_ACTIONS = {"on": "on", "off": "off", "reboot": "reset"}
 EXTERNAL_QUERIES = {"monitor": "status", "list": "gethosts", "metadata": "getconfignames"}
 COMPILED_QUERIES = {"monitor": "-S", "list": "-l", "metadata": "-n"}
 NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+-]{0,127}")
@@ -37,11 +36,11 @@ VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,255}")
 
 
 class PluginError(ValueError):
-    """The plug-in cannot be called so; the text says why."""
+    """The action, node name or parameter cannot be passed to a plug-in. The message gives the reason."""
 
 
 class Plugin(Struct, frozen=True):
-    """`path` is the script itself, or the command `stonith` for a compiled one."""
+    """An installed plug-in. `path` is its script, or the program `stonith` for a compiled plug-in."""
 
     name: str
     path: Path
@@ -51,14 +50,17 @@ class Plugin(Struct, frozen=True):
         return self.name.startswith(EXTERNAL)
 
     def argv(self, action: str, node: str) -> tuple[str, ...]:
-        """Raises PluginError for an action that plug-ins do not have."""
+        """Return the command line for an action.
+
+        Raises PluginError for an unsupported action or an invalid node name.
+        """
         queries = EXTERNAL_QUERIES if self.external else COMPILED_QUERIES
         call: tuple[str, ...] = () if self.external else ("-t", self.name, "-E")
-        if action in ORDERS:
+        if action in POWER_ACTIONS:
             if not node or node.startswith("-"):
                 raise PluginError(f"invalid node name {node!r} for {self.name}")
-            order = (ORDERS[action], node) if self.external else ("-T", ORDERS[action], node)
-            return (str(self.path), *call, *order)
+            arguments = (POWER_ACTIONS[action], node) if self.external else ("-T", POWER_ACTIONS[action], node)
+            return (str(self.path), *call, *arguments)
         if action not in queries:
             raise PluginError(f"Linux-HA plug-ins do not support the action {action!r}")
         if action == "metadata" and not self.external:
@@ -67,7 +69,10 @@ class Plugin(Struct, frozen=True):
 
 
 def find_plugin(root: Root, name: str) -> Plugin | None:
-    """None when it is no plug-in's name, or there is none of that name (for compiled ones: no command `stonith`)."""
+    """Return the plug-in of this name, or None if it is not installed.
+
+    A compiled plug-in counts as installed if the program `stonith` is.
+    """
     bare = name.removeprefix(EXTERNAL)
     if not NAME.fullmatch(bare) or bare.startswith("fence_"):
         return None
@@ -79,7 +84,7 @@ def find_plugin(root: Root, name: str) -> Plugin | None:
 
 
 def list_external(root: Root) -> list[str]:
-    """Names of the external plug-ins that are installed, sorted."""
+    """Return the sorted names of the installed external plug-ins."""
     found = set()
     for folder in dict.fromkeys((root.path(PLUGINS), Path(PLUGINS))):
         if folder.is_dir():

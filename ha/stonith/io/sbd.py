@@ -21,7 +21,7 @@ class SbdAdapter:
         self._loop = loop
 
     def close(self) -> None:
-        """Nothing is held open."""
+        """Do nothing: the adapter holds nothing open."""
 
     def execute(self, operation: str, request: object) -> None:
         assert isinstance(request, FindSbdWatchers), request

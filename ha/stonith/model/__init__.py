@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What stonithd knows: devices and levels of the configuration, fence agents' contract, its requests and records."""
+"""The data of stonithd: fence devices, fencing levels, agent metadata, I/O requests and saved records."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a fence agent's meta-data says of it."""
+"""Parses the XML metadata of a fence agent."""
 
 from __future__ import annotations
 
@@ -13,23 +13,23 @@ MAX_NAMES = 1_000
 
 
 class MetadataError(ValueError):
-    """The document is no meta-data."""
+    """The document is not valid agent metadata."""
 
 
 class AgentDescription(Struct, frozen=True):
-    """Names of parameters (but deprecated ones that have a successor) and of actions.
-
-    `unfences`: its action `on` is automatic. `on_target`: it works on the node itself only.
-    """
+    """The parts of a fence agent's metadata that stonithd uses."""
 
     parameters: tuple[str, ...]
+    """The parameter names, without deprecated ones that have a successor."""
     actions: tuple[str, ...]
     unfences: bool
+    """The action "on" is automatic: nodes must be unfenced before they run resources."""
     on_target: bool
+    """The action "on" works only when the target itself runs it."""
 
 
 def parse_metadata(document: bytes) -> AgentDescription:
-    """Raises MetadataError."""
+    """Return the agent's parameters, actions and unfencing flags. Raises MetadataError."""
     try:
         root = parse.parse_metadata(document)
     except Refusal as error:

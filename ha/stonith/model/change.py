@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Whether a change of the CIB may concern fencing. Most do not, and then nobody needs to read the configuration."""
+"""Decides whether a CIB change may affect fencing. Most do not, and stonithd then skips reading the configuration."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ _PRIMITIVE = re.compile(r"""/cib/configuration/resources/.*?\bprimitive\[@id=(['
 
 
 def may_concern(diff: str, configuration: Configuration) -> bool:
-    """Whether `diff` (the cib's v2 patch, which follows on `configuration`) may change what fencing goes by.
+    """Return False if `diff`, a v2 patch that applies to `configuration`, certainly does not affect fencing.
 
-    Only what surely does not is passed over: cluster options that are none of ours, and what is inside a resource that
-    is no fence device.
+    That holds for the status, for cluster options that stonithd does not use, and for changes inside a resource that is
+    not a fence device.
     """
     if not diff or configuration.refers:
-        return True  # what one element refers to may stand in any other
+        return True  # an id-ref may point into any changed element
     changes = parse_own(diff).iterchildren("change")
     return any(_may_concern(change, change.get("path", ""), configuration) for change in changes)
 
@@ -32,14 +32,14 @@ def _may_concern(change: etree._Element, path: str, configuration: Configuration
     if path.startswith("/cib/status") or (path == "/cib" and operation == "modify"):
         return False
     if path.startswith(_OPTIONS_PATH):
-        return operation not in ("create", "modify") or not _sets_others(change)
+        return operation not in ("create", "modify") or not _sets_only_unused_options(change)
     resource = _PRIMITIVE.match(path)
     is_inside = resource is not None and (bool(resource[3]) or operation == "create")
     return resource is None or not is_inside or resource[2] in configuration.fence_resources
 
 
-def _sets_others(change: etree._Element) -> bool:
-    """Whether all that is created or modified is the values of options that are not ours."""
+def _sets_only_unused_options(change: etree._Element) -> bool:
+    """Return True if the change only creates or sets cluster options that stonithd does not use."""
     if any(item.get("name") != "value" for item in change.iterfind("change-list/change-attr")):
-        return False  # it may have had another name, or the set another rank
+        return False  # the option may have been renamed, or the priority of its set changed
     return all(pair.get("name") not in OPTIONS for pair in change.iter("nvpair"))

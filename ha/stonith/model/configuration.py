@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Fence devices, who may use them, and topology levels, from the CIB's configuration.
+"""Reads fence devices, the nodes that may use them, and fencing levels from the CIB's configuration.
 
-Of the scheduler's rules for placing resources the ones that keep a device from a node are repeated here, as far as
-they need nothing but node names: a score of -INFINITY, plainly or by a rule on #uname. Rules on attributes, dates and
-roles bind the scheduler, which starts the device's monitor elsewhere; stonithd may still use the device.
+A location constraint bans a node from using a device only if it depends on nothing but the node's name: a score of
+-INFINITY for the node, or for a rule on #uname. Rules on attributes, dates and roles only move the device's monitor.
 """
 
 from __future__ import annotations
@@ -26,16 +25,18 @@ MAX_REGEX_LENGTH = 1_000
 MIN_LEVEL, MAX_LEVEL = 1, 9
 ABSENT: frozenset[str] = frozenset()
 WATCHDOG = Device("watchdog", FENCE_WATCHDOG)
-"""There without being configured. A primitive of its agent says by pcmk_host_list for whom it counts. Source: Pacemaker
-2.1, stonith-watchdog-timeout."""
+"""The implicit device for watchdog fencing. Source: Pacemaker 2.1, stonith-watchdog-timeout.
+
+A configured fence_watchdog primitive replaces it, and can limit it to some nodes with pcmk_host_list.
+"""
 
 
 class ConfigurationError(ValueError):
-    """The text is no CIB."""
+    """The text is not a valid CIB configuration, or is too large."""
 
 
 class Level(Struct, frozen=True):
-    """Devices that must all succeed, for targets that match exactly one of name, pattern and attribute."""
+    """A fencing level: devices that must all succeed. One of `target`, `pattern` and `attribute` selects its nodes."""
 
     index: int
     devices: tuple[str, ...]
@@ -45,22 +46,26 @@ class Level(Struct, frozen=True):
 
 
 class Configuration(Struct, frozen=True):
+    """The parts of the CIB's configuration that affect fencing."""
+
     devices: dict[str, Device] = {}
     levels: tuple[Level, ...] = ()
     node_attributes: dict[str, dict[str, str]] = {}
     complaints: tuple[str, ...] = ()
+    """Warnings about invalid settings that were ignored."""
     options: FencingOptions = field(default_factory=FencingOptions)
     watchdog: Device = WATCHDOG
-    """Not among `devices`: nobody calls its agent."""
+    """The device for watchdog fencing. It is not in `devices`, because its agent is never called."""
     fence_resources: frozenset[str] = frozenset()
-    """The ids of all primitives that may be devices, stopped ones too."""
+    """The ids of all primitives that may be fence devices, including disabled ones."""
     refers: bool = False
-    """Whether anything stands for something elsewhere, by an id-ref."""
+    """True if the configuration contains an id-ref."""
 
     def levels_of(self, target: str) -> list[tuple[str, ...]]:
-        """The devices of each level for the target, in order of index; empty without a topology for it.
+        """Return the devices of each of the target's fencing levels, by index. The list is empty if it has no levels.
 
-        A name goes before a pattern, a pattern before an attribute. Source: Pacemaker's fenced.
+        Levels that name the target override those with a pattern, which override those with an attribute. Source:
+        Pacemaker's fenced.
         """
         for matches in (
             lambda level: level.target == target,
@@ -77,7 +82,7 @@ class Configuration(Struct, frozen=True):
 
 
 def parse_configuration(text: str | bytes) -> Configuration:
-    """From a <cib> or a <configuration>. Raises ConfigurationError for anything else."""
+    """Parse a <cib> or <configuration> document. Raises ConfigurationError for anything else."""
     data = text.encode() if isinstance(text, str) else text
     if len(data) > MAX_CONFIGURATION_BYTES:
         raise ConfigurationError(f"the configuration is larger than {MAX_CONFIGURATION_BYTES} bytes")
@@ -131,14 +136,14 @@ def _devices(configuration: etree._Element, bans: dict[str, frozenset[str]]) -> 
 
 
 def _meta(references: References, sources: list[etree._Element], name: str) -> str:
-    """Of a primitive and its template, in lower case. The innermost value decides."""
+    """Return a meta attribute in lower case, from the primitive, else its template, else its nearest parent."""
     holders = [*sources, *sources[0].iterancestors("group", "clone")]
     values = (unconditional_values(holder, "meta_attributes", references.resolve).get(name, "") for holder in holders)
     return next(filter(None, values), "").lower()
 
 
 def _bans(configuration: etree._Element) -> dict[str, frozenset[str]]:
-    """Resource -> nodes that it may never run on."""
+    """Return the nodes from which each resource is banned, by resource id."""
     names = [node_key(node.get("uname", "")) for node in configuration.iterfind("nodes/node")]
     bans: dict[str, frozenset[str]] = {}
     for constraint in configuration.iterfind("constraints/rsc_location"):
@@ -160,7 +165,7 @@ def _banned(constraint: etree._Element, names: list[str]) -> frozenset[str]:
 
 
 def _matches(rule: etree._Element, name: str) -> bool:
-    """Whether the rule holds for the node, as far as its name decides; what else it asks counts as false."""
+    """Return True if the rule matches a node of this name. Expressions other than eq or ne on #uname count as false."""
     verdicts = [
         (node_key(expression.get("value", "")) == name) == (expression.get("operation") == "eq")
         if expression.get("attribute") == "#uname" and expression.get("operation") in ("eq", "ne")

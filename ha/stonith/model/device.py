@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A fence device: an agent, its options, and the pcmk_* parameters that say what it can reach and how to call it.
+"""A fence device: its agent, its options, and the pcmk_* parameters that define its targets and how it is called.
 
-Source: Pacemaker 2.1 documentation, "Special Meta-Attributes and parameters of fencing resources" (agents.md 6).
+Source: Pacemaker 2.1 documentation, "Special Meta-Attributes and parameters of fencing resources".
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ MAX_TRIES = 10
 DEFAULT_TRIES = 2
 
 FENCE_WATCHDOG = "fence_watchdog"
-"""The agent that stands for a node's own watchdog: nobody calls it, stonithd waits instead."""
+"""The agent that stands for a node's own watchdog. It is never called: stonithd waits instead."""
 
 FENCE_LEGACY = "fence_legacy"
 """Pacemaker's wrapper for Linux-HA plug-ins. It takes the target from `nodename` and exports all other options."""
@@ -53,33 +53,36 @@ HOST_SEPARATORS = re.compile(r"(?:[;,\s]|\\n)+")
 MAP_ENTRY = re.compile(r"(?:\\.|[^;\s\\])+", re.DOTALL)
 
 
-class AgentTraits(Struct, frozen=True):
-    """What an agent's meta-data promises: its parameters and actions, by name."""
+class AgentCapabilities(Struct, frozen=True):
+    """The metadata of a fence agent, as far as it affects how the agent is called."""
 
     parameters: frozenset[str] = frozenset()
     actions: frozenset[str] = frozenset()
     known: bool = False
+    """False if the metadata has not been read or is unreadable."""
     unfences: bool = False
-    """Its `on` lets a node use what the device guards (a reservation, a port); it comes before resources run there."""
+    """The action "on" gives a node access to a disk or port, and must run before the node starts resources."""
     on_target: bool = False
-    """Its `on` works on the node itself only."""
+    """The action "on" works only when the target itself runs it."""
 
 
 class Device(Struct, frozen=True):
-    """`parameters` are the instance attributes. `banned` nodes may not use it (location constraints of -INFINITY)."""
+    """A fence device as it is configured in the CIB."""
 
     id: str
     agent: str
     parameters: dict[str, str] = {}
+    """The instance attributes."""
     banned: frozenset[str] = frozenset()
+    """The nodes that may not use the device, because of a location score of -INFINITY."""
     only: frozenset[str] | None = None
-    """When set, no other nodes may use it (an opt-in rule)."""
+    """If set, only these nodes may use the device."""
     provides_unfencing: bool = False
-    """Meta attribute provides=unfencing: it guards a disk or a port, whatever its agent's meta-data says."""
+    """The meta attribute provides=unfencing is set, so the device unfences whatever its agent's metadata says."""
 
-    def is_plugin(self, traits: AgentTraits) -> bool:
+    def is_plugin(self, metadata: AgentCapabilities) -> bool:
         """Return True for a Linux-HA plug-in that is called directly, not through fence_legacy."""
-        return self.agent.startswith(EXTERNAL) or PLUGIN_TARGET in traits.parameters
+        return self.agent.startswith(EXTERNAL) or PLUGIN_TARGET in metadata.parameters
 
     def may_run_on(self, node: str) -> bool:
         return node not in self.banned and (self.only is None or node in self.only)
@@ -88,33 +91,36 @@ class Device(Struct, frozen=True):
 
     @property
     def host_map(self) -> dict[str, str]:
-        """Node -> the device's own name for it."""
+        """Return pcmk_host_map: the device's own name for each node."""
         return parse_host_map(self.parameters.get("pcmk_host_map", ""))
 
     @property
     def host_list(self) -> frozenset[str]:
-        """Nodes that it reaches by configuration."""
+        """Return the nodes that pcmk_host_list and pcmk_host_map name."""
         listed = HOST_SEPARATORS.split(self.parameters.get("pcmk_host_list", ""))
         return frozenset(node_key(host) for host in listed if host) | frozenset(self.host_map)
 
-    def host_check(self, traits: AgentTraits) -> HostCheck:
-        """How to learn which nodes it reaches, when the configuration does not say."""
+    def host_check(self, metadata: AgentCapabilities) -> HostCheck:
+        """Return how to find out which nodes the device can fence: pcmk_host_check, or its default for this agent."""
         chosen = HOST_CHECKS.get(self.parameters.get("pcmk_host_check", "").lower())
         if chosen is not None:
             return chosen
         if self.host_list:
             return "static-list"
-        if "list" in traits.actions or "list-status" in traits.actions:
+        if "list" in metadata.actions or "list-status" in metadata.actions:
             return "dynamic-list"
-        return "status" if "status" in traits.actions or not traits.known else "none"
+        return "status" if "status" in metadata.actions or not metadata.known else "none"
 
-    def must_list(self, traits: AgentTraits) -> bool:
-        """Whether only its list keeps it from shooting the wrong node. An agent that is told the target fails for one
-        that it does not know; a Linux-HA plug-in such as external/ipmi does not look at the name."""
+    def must_list(self, metadata: AgentCapabilities) -> bool:
+        """Return True if the device must list the target before it is used, because it would otherwise fence any node.
+
+        An agent that is given the target's name fails for an unknown one. A Linux-HA plug-in such as external/ipmi, or
+        an agent with a fixed outlet, ignores the name.
+        """
         if not self.agent.startswith("fence_"):
-            return self.host_check(traits) in ("dynamic-list", "status")
-        argument = self.host_argument(traits)
-        return self.host_check(traits) == "dynamic-list" and (not argument or bool(self._configured_outlet(argument)))
+            return self.host_check(metadata) in ("dynamic-list", "status")
+        argument = self.host_argument(metadata)
+        return self.host_check(metadata) == "dynamic-list" and (not argument or bool(self._configured_outlet(argument)))
 
     # Calls -----------------------------------------------------------------------------------------------------------
 
@@ -133,7 +139,7 @@ class Device(Struct, frozen=True):
 
     @property
     def ignored_actions(self) -> list[str]:
-        """The parameters that name an action for a fence and are ignored, because it may switch nothing off."""
+        """Return the action parameters that are ignored, because the action that they name may switch nothing off."""
         # An inverted relay cuts the power with "on". Its configuration says so by pcmk_on_action=off.
         harmless = READING_ACTIONS if self._word("pcmk_on_action") in OFF_ACTIONS else READING_ACTIONS | ON_ACTIONS
         ignored = [name for name in ("pcmk_off_action", "pcmk_reboot_action") if self._word(name) in harmless]
@@ -144,15 +150,20 @@ class Device(Struct, frozen=True):
         return self.parameters.get(name, "").strip().strip('"').lower()
 
     def timeout_ms(self, action: str, default_ms: int) -> int:
+        """Return pcmk_ACTION_timeout, or `default_ms` if that is not set."""
         configured = duration_ms(self.parameters.get(f"pcmk_{_name(action)}_timeout", ""))
         return configured if configured else default_ms
 
     def tries(self, action: str) -> int:
+        """Return how often the action is tried in all, from pcmk_ACTION_retries."""
         text = self.parameters.get(f"pcmk_{_name(action)}_retries", "")
         return min(MAX_TRIES, max(1, int(text))) if COUNT.fullmatch(text) else DEFAULT_TRIES
 
     def delay_base_ms(self, target: str) -> int:
-        """A duration, or one for each node: "n1:5s;n2:10s"."""
+        """Return pcmk_delay_base for the target.
+
+        The parameter is one duration, or one for each node: "n1:5s;n2:10s".
+        """
         text = self.parameters.get("pcmk_delay_base", "")
         if ":" in text:
             text = parse_host_map(text).get(target, "")
@@ -162,20 +173,20 @@ class Device(Struct, frozen=True):
     def delay_max_ms(self) -> int:
         return duration_ms(self.parameters.get("pcmk_delay_max", ""))
 
-    def options(self, action: str, target: str, traits: AgentTraits) -> dict[str, str]:
-        """The lines for the agent's standard input, without `action`. `target` is "" for list and monitor."""
+    def options(self, action: str, target: str, metadata: AgentCapabilities) -> dict[str, str]:
+        """Return the options for the agent's standard input, without `action`. `target` is "" for list and monitor."""
         options = {
             name: value
             for name, value in sorted(self.parameters.items())
             if not name.startswith(("pcmk_", "CRM_meta_")) and name.lower() not in NOT_OPTIONS
         }
         if self.agent == FENCE_LEGACY:
-            options.pop("option", None)  # its other name for `action`
+            options.pop("option", None)  # fence_legacy's other name for `action`
         if target:
-            options["nodename"] = self._nodename(target, traits)
-            argument = self.host_argument(traits)
+            options["nodename"] = self._nodename(target, metadata)
+            argument = self.host_argument(metadata)
             if argument and not self._configured_outlet(argument):
-                options[argument] = self.outlet(target, traits)
+                options[argument] = self.outlet(target, metadata)
             elif not argument and target in self.host_map and not self._refuses_outlet:
                 options.setdefault("port", self.host_map[target])  # the agent may read it without declaring it
         return options
@@ -184,33 +195,33 @@ class Device(Struct, frozen=True):
     def _refuses_outlet(self) -> bool:
         return self.agent == FENCE_LEGACY or self._word("pcmk_host_argument") == "none"
 
-    def _nodename(self, target: str, traits: AgentTraits) -> str:
+    def _nodename(self, target: str, metadata: AgentCapabilities) -> str:
         """Return the configured `nodename` if it is a plug-in's own parameter or can only mean the target."""
-        is_kept = self.is_plugin(traits) or self.host_list == {target}
+        is_kept = self.is_plugin(metadata) or self.host_list == {target}
         return (self._configured_outlet("nodename") if is_kept else "") or target
 
-    def outlet(self, target: str, traits: AgentTraits) -> str:
-        """What the device calls the target."""
-        return self._configured_outlet(self.host_argument(traits)) or self.host_map.get(target, target)
+    def outlet(self, target: str, metadata: AgentCapabilities) -> str:
+        """Return the device's name for the target, such as an outlet number or the name of a virtual machine."""
+        return self._configured_outlet(self.host_argument(metadata)) or self.host_map.get(target, target)
 
     def _configured_outlet(self, argument: str) -> str:
-        """Who configured it means it: `plug=3` for a device of one node. "dynamic" asks for the target's."""
+        """Return a fixed outlet from the parameters, such as plug=3, or "" if there is none or it is "dynamic"."""
         names = PORT if argument in PORT else (argument,)
         given = (self.parameters.get(name, "") for name in names)
         return next((value for value in given if value and value.lower() != "dynamic"), "")
 
-    def host_argument(self, traits: AgentTraits) -> str:
+    def host_argument(self, metadata: AgentCapabilities) -> str:
         """Return the option that names the target's outlet, or "" if the agent takes none."""
         configured = self.parameters.get("pcmk_host_argument", "")
         if self._refuses_outlet:
             return ""
-        if self.is_plugin(traits) and configured in ("", "nodename", *PORT):
+        if self.is_plugin(metadata) and configured in ("", "nodename", *PORT):
             return PLUGIN_TARGET
         if configured:
             return configured
-        if not traits.known or "port" in traits.parameters:
-            return "plug" if "plug" in traits.parameters else "port"
-        return "plug" if "plug" in traits.parameters else ""
+        if not metadata.known or "port" in metadata.parameters:
+            return "plug" if "plug" in metadata.parameters else "port"
+        return "plug" if "plug" in metadata.parameters else ""
 
 
 def duration_ms(text: str) -> int:
@@ -219,10 +230,10 @@ def duration_ms(text: str) -> int:
 
 
 def parse_host_map(text: str) -> dict[str, str]:
-    """ "n1:outlet1;n2:2,3" -> {"n1": "outlet1", "n2": "2,3"}; "=" serves as ":", entries without are skipped.
+    """Parse "n1:outlet1;n2:2,3" into {"n1": "outlet1", "n2": "2,3"}. "=" may replace ":"; other entries are skipped.
 
     A backslash escapes the next character, such as a blank in the name of a virtual machine. As in Pacemaker, no
-    backslash reaches the agent. Node names are lower case everywhere, so a map in capitals still finds them.
+    backslash reaches the agent. Node names are converted to lower case.
     """
     hosts: dict[str, str] = {}
     for entry in MAP_ENTRY.findall(text):

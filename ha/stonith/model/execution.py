@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What stonithd's core asks of the outside by Fence and Execute, and what it gets back in Finished.
+"""The I/O requests of stonithd's core (effects Fence and Execute), and their outcomes (event Finished).
 
-    RunFenceAgent (by Fence when it acts on power, else by Execute), AwaitFenceAgent -> FenceAgentResult
-    KillFenceAgent, DropFenceJob -> FenceDone        KeepFenceRecord -> FenceDone, OSError
-    AdoptFenceAgents -> Adopted                      ReadFenceMetadata -> FenceMetadata
+    RunFenceAgent, AwaitFenceAgent -> FenceAgentResult
+    KillFenceAgent, DropFenceJob   -> FenceDone
+    KeepFenceRecord                -> FenceDone or OSError
+    AdoptFenceAgents               -> Adopted
+    ReadFenceMetadata              -> FenceMetadata
 
-`ha.stonith.io` serves them with real agents, the simulator with its power switch. As in the LRM, jobs and records
-survive the worker's death, not the machine's.
+A call that switches power is a Fence effect. `ha.stonith.io` executes the requests with real agents, and the simulator
+with its power switch. Jobs and records survive a restart of stonithd, but not a reboot.
 """
 
 from __future__ import annotations
@@ -18,13 +20,13 @@ import msgspec
 SUCCESS = 0
 FAILURE = 1
 STATUS_OFF = 2
-"""Exit code of the action `status` of a fence agent: the target is off."""
+"""The exit code with which a fence agent's action `status` reports that the target is off."""
 
 
 class RunFenceAgent(msgspec.Struct, frozen=True, kw_only=True):
-    """Call `agent` with `action` and `options`, one `name=value` line each, on its standard input.
+    """Run `agent` with `action` and `options` on its standard input, one `name=value` a line.
 
-    `target` is "" for list and monitor. `job` is unique for ever.
+    `target` is "" for list and monitor. A job id is never reused.
     """
 
     job: str
@@ -38,17 +40,22 @@ class RunFenceAgent(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class AwaitFenceAgent(msgspec.Struct, frozen=True, kw_only=True):
-    """Take up a job of an earlier incarnation. One that no runner had begun is revoked, and will never run."""
+    """Wait for a job that the previous stonithd requested.
+
+    If no runner has started it, it is revoked and never runs.
+    """
 
     job: str
 
 
 class FenceAgentResult(msgspec.Struct, frozen=True, kw_only=True):
-    """`ok` is an exit code of 0. `output` is what the agent printed, `reason` why it failed."""
+    """The result of one fence agent call."""
 
     ok: bool
+    """The agent exited with code 0."""
     rc: int = 0
     fate: Literal["done", "timeout", "not installed", "no secrets", "error", "revoked"] = "done"
+    """How the call ended. "done" means that the agent exited by itself, with any code."""
     reason: str = ""
     output: str = ""
     exec_ms: int = 0
@@ -59,13 +66,13 @@ class KillFenceAgent(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class DropFenceJob(msgspec.Struct, frozen=True, kw_only=True):
-    """Forget an ended job."""
+    """Delete a finished job from the spool."""
 
     job: str
 
 
 class KeepFenceRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """Replace the record `name`, then forget the ended job `drop`, if any."""
+    """Replace the record `name`, then delete the finished job `drop`, if one is given."""
 
     name: str
     data: bytes
@@ -77,7 +84,7 @@ class FenceDone(msgspec.Struct, frozen=True):
 
 
 class AdoptFenceAgents(msgspec.Struct, frozen=True):
-    """What did earlier incarnations in this life of the machine leave?"""
+    """Return the records and jobs that earlier stonithd processes have left since this machine booted."""
 
 
 class ReadFenceMetadata(msgspec.Struct, frozen=True):
@@ -85,9 +92,9 @@ class ReadFenceMetadata(msgspec.Struct, frozen=True):
 
 
 class FenceMetadata(msgspec.Struct, frozen=True, kw_only=True):
-    """Parameters and actions that the agent's meta-data names; `reason` when there is none to be had.
+    """The parameter and action names from an agent's metadata, or the `reason` why it could not be read.
 
-    `unfences`, `on_target`: as in `ha.stonith.model.device.AgentTraits`.
+    `unfences` and `on_target` are as in `ha.stonith.model.agent_metadata.AgentDescription`.
     """
 
     parameters: tuple[str, ...] = ()

@@ -1,14 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Cluster options that stonithd heeds.
+"""Reads the cluster options that stonithd uses.
 
-| Option | Default | What |
-|---|---|---|
-| stonith-enabled | true | without fencing nothing is drilled |
-| fencing-drill-interval | 1h | how often each node tries each device that it may use; 0: never |
-| fencing-disarmed-until | 0 | Unix time until which the cluster fences nobody (`ha fencing disarm`) |
-| fencing-mass-limit | 0 | more lost nodes than this within a minute, and the further ones wait; 0: no brake |
-| stonith-watchdog-timeout | 0 | when a lost node counts as reset by its watchdog; -1: twice its timeout; 0: never |
-| fencing-mass-hold | 5min | how long they wait for a node to come back, or for a person |
+stonith-enabled           true  false also turns the fence device tests off
+fencing-drill-interval    1h    how often each node tests each device that it may use; 0: never
+fencing-disarmed-until    0     the Unix time until which automatic fencing is refused (`ha fencing disarm`)
+fencing-mass-limit        0     fencing is delayed if more nodes than this are lost within a minute; 0: no limit
+fencing-mass-hold         5min  the length of that delay, in which the node may rejoin or an operator may act
+stonith-watchdog-timeout  0     when a lost node counts as reset; -1: after twice its watchdog's timeout; 0: never
 """
 
 from __future__ import annotations
@@ -28,7 +26,7 @@ OPTIONS = frozenset(
     ("stonith-enabled", "fencing-enabled", "fencing-drill-interval", "fencing-disarmed-until", "fencing-mass-limit",
      "fencing-mass-hold", "stonith-watchdog-timeout")
 )  # fmt: skip
-"""All that are heeded: a change of others is no reason to read the configuration."""
+"""The names of these options. A change of any other option does not make stonithd read the configuration."""
 AUTO = -1
 MAX_UNIX_S = 1 << 40
 
@@ -40,14 +38,14 @@ class FencingOptions(Struct, frozen=True):
     mass_limit: int = 0
     mass_hold_ms: int = DEFAULT_MASS_HOLD_MS
     watchdog_wait_ms: int = 0
-    """stonith-watchdog-timeout; AUTO: twice the watchdog's own."""
+    """stonith-watchdog-timeout, or AUTO for twice the timeout of the node's watchdog."""
 
     def disarmed_at(self, unix_s: float) -> bool:
         return unix_s < self.disarmed_until_s
 
 
 def read_options(configuration: etree._Element) -> tuple[FencingOptions, list[str]]:
-    """From a <configuration>; with a complaint for each value that is none, for which the default stands."""
+    """Return the options of a <configuration>, and a warning for each invalid value that its default replaces."""
     given = cluster_options(configuration)
     complaints: list[str] = []
 

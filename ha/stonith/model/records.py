@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What stonithd keeps over its restarts: tickets and outcomes while the machine lives, view and history for ever."""
+"""The records that stonithd keeps across restarts.
+
+Job tickets, OUTCOMES and REGISTERED last until the next reboot. The other records are saved on disk.
+"""
 
 from __future__ import annotations
 
@@ -10,30 +13,30 @@ import msgspec
 from ha.stonith.msg import DeviceDrill, DeviceRan, FenceEvent, SbdReport, SelfFencer
 
 VIEW = "view"
-"""The name of the durable datum: the newest view known (P2)."""
+"""The name of the record that holds the newest membership view."""
 HISTORY = "history"
-"""The name of the durable datum: the fence history."""
+"""The name of the record that holds the fencing history."""
 DRILLS = "drills"
-"""The name of the durable datum: what the drills of all nodes gave last."""
+"""The name of the record that holds the latest fence device test results of all nodes."""
 WATCHDOGS = "watchdogs"
-"""The name of the durable datum: which nodes fence themselves."""
+"""The name of the record that holds the nodes' watchdog reports."""
 SBD = "sbd"
-"""The name of the durable datum: which nodes run an sbd daemon."""
+"""The name of the record that holds the nodes' sbd reports."""
 OUTCOMES = "outcomes"
-"""The record of recent fence actions carried out here, for requests that are repeated."""
+"""The name of the record that holds this node's recent fencing results, for repeated requests."""
 REGISTERED = "registered"
-"""The record of the devices that the LRM has started here."""
+"""The name of the record that holds the devices that lrmd has started on this node."""
 
 Kind = Literal["fence", "monitor", "list", "drill"]
 T = TypeVar("T")
 
 
 class RecordError(Exception):
-    """A record or ticket is not what it should be."""
+    """A saved record or job ticket is malformed."""
 
 
 class Ticket(msgspec.Struct, frozen=True, kw_only=True):
-    """`requester` is the node whose stonithd leads the fence."""
+    """The purpose of a job, stored with it for a restarted stonithd. `requester` is the coordinating node."""
 
     kind: Kind
     key: str
@@ -72,7 +75,7 @@ def encode(value: msgspec.Struct) -> bytes:
 
 
 def decode(data: bytes, kind: type[T]) -> T:
-    """Raises RecordError for anything but a whole `kind`."""
+    """Decode a record of the type `kind`. Raises RecordError if it is malformed."""
     try:
         return msgspec.msgpack.decode(data, type=kind)
     except (msgspec.MsgspecError, RecursionError, UnicodeDecodeError) as error:

@@ -13,7 +13,7 @@ REQUIRED_SETTINGS = "SBD_PACEMAKER=no and SBD_SYNC_RESOURCE_STARTUP=no"
 
 
 class FindSbdWatchers(Struct, frozen=True):
-    """Request of the core. The outcome is SbdWatchers or an OSError."""
+    """Find out which of these disks the local sbd daemon watches. The outcome is SbdWatchers or an OSError."""
 
     disks: tuple[str, ...]
     with_configured: bool = False
@@ -22,7 +22,7 @@ class FindSbdWatchers(Struct, frozen=True):
 
 class SbdWatchers(Struct, frozen=True):
     watched: frozenset[str] = frozenset()
-    """Those of the requested and the configured disks that sbd watches on this node."""
+    """The requested and configured disks that sbd watches on this node."""
     configured: tuple[str, ...] = ()
     """The disks in sbd's own configuration, which external/sbd uses if its device names none."""
 

@@ -6,11 +6,11 @@ from __future__ import annotations
 import pytest
 
 from ha.config.fence_traps import fence_traps
-from ha.stonith.model.device import AgentTraits, Device, parse_host_list, parse_host_map
+from ha.stonith.model.device import AgentCapabilities, Device, parse_host_list, parse_host_map
 from tests.unit.pe.small_cib import cib
 
-SWITCH = AgentTraits(frozenset({"plug"}), frozenset({"on", "off", "reboot", "list"}), known=True)
-UNDECLARED = AgentTraits(frozenset({"ip"}), frozenset({"off", "list"}), known=True)
+SWITCH = AgentCapabilities(frozenset({"plug"}), frozenset({"on", "off", "reboot", "list"}), known=True)
+UNDECLARED = AgentCapabilities(frozenset({"ip"}), frozenset({"off", "list"}), known=True)
 
 
 @pytest.mark.parametrize(

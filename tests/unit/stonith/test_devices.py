@@ -17,9 +17,11 @@ from ha.stonith.core.watchdogs import Watchdogs
 from ha.stonith.io.agents import OptionError, fence_result, stdin_lines
 from ha.stonith.model.agent_metadata import MetadataError, parse_metadata
 from ha.stonith.model.configuration import Configuration, ConfigurationError, parse_configuration
-from ha.stonith.model.device import AgentTraits, Device, duration_ms, parse_host_list, parse_host_map
+from ha.stonith.model.device import AgentCapabilities, Device, duration_ms, parse_host_list, parse_host_map
 
-APC = AgentTraits(frozenset({"ip", "plug"}), frozenset({"list", "status", "monitor", "off", "on", "reboot"}), True)
+APC = AgentCapabilities(
+    frozenset({"ip", "plug"}), frozenset({"list", "status", "monitor", "off", "on", "reboot"}), True
+)
 
 
 def configuration(resources: str, rest: str = "") -> Configuration:
@@ -127,15 +129,15 @@ def test_options_for_the_agent() -> None:
     ("parameters", "traits", "argument"),
     [
         ({}, APC, "plug"),
-        ({}, AgentTraits(frozenset({"port"}), frozenset(), True), "port"),
-        ({}, AgentTraits(frozenset({"port", "plug"}), frozenset(), True), "plug"),
-        ({}, AgentTraits(frozenset({"ip"}), frozenset(), True), None),
-        ({}, AgentTraits(), "port"),
+        ({}, AgentCapabilities(frozenset({"port"}), frozenset(), True), "port"),
+        ({}, AgentCapabilities(frozenset({"port", "plug"}), frozenset(), True), "plug"),
+        ({}, AgentCapabilities(frozenset({"ip"}), frozenset(), True), None),
+        ({}, AgentCapabilities(), "port"),
         ({"pcmk_host_argument": "domain"}, APC, "domain"),
         ({"pcmk_host_argument": "none"}, APC, None),
     ],
 )
-def test_how_the_target_is_named(parameters: dict[str, str], traits: AgentTraits, argument: str | None) -> None:
+def test_how_the_target_is_named(parameters: dict[str, str], traits: AgentCapabilities, argument: str | None) -> None:
     options = Device("d", "a", parameters).options("off", "n1", traits)
     assert options == {"nodename": "n1"} | ({argument: "n1"} if argument else {})
 
@@ -146,14 +148,14 @@ def test_how_the_target_is_named(parameters: dict[str, str], traits: AgentTraits
         ({"pcmk_host_list": "n1"}, APC, "static-list"),
         ({"pcmk_host_map": "n1:1"}, APC, "static-list"),
         ({}, APC, "dynamic-list"),
-        ({}, AgentTraits(frozenset(), frozenset({"status"}), True), "status"),
-        ({}, AgentTraits(frozenset(), frozenset({"off"}), True), "none"),
-        ({}, AgentTraits(), "status"),
+        ({}, AgentCapabilities(frozenset(), frozenset({"status"}), True), "status"),
+        ({}, AgentCapabilities(frozenset(), frozenset({"off"}), True), "none"),
+        ({}, AgentCapabilities(), "status"),
         ({"pcmk_host_list": "n1", "pcmk_host_check": "none"}, APC, "none"),
         ({"pcmk_host_check": "nonsense"}, APC, "dynamic-list"),
     ],
 )
-def test_how_to_learn_what_a_device_reaches(parameters: dict[str, str], traits: AgentTraits, check: str) -> None:
+def test_how_to_learn_what_a_device_reaches(parameters: dict[str, str], traits: AgentCapabilities, check: str) -> None:
     assert Device("d", "a", parameters).host_check(traits) == check
 
 
@@ -227,10 +229,10 @@ def test_a_change_of_the_status_is_no_reason_to_read_the_configuration() -> None
     outbox = Outbox()
     registry = Registry(outbox, Watchdogs(outbox, "n1"), SbdReports(outbox, "n1"))
     told = Changed(generation=2, version=Version(0, 1, 1), digest="", diff="<diff/>", sections=("status", "cib"))
-    registry.changed(told)
+    registry.on_cib_changed(told)
     assert outbox.take() == []
     told = Changed(generation=3, version=Version(0, 2, 0), digest="", diff="<diff/>", sections=("resources", "cib"))
-    registry.changed(told)
+    registry.on_cib_changed(told)
     assert outbox.take() != []
 
 
@@ -279,14 +281,14 @@ def test_the_configuration_is_read_again_when_a_change_may_concern_fencing(old: 
     assert patch is not None
     diff = etree.tostring(patch, encoding="unicode")
     told = Changed(generation=2, version=Version(0, 1, 1), digest="", diff=diff, sections=("resources", "cib"))
-    registry.changed(told)
+    registry.on_cib_changed(told)
     assert bool(outbox.take()) == is_read
     if is_read:  # what comes until it was read is not judged by what was known before
         told = Changed(generation=3, version=Version(0, 1, 2), digest="", diff="<diff/>", sections=("resources",))
-        registry.changed(told)
+        registry.on_cib_changed(told)
         answer = Answer(request_id=registry._asked, xml=BEFORE)
         outbox.take()
-        registry.answered(answer)
+        registry.on_answer(answer)
         assert any(isinstance(effect, Send) for effect in outbox.take())
 
 
@@ -299,7 +301,7 @@ def test_what_is_referred_to_may_stand_anywhere() -> None:
     assert patch is not None
     diff = etree.tostring(patch, encoding="unicode")
     told = Changed(generation=2, version=Version(0, 1, 1), digest="", diff=diff, sections=("resources", "cib"))
-    registry.changed(told)
+    registry.on_cib_changed(told)
     assert outbox.take() != []
 
 

@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a harmless call of a fence agent proves, and what it gives away.
+"""Judges the read-only agent calls of a fence device test.
 
-| Call | Proves | Gives away |
-|---|---|---|
-| monitor | agent, network, credentials | a dead device, a wrong password |
-| list | the device has the outlet a node is mapped to | a missing outlet; an outlet labelled with another node's name |
-| status | the outlet can be read | an outlet that is off, of a node that is a member: it is not that node's |
+    call     shows that                          detects
+    monitor  agent, network and login work       a dead device, a wrong password
+    list     the device has each node's outlet   a missing outlet, an outlet labelled with another node's name
+    status   the outlet's state can be read      an outlet that is off although its supposed node is a member
 
-Two nodes' outlets exchanged are found by their labels, or as soon as one of the two is off. Where the device has no
-labels and both nodes run, no harmless call can tell: cut the power of one by hand once.
+Swapped outlets are detected by their labels, or when one of the two nodes is off. If the device has no labels and both
+nodes run, no read-only call can detect the swap: fence one node by hand once.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ import hashlib
 import re
 from collections.abc import Collection
 
-from ha.stonith.model.device import AgentTraits, Device
+from ha.stonith.model.device import AgentCapabilities, Device
 from ha.stonith.model.execution import STATUS_OFF, FenceAgentResult
 from ha.stonith.msg import DrillCheck
 
@@ -31,18 +30,18 @@ REMEDIES = {
     10: "give {device} a password (option password, or password_script)",
     11: "give the account that {device} logs in with the right to switch outlets",
 }
-"""By exit code of the fence-agents library."""
+"""The advice for each exit code of the fence-agents library."""
 OTHER_REMEDY = "try the agent by hand on that node: {agent} --action={action}, with the options of {device}"
 
 
 def definition(device: Device) -> str:
-    """A short name for agent and options together."""
+    """Return a short digest of the device's agent and parameters, which changes when either does."""
     text = repr((device.agent, sorted(device.parameters.items())))
     return hashlib.sha256(text.encode("utf-8", "surrogateescape")).hexdigest()[:12]
 
 
 def judge_call(device: Device, action: str, result: FenceAgentResult) -> tuple[str, str]:
-    """What is wrong with a call that should have succeeded, and the remedy; ("", "") when nothing is."""
+    """Return the reason for a failed agent call and the remedy, or ("", "") if it succeeded."""
     if result.ok:
         return "", ""
     if result.fate == "not installed":
@@ -54,7 +53,7 @@ def judge_call(device: Device, action: str, result: FenceAgentResult) -> tuple[s
 
 
 def outlets(output: str) -> dict[str, str]:
-    """Of the agent's list: outlet -> its label, both in lower case; "" without one."""
+    """Parse the output of the action `list` into the label of each outlet, in lower case. A missing label is ""."""
     found: dict[str, str] = {}
     for line in output.splitlines():
         port, _, label = line.replace("|", ",").partition(",")
@@ -63,24 +62,24 @@ def outlets(output: str) -> dict[str, str]:
     return found
 
 
-def takes_outlet(device: Device, traits: AgentTraits) -> bool:
-    """Whether the agent is told an outlet at all; one machine's own management board is not."""
-    return bool(device.host_argument(traits))
+def takes_outlet(device: Device, metadata: AgentCapabilities) -> bool:
+    """Return True if the agent is given an outlet. An agent for a single machine's management board is not."""
+    return bool(device.host_argument(metadata))
 
 
 def judge_list(
-    device: Device, traits: AgentTraits, output: str, targets: Collection[str], nodes: Collection[str]
+    device: Device, metadata: AgentCapabilities, output: str, targets: Collection[str], nodes: Collection[str]
 ) -> list[DrillCheck]:
-    """One check for each target against the list: is its outlet there, and does its label contradict?
+    """Return one check for each target: its outlet must be in the device's list, and no label may contradict it.
 
-    An empty list proves nothing: some agents know the action and have nothing to say.
+    An empty list gives no checks, because some agents support the action but print nothing.
     """
     listed = outlets(output)
     by_label = {label: port for port, label in listed.items() if label}
     remedy = MAP_REMEDY.format(device=device.id)
     checks = []
     for target in sorted(targets) if listed else ():
-        outlet = device.outlet(target, traits).lower()
+        outlet = device.outlet(target, metadata).lower()
         label = listed.get(outlet, "")
         elsewhere = target if target in listed else by_label.get(target, "")
         reason = ""
@@ -97,13 +96,13 @@ def judge_list(
 
 
 def judge_status(
-    device: Device, traits: AgentTraits, target: str, result: FenceAgentResult, *, is_member: bool
+    device: Device, metadata: AgentCapabilities, target: str, result: FenceAgentResult, *, is_member: bool
 ) -> DrillCheck:
-    """The outlet must be readable, and not be off while its node is there."""
+    """Return the check for a `status` call. It fails if the call does, or if the outlet of a member is off."""
     reason, remedy = judge_call(device, "status", result)
-    # Bad arguments have the same exit code as "off": what the agent printed tells them apart.
+    # Invalid arguments have the same exit code as "off", so the agent's output decides.
     if result.fate == "done" and result.rc == STATUS_OFF and SAYS_OFF.search(f"{result.output} {result.reason}"):
-        outlet = device.outlet(target, traits)
+        outlet = device.outlet(target, metadata)
         reason = f"outlet {outlet} is off, but {target} is running, so the mapping is wrong" if is_member else ""
         remedy = MAP_REMEDY.format(device=device.id) if reason else ""
     return DrillCheck("status", not reason, target, reason, remedy, result.exec_ms)

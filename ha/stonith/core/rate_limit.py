@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""When the cluster's own fences are held back: by a person (disarmed), or because too many nodes went at once.
+"""Holds back automatic fencing: while an operator has disarmed it, or when too many nodes are lost at once.
 
-Both are safe by P1: a node that is lost and not fenced keeps its resources, they are started nowhere else. So only
-fences of nodes that are *lost* are braked. A member that must be fenced (a stop that failed, a resource active twice)
-may be holding two copies right now; it is shot without delay. What a person orders is always done.
+Neither can cause a split brain, because the resources of a lost node start nowhere else until it is fenced. The rate
+limit applies only to lost nodes. A member that must be fenced, for example after a failed stop, may be running a second
+instance of a resource, so it is fenced without delay. An operator's request is never held back.
 """
 
 from __future__ import annotations
@@ -13,27 +13,29 @@ from ha.stonith.core.cluster import Cluster
 from ha.stonith.core.registry import Registry
 
 MASS_WINDOW_MS = 60_000
-"""Losses within it are taken to have one cause."""
+"""Node losses within this time count together against fencing-mass-limit."""
 
 
-class Brake:
+class RateLimit:
     def __init__(self, outbox: Outbox, cluster: Cluster, registry: Registry) -> None:
         self._outbox = outbox
         self._cluster = cluster
         self._registry = registry
-        self._lost: dict[str, Instant] = {}  # targets that the crmd asked for, and when first
-        self._waited: set[str] = set()  # held once; they do not wait again
+        self._lost: dict[str, Instant] = {}
+        """The lost nodes whose fencing the crmd has requested, with the time of the first request."""
+        self._waited: set[str] = set()
+        """The nodes whose fencing was delayed once already. It is not delayed again."""
 
-    def disarmed(self) -> str:
-        """Why the cluster may fence nobody now; "" when it may."""
+    def disarmed_reason(self) -> str:
+        """Return the reason to refuse automatic fencing while it is disarmed, or "" while it is armed."""
         options = self._registry.configuration.options
         unix_s = self._cluster.unix_ms / 1_000
         if not options.disarmed_at(unix_s):
             return ""
         return f"fencing is disarmed for another {int(options.disarmed_until_s - unix_s)} s; run: ha fencing arm"
 
-    def hold_ms(self, target: str) -> int:
-        """How long a fence of a lost node waits. Called once for each such fence."""
+    def count_loss(self, target: str) -> int:
+        """Count the loss of `target`, and return how long its fencing must wait. Call this once for each request."""
         options = self._registry.configuration.options
         self._lost = {name: at for name, at in self._lost.items() if self._outbox.now - at < MASS_WINDOW_MS}
         self._lost.setdefault(target, self._outbox.now)
@@ -42,7 +44,7 @@ class Brake:
         self._waited.add(target)
         return options.mass_hold_ms
 
-    def seen(self, members: tuple[str, ...]) -> None:
-        """Who is back was not lost for good."""
+    def on_nodes_up(self, members: tuple[str, ...]) -> None:
+        """Stop counting the lost nodes that are members again."""
         self._lost = {name: at for name, at in self._lost.items() if name not in members}
         self._waited.difference_update(members)

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import pytest
 
-from ha.stonith.model.device import AgentTraits, Device
-from ha.stonith.model.drill import judge_list, judge_status
+from ha.stonith.model.device import AgentCapabilities, Device
+from ha.stonith.model.device_test import judge_list, judge_status
 from ha.stonith.model.execution import FenceAgentResult, RunFenceAgent
 from ha.stonith.msg import DrillDevices, DrillsBegun, FencingStatus, Finding, GetFencingStatus
 from tests.unit.stonith.test_devices import APC
@@ -218,5 +218,5 @@ def test_what_nobody_could_do_is_said() -> None:
 
 
 def test_a_device_without_outlets_is_not_asked_for_a_list() -> None:
-    board = AgentTraits(frozenset({"ip", "username"}), frozenset({"list", "status"}), known=True)
+    board = AgentCapabilities(frozenset({"ip", "username"}), frozenset({"list", "status"}), known=True)
     assert Device("d", "fence_ipmilan", {}).host_argument(board) == ""

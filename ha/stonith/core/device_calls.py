@@ -1,0 +1,267 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Executes the steps of a fencing that a coordinator, on this node or another, has assigned to this node.
+
+A RunDevice message is answered from an earlier result, joined to an equal pending call, refused, or queued for its
+device. A result is sent, then saved, and only then is its job dropped, so a restart never repeats the call.
+
+If the coordinator is the target or has left the cluster, it cannot announce the fencing. This node then does so.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Callable
+
+from msgspec.structs import replace
+
+from ha.log_events import NodeFenced
+from ha.machine import Execute, Outbox, Remote
+from ha.stonith.core.cluster import CRMD, EVERY_STONITHD, Cluster
+from ha.stonith.core.executor import Executor, Task
+from ha.stonith.core.history import FenceLog
+from ha.stonith.core.registry import Registry
+from ha.stonith.core.self_fencing import SelfFencing, Wait
+from ha.stonith.model.device import FENCE_WATCHDOG, Device
+from ha.stonith.model.execution import FAILURE, DropFenceJob, FenceAgentResult, KeepFenceRecord
+from ha.stonith.model.records import OUTCOMES, Outcomes, Ticket, decode, encode
+from ha.stonith.msg import DeviceRan, Fenced, FenceEvent, FenceReport, RunDevice
+
+MAX_OUTCOMES = 100
+"""The number of results that are kept for repeated requests."""
+ADOPTED_TIMEOUT_MS = 300_000
+"""How long an adopted fencing job is waited for. Its runner enforces the real timeout."""
+
+
+class DeviceCalls:
+    def __init__(
+        self,
+        outbox: Outbox,
+        cluster: Cluster,
+        registry: Registry,
+        log: FenceLog,
+        executor: Executor,
+        self_fencing: SelfFencing,
+    ) -> None:
+        self._outbox = outbox
+        self._cluster = cluster
+        self._node = cluster.node
+        self._registry = registry
+        self._local_listener: Callable[[DeviceRan, str], None] | None = None
+        self._log = log
+        self._executor = executor
+        self._self_fencing = self_fencing
+        self._outcomes: OrderedDict[str, DeviceRan] = OrderedDict()
+        self._adopted: dict[str, RunDevice | None] = {}
+        """The keys of the previous stonithd's running jobs, each with its request if that was received again."""
+        self._joined: dict[tuple[str, str, str, str, bool], dict[str, str]] = {}
+        """The requests (key and coordinator) that a pending call also answers, since a new DC repeats its
+        predecessor's.
+
+        The index is the device, action, target, target's incarnation, and whether the request names no view, as an
+        operator's does.
+        """
+
+    def subscribe(self, listener: Callable[[DeviceRan, str], None]) -> None:
+        """Register the function that receives the result and the node name of each call that this node requested."""
+        self._local_listener = listener
+
+    # After a restart -------------------------------------------------------------------------------------------------
+
+    def restore(self, data: bytes) -> None:
+        """Load the results that the previous stonithd saved. Raises RecordError."""
+        for outcome in decode(data, Outcomes).newest_last:
+            self._outcomes[outcome.key] = outcome
+
+    def adopt(self, job: str, ticket: Ticket) -> None:
+        """Wait for a fencing job of the previous stonithd, or drop it if its result was already saved."""
+        if ticket.key in self._outcomes:
+            self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
+            return
+        task = Task(
+            kind="fence", key=ticket.key, device=Device(ticket.device, ""), action=ticket.action, target=ticket.target,
+            timeout_ms=ADOPTED_TIMEOUT_MS, requester=ticket.requester, on_end=_nothing,
+        )  # fmt: skip
+        task.on_end = lambda result: self._on_adopted_job_ended(task, result)
+        self._adopted[ticket.key] = None
+        text = f"resuming {ticket.action} of {ticket.target} by {ticket.device}, begun before the restart"
+        self._outbox.log("notice", text)
+        self._executor.adopt(job, task)
+
+    def _on_adopted_job_ended(self, task: Task, result: FenceAgentResult) -> None:
+        """Report the result of an adopted job. If its agent never started and the request came again, run it now."""
+        self._report_result(task.key, task.requester, self._checked(task, result), task.job)
+        step = self._adopted.pop(task.key, None)
+        if step and result.fate == "revoked":
+            self.run(step, task.requester)
+
+    # Requests --------------------------------------------------------------------------------------------------------
+
+    def run(self, step: RunDevice, requester: str) -> None:
+        """Execute one step for the coordinator `requester`, unless it is done, pending or not allowed."""
+        done = self._outcomes.get(step.key)
+        if done is not None:
+            self._send_result(requester, done)
+            return
+        pending = self._executor.find(step.key) or self._self_fencing.find(step.key)
+        if pending is not None:
+            pending.requester = requester
+            if step.key in self._adopted:
+                self._adopted[step.key] = step
+            return
+        refusal = self._refusal(step)
+        if refusal:
+            self._send_result(requester, DeviceRan(key=step.key, ok=False, reason=refusal))
+            return
+        device = self._registry.device(step.device)
+        assert device is not None
+        incarnation = self._cluster.incarnations.get(step.target, "")
+        if device.agent == FENCE_WATCHDOG:
+            self._await_watchdog(step, requester, incarnation)
+            return
+        self._call_or_join(step, device, requester, incarnation)
+
+    def _call_or_join(self, step: RunDevice, device: Device, requester: str, incarnation: str) -> None:
+        """Queue the agent call, or let an equal pending call answer this request too."""
+        what = (step.device, step.action, step.target, incarnation, step.view is None)
+        if what in self._joined:
+            self._joined[what][step.key] = requester
+            return
+        self._joined[what] = {}
+        task = Task(
+            kind="fence", key=step.key, device=device, action=step.action, target=step.target,
+            timeout_ms=max(1, step.timeout_ms), requester=requester, on_end=_nothing,
+        )  # fmt: skip
+
+        def on_end(result: FenceAgentResult) -> None:
+            result = self._checked(task, result)
+            # First, because the local coordinator may request the same call again at once.
+            joined = self._joined.pop(what)
+            self._announce_for_coordinator(step, task.requester, incarnation, result)
+            self._report_result(task.key, task.requester, result, task.job)
+            for key, other in joined.items():
+                self._report_result(key, other, result)
+
+        was_lost = step.view is not None and step.target not in self._cluster.members
+
+        def skip_reason() -> str:
+            """Return a reason to skip the call if the lost target has rejoined while the call was waiting."""
+            return f"{step.target} is a member again" if was_lost and step.target in self._cluster.members else ""
+
+        task.on_end, task.skip_reason = on_end, skip_reason
+        if self._registry.may_fence_wrong_node(device, step.target):
+            self._list_first(task)
+            return
+        self._executor.submit(task)
+
+    def _list_first(self, fence: Task) -> None:
+        """Refresh the device's list of targets, and fence only if the target is on it.
+
+        The cached list may be out of date. The list call uses the fencing's key and counts against its timeout.
+        """
+
+        submitted_at = self._outbox.now
+
+        def on_end(result: FenceAgentResult) -> None:
+            if fence.device != self._registry.device(fence.device.id):
+                reason = "the device's configuration has changed meanwhile"
+            elif not result.ok:
+                reason = f"the device cannot list its targets: {result.reason}"
+            else:
+                self._registry.store_list(fence.device.id, result.output)
+                if not self._registry.may_fence_wrong_node(fence.device, fence.target):
+                    fence.timeout_ms = max(1, fence.timeout_ms - (self._outbox.now - submitted_at))
+                    self._executor.submit(fence)
+                    return
+                reason = f"the device does not list {fence.target}"
+            fence.on_end(FenceAgentResult(ok=False, fate="error", reason=reason))
+
+        self._executor.submit(replace(fence, kind="list", action="list", target="", on_end=on_end))
+
+    def _await_watchdog(self, step: RunDevice, requester: str, incarnation: str) -> None:
+        """Execute a step of fence_watchdog by waiting until the target's watchdog must have reset it."""
+
+        def on_end(wait: Wait, result: FenceAgentResult) -> None:
+            self._announce_for_coordinator(step, wait.requester, incarnation, result)
+            self._report_result(step.key, wait.requester, result)
+
+        self._self_fencing.begin(step, requester, on_end)
+
+    def _refusal(self, step: RunDevice) -> str:
+        """Return the reason why this node must not execute the step, or ""."""
+        newest = self._cluster.newest_view
+        if step.view is not None and newest is not None and step.view < newest:
+            return f"refused: view {step.view.instance} is older than {newest.instance}"
+        if step.target == self._node and step.action != "on":
+            return "refused: a node cannot execute its own fencing"
+        device = self._registry.device(step.device)
+        if device is None:
+            return f"device {step.device} is unknown on this node"
+        if not device.may_run_on(self._node):
+            return f"device {step.device} may not be used on this node"
+        return self._registry.sbd_objection(step.device, step.target, step.action)
+
+    # Results ---------------------------------------------------------------------------------------------------------
+
+    def _checked(self, fence: Task, result: FenceAgentResult) -> FenceAgentResult:
+        """Turn the agent's success into a failure if the target has reported meanwhile that it runs no sbd."""
+        objection = self._registry.sbd_objection(fence.device.id, fence.target, fence.action) if result.ok else ""
+        return replace(result, ok=False, rc=FAILURE, reason=objection) if objection else result
+
+    def _announce_for_coordinator(
+        self, step: RunDevice, coordinator: str, incarnation: str, result: FenceAgentResult
+    ) -> None:
+        """Announce a successful fencing to all nodes if its coordinator is the target or has left the cluster.
+
+        `incarnation` is the target's at the time of the request. A target that has rejoined since is not known to be
+        down, so nothing is announced.
+        """
+        is_silent = coordinator == step.target or coordinator not in self._cluster.members
+        is_back = self._cluster.incarnations.get(step.target, "") != incarnation
+        if not (result.ok and step.confirms and is_silent) or is_back or coordinator == self._node:
+            return
+        at_s = self._cluster.unix_s
+        fenced = Fenced(
+            request_id=step.key, target=step.target, action=step.action, ok=True, life=incarnation,
+            device=step.device, executor=self._node, at_s=at_s, exec_ms=result.exec_ms,
+        )  # fmt: skip
+        event = FenceEvent(
+            target=step.target, action=step.action, client="stonithd", origin=coordinator, device=step.device,
+            executor=self._node, state="success", at_s=at_s, cause=step.cause,
+        )  # fmt: skip
+        text = f"{step.action} of {step.target} for {coordinator} confirmed by {step.device} on {self._node}"
+        self._outbox.log("notice", text, None if step.action == "on" else NodeFenced(step.target))
+        self._outbox.send(CRMD, fenced)
+        self._outbox.send(EVERY_STONITHD, FenceReport(fenced=fenced, event=event))
+        self._log.add(event)
+        self._switch_on(step)
+
+    def _switch_on(self, off: RunDevice) -> None:
+        """Power the target on again after the "off" of a reboot whose coordinator is gone."""
+        for device in off.then_on:
+            on = replace(off, key=f"{off.key} {device} on", device=device, action="on", view=None, confirms=False)
+            self.run(on, self._node)
+
+    def _report_result(self, key: str, requester: str, result: FenceAgentResult, job: str = "") -> None:
+        """Send the result to the coordinator and save it. A revoked job never ran, so it leaves no result."""
+        if result.fate == "revoked":
+            self._outbox.emit(Execute(f"drop {job}", DropFenceJob(job=job)))
+            return
+        outcome = DeviceRan(key=key, ok=result.ok, reason=result.reason, exec_ms=result.exec_ms)
+        self._outcomes[key] = outcome
+        if len(self._outcomes) > MAX_OUTCOMES:
+            self._outcomes.popitem(last=False)
+        kept = KeepFenceRecord(name=OUTCOMES, data=encode(Outcomes(list(self._outcomes.values()))), drop=job)
+        self._send_result(requester, outcome)
+        self._outbox.emit(Execute(f"keep {job or key}", kept))
+
+    def _send_result(self, requester: str, outcome: DeviceRan) -> None:
+        """Deliver a result to the coordinator, which may be this node."""
+        if requester == self._node:
+            assert self._local_listener is not None
+            self._local_listener(outcome, self._node)
+            return
+        self._outbox.send(Remote(requester, "stonithd"), outcome)
+
+
+def _nothing(result: FenceAgentResult) -> None:
+    raise AssertionError("replaced before use")

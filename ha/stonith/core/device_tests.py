@@ -1,0 +1,280 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Fence device tests: each node regularly checks every device that it may use, so that faults show before a failover.
+
+    due ──► monitor ──► list ──► status of each target ──► report to all nodes
+               └── fails ──► report at once; further calls would only wait for the same dead device
+
+The three calls are read-only. They wait in the device's queue like a monitor, and fencing goes first. The first test
+runs a minute after a device was added or changed, and later ones every `fencing-drill-interval`. The nodes take turns,
+because many devices accept few sessions. Commands, options and messages call a test a "drill".
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+from ha.machine import Instant, Outbox, Persist
+from ha.stonith.core.cluster import EVERY_STONITHD, Cluster
+from ha.stonith.core.executor import Executor, Task
+from ha.stonith.core.registry import Registry
+from ha.stonith.model.device import Device
+from ha.stonith.model.device_test import definition, judge_call, judge_list, judge_status, takes_outlet
+from ha.stonith.model.execution import FenceAgentResult
+from ha.stonith.model.records import DRILLS, Drills, RecordError, decode, encode
+from ha.stonith.msg import DeviceDrill, DrillCheck, DrillReport
+
+FIRST_TEST_DELAY_MS = 60_000
+"""The wait between configuring a device and its first test, in which the cluster can settle."""
+STAGGER_MS = 5_000
+"""The gap between the first tests of two nodes."""
+CALL_TIMEOUT_MS = 20_000
+"""The timeout of one agent call, unless the device sets pcmk_*_timeout."""
+MAX_RESULTS = 10_000
+"""The number of test results that are kept, for all nodes and devices together."""
+MAX_REQUESTS = 1_000
+"""The number of answered test requests that are remembered, and of requests that may wait for one test."""
+MAX_TARGETS = 256
+"""The number of targets whose status one test reads. ha.cf allows no more nodes."""
+
+
+class RunningTest(Struct, eq=False):
+    """One test of one device that is in progress on this node."""
+
+    device: Device
+    began: Instant
+    targets: list[str]
+    """The nodes that the device may be able to fence."""
+    request_ids: list[str] = []
+    """The ids of the operators' requests that this test will answer."""
+    checks: list[DrillCheck] = []
+    to_ask: list[str] = []
+    """The targets whose status has not been read yet."""
+
+
+class DeviceTests:
+    """Schedules and runs this node's device tests, and keeps the latest results of all nodes."""
+
+    def __init__(self, outbox: Outbox, cluster: Cluster, registry: Registry, executor: Executor) -> None:
+        self._outbox = outbox
+        self._cluster = cluster
+        self._node = cluster.node
+        self._registry = registry
+        self._executor = executor
+        self.known: dict[tuple[str, str], DeviceDrill] = {}
+        """The latest result for each (device, node)."""
+        self.answered: list[tuple[str, str, str]] = []
+        """The (request id, device, node) of each requested test that has finished."""
+        self._running: dict[str, RunningTest] = {}
+        self._due: dict[str, Instant] = {}
+        self._definitions: dict[str, str] = {}
+        """The digest of each device's definition at the time that its test was scheduled."""
+        self._interval_ms = 0
+        self._serial = 0
+
+    def restore(self, data: bytes | None) -> None:
+        """Load the results that an earlier stonithd saved."""
+        if data is None:
+            return
+        try:
+            for drill in decode(data, Drills).drills[-MAX_RESULTS:]:
+                self.known[drill.device, drill.node] = drill
+        except RecordError as error:
+            self._outbox.log("warning", f"cannot read the results of earlier fence device tests: {error}")
+            return
+
+    # The schedule ----------------------------------------------------------------------------------------------------
+
+    def on_configuration(self) -> None:
+        """Update the schedule after the configuration was read: drop removed devices, and add new or changed ones."""
+        if not self._registry.known:
+            return
+        options = self._registry.configuration.options
+        usable = {d.id: d for d in self._registry.configuration.devices.values() if d.may_run_on(self._node)}
+        on = options.enabled and options.drill_interval_ms > 0
+        fresh = {name: definition(device) for name, device in usable.items()} if on else {}
+        for name in [name for name in self._due if name not in fresh]:
+            del self._due[name]
+            self._outbox.disarm(f"drill {name}")
+        changed = options.drill_interval_ms != self._interval_ms
+        for name, digest in fresh.items():
+            if changed or name not in self._due or self._definitions.get(name) != digest:
+                self._arm(name, self._first_due(name, digest, options.drill_interval_ms))
+        self._definitions, self._interval_ms = fresh, options.drill_interval_ms
+        self._forget_gone()
+
+    def _first_due(self, name: str, digest: str, interval_ms: int) -> Instant:
+        """Return the time of a device's next test: in a minute, or one interval after its last test if it
+        is unchanged.
+        """
+        rank = sorted(self._cluster.members).index(self._node) if self._node in self._cluster.members else 0
+        first = self._outbox.now + min(FIRST_TEST_DELAY_MS, interval_ms) + rank * STAGGER_MS
+        last = self.known.get((name, self._node))
+        if last is None or last.definition != digest:
+            return first
+        age_ms = self._cluster.unix_ms - last.at_s * 1_000
+        return max(first, self._outbox.now + min(interval_ms, interval_ms - age_ms))
+
+    def _arm(self, name: str, due: Instant) -> None:
+        self._due[name] = due
+        self._outbox.arm_at(f"drill {name}", due)
+
+    def _forget_gone(self) -> None:
+        """Delete the results of devices that are no longer configured."""
+        devices = self._registry.configuration.devices
+        gone = [key for key in self.known if key[0] not in devices]
+        for key in gone:
+            del self.known[key]
+        if gone:
+            self._persist()
+
+    def on_timer(self, name: str) -> None:
+        """Start the scheduled test of a device, and schedule the next one."""
+        if name not in self._due:
+            return  # the timer fired just before it was disarmed
+        self._arm(name, self._outbox.now + self._interval_ms)
+        self._begin(name, "")
+
+    def expected(self, device_id: str) -> list[tuple[str, str]]:
+        """Return the (device, node) of each test that a request for `device_id` will run. "" means all devices."""
+        devices = self._registry.configuration.devices.values()
+        return [
+            (device.id, member)
+            for device in devices
+            if device_id in ("", device.id)
+            for member in self._cluster.members
+            if device.may_run_on(member)
+        ]
+
+    def on_test_request(self, request_id: str, device_id: str) -> None:
+        """Start the tests that an operator has requested, for the devices that this node may use."""
+        for name, node in self.expected(device_id):
+            if node == self._node:
+                self._begin(name, request_id)
+
+    # Running one test ------------------------------------------------------------------------------------------------
+
+    def _begin(self, name: str, request_id: str) -> None:
+        """Start a test of the device. If one is running, that one also answers the request."""
+        device = self._registry.device(name)
+        if device is None:
+            return
+        test = self._running.get(name)
+        if test is not None:
+            if request_id and len(test.request_ids) < MAX_REQUESTS:
+                test.request_ids.append(request_id)
+            return
+        nodes = sorted({*self._registry.configuration.node_attributes, *self._cluster.members})
+        targets = [node for node in nodes if self._registry.reach(device, node) is not False][:MAX_TARGETS]
+        test = RunningTest(device, self._outbox.now, targets, [request_id] if request_id else [])
+        self._running[name] = test
+        self._call(test, "monitor", "")
+
+    def _call(self, test: RunningTest, action: str, target: str) -> None:
+        self._serial += 1
+        device = test.device
+
+        def on_end(result: FenceAgentResult) -> None:
+            self._on_call_ended(test, action, target, result)
+
+        task = Task(
+            kind="drill", key=f"drill {device.id} {self._serial}", device=device, action=action, target=target,
+            timeout_ms=device.timeout_ms(action, CALL_TIMEOUT_MS), requester=self._node, on_end=on_end,
+        )  # fmt: skip
+        self._executor.submit(task)
+
+    def _on_call_ended(self, test: RunningTest, action: str, target: str, result: FenceAgentResult) -> None:
+        """Judge the result of one agent call, then make the next call or finish the test."""
+        device = test.device
+        metadata = self._registry.metadata(device.agent)
+        match action:
+            case "monitor":
+                reason, remedy = judge_call(device, "monitor", result)
+                test.checks.append(DrillCheck("monitor", not reason, "", reason, remedy, result.exec_ms))
+                if reason:
+                    self._end(test)
+                    return
+                if "list" in metadata.actions and takes_outlet(device, metadata):
+                    self._call(test, "list", "")
+                    return
+            case "list":
+                reason, remedy = judge_call(device, "list", result)
+                test.checks.append(DrillCheck("list", not reason, "", reason, remedy, result.exec_ms))
+                if not reason:
+                    if device == self._registry.device(device.id) and device.id in self._registry.lists:
+                        self._registry.store_list(device.id, result.output)  # the device's targets may have changed
+                    nodes = {*self._registry.configuration.node_attributes, *self._cluster.members}
+                    test.checks += judge_list(device, metadata, result.output, test.targets, nodes)
+            case _:
+                is_member = target in self._cluster.members
+                test.checks.append(judge_status(device, metadata, target, result, is_member=is_member))
+        if action != "status" and "status" in metadata.actions:
+            missing = {check.target for check in test.checks if not check.ok}
+            test.to_ask = [target for target in test.targets if target not in missing]
+        self._ask_next(test)
+
+    def _ask_next(self, test: RunningTest) -> None:
+        if not test.to_ask:
+            self._end(test)
+            return
+        self._call(test, "status", test.to_ask.pop(0))
+
+    def _end(self, test: RunningTest) -> None:
+        """Log the outcome of a finished test, save it, and send it to all nodes."""
+        device = test.device
+        del self._running[device.id]
+        at_s = self._cluster.unix_s
+        digest = definition(device)
+        former = self.known.get((device.id, self._node))
+        was_proved_s = former.proved_at_s if former is not None and former.definition == digest else 0
+        ok = all(check.ok for check in test.checks)
+        drill = DeviceDrill(
+            device=device.id, node=self._node, definition=digest, at_s=at_s,
+            exec_ms=sum(check.exec_ms for check in test.checks), checks=test.checks,
+            proved_at_s=at_s if ok else was_proved_s,
+        )  # fmt: skip
+        request_ids = test.request_ids or [""]
+        for check in test.checks:
+            if not check.ok:
+                self._outbox.log(
+                    "error", f"test of fence device {device.id}: {_subject(check)}{check.reason}; {check.remedy}"
+                )
+        if ok and (former is None or not former.ok):
+            level: Literal["notice", "info"] = "notice" if former is not None else "info"
+            self._outbox.log(level, f"test of fence device {device.id} passed ({drill.exec_ms} ms)")
+        self.on_result(drill, "")
+        for request_id in request_ids:
+            self._mark_answered(request_id, drill)
+            self._outbox.send(EVERY_STONITHD, DrillReport(drill=drill, order=request_id))
+
+    # Results ---------------------------------------------------------------------------------------------------------
+
+    def on_result(self, drill: DeviceDrill, request_id: str) -> None:
+        """Store a test result of any node, unless a newer one is known or the device was removed."""
+        key = (drill.device, drill.node)
+        known = self.known.get(key)
+        self._mark_answered(request_id, drill)
+        stale = known is not None and (known.at_s > drill.at_s or known == drill)
+        full = known is None and len(self.known) >= MAX_RESULTS
+        if stale or full or drill.device not in self._registry.configuration.devices:
+            return
+        self.known[key] = drill
+        self._persist()
+
+    def _mark_answered(self, request_id: str, drill: DeviceDrill) -> None:
+        """Record that this result answers an operator's request."""
+        entry = (request_id, drill.device, drill.node)
+        if request_id and entry not in self.answered:
+            self.answered = [*self.answered[1 - MAX_REQUESTS :], entry]
+
+    def own_results(self) -> list[DrillReport]:
+        """Return this node's latest results, to be sent to a stonithd that has just started."""
+        return [DrillReport(drill=drill) for (_, node), drill in self.known.items() if node == self._node]
+
+    def _persist(self) -> None:
+        self._outbox.emit(Persist(DRILLS, encode(Drills([self.known[key] for key in sorted(self.known)]))))
+
+
+def _subject(check: DrillCheck) -> str:
+    return f"{check.action} of {check.target}: " if check.target and check.action == "status" else f"{check.action}: "
