@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The process lrmd: runs resource agents on this node at the crmd's orders."""
+"""The entry point of the lrmd worker."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ha.shell import run_worker
 def main(root: Root) -> int:
     node = root.node_name()
     spool = Spool(root.run_dir / "lrm")
-    # First of all: the fork server must be forked from a process of one thread.
+    # This comes first, because the fork server must be forked while the process has only one thread.
     server = ForkServer.start(spool, f"ha-runners {node} lrmd")
     processors = os.cpu_count() or 1
     machine = build(node=node, processors=processors)

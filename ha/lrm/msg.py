@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the LRM is ordered to do with resource agents, and what came of it."""
+"""The messages of lrmd: operation requests and results, history, alerts and agent metadata."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from ha.ccm.msg import ViewId
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"lrm.{name}"):
-    """Base of the LRM's messages."""
+    """The base class of lrmd's messages."""
 
 
 class Resource(msgspec.Struct, frozen=True, order=True):
-    """A resource instance as the LRM knows it: id (with ":N" for unique clones) and its agent."""
+    """A resource instance and its agent. The id of a unique clone's instance ends in ":N"."""
 
     id: str
     agent_class: str
@@ -38,26 +38,22 @@ ExecutionStatus = Literal[
 ]
 
 ARRIVES_FROM = "arrives_from"
-"""Meta attribute of a probe or stop: the node from which the resource may come at any moment, by a live migration.
-Until the next operation it counts as active, whatever the agent says (P1)."""
+"""A meta attribute of a probe or stop: the node from which a live migration may bring the resource at any moment.
+
+The resource then counts as active until its next operation, whatever the agent returns.
+"""
 
 FINDS_INACTIVE = frozenset({("stop", 0), ("monitor", 5), ("monitor", 7)})
-"""Operations and their OCF codes: stopped, not installed, not running."""
+"""The (operation, OCF code) pairs that show a resource as inactive: stopped, not installed, not running."""
 
 OF_ONE_OPERATION = frozenset(
     {"op_target_rc", "timeout", "interval", "name", "on_fail", "start_delay", "record_pending", ARRIVES_FROM}
 )
-"""Meta attributes that an order does not take over from another one."""
+"""The meta attributes that belong to a single operation, and are not copied when one request is made from another."""
 
 
 class RunOperation(Message, frozen=True, kw_only=True):
-    """From the crmd: run an agent's action, once (interval_ms 0) or repeatedly.
-
-    `parameters` are instance attributes, `meta` become OCF_RESKEY_CRM_meta_*. `user_data` comes back in every result
-    (the transition key). An order of another view than the newest known is refused (P2). Repeating an order with the
-    same `user_data` is answered with the same result. An `urgent` stop waits for nothing: what its resource's agent is
-    doing is killed, and counts as cancelled.
-    """
+    """Asks lrmd to run an agent's action once, or every `interval_ms` if that is not 0. Sent by the crmd."""
 
     resource: Resource
     operation: str
@@ -65,17 +61,22 @@ class RunOperation(Message, frozen=True, kw_only=True):
     timeout_ms: int
     start_delay_ms: int = 0
     parameters: dict[str, str] = {}
+    """The resource's instance attributes."""
     meta: dict[str, str] = {}
+    """Passed to the agent as OCF_RESKEY_CRM_meta_*."""
     user_data: str = ""
+    """The transition key, which every result repeats. A repeated request with the same key gets the same result."""
     view: ViewId | None = None
+    """The DC's membership view. A request from an older view than the newest known is rejected."""
     urgent: bool = False
+    """The stop must not wait. The resource's running agent is killed, and that operation counts as cancelled."""
 
 
 class OperationResult(Message, frozen=True, kw_only=True):
-    """To the crmd: an operation ended, or a recurring one changed its result. Times are Unix seconds or durations.
+    """Tells the crmd that an operation has finished, or that the result of a recurring one has changed.
 
-    `rc` is the OCF code, `status` the fate of the execution (agents.md section 2). Kept in the LRM's history until
-    ForgetResource.
+    `rc` is the agent's OCF code, and `status` says whether the agent ran to its end. Fields ending in `_s` are Unix
+    times, and those ending in `_ms` durations. lrmd keeps the result in its history until ForgetResource.
     """
 
     resource: Resource
@@ -94,25 +95,30 @@ class OperationResult(Message, frozen=True, kw_only=True):
     queue_ms: int = 0
     exec_ms: int = 0
     deleted: bool = False
+    """The resource was cleaned up before the operation finished."""
     promoted: bool = False
-    """Of a reload: the instance was promoted, and is still."""
+    """Set for a reload of an instance that was promoted, and therefore still is."""
 
     @property
     def is_killed_start(self) -> bool:
-        """For a stop that cannot wait. What was given back before it began has no call id."""
+        """Return True for a start whose agent was killed for an urgent stop. One cancelled while waiting has no call
+        id.
+        """
         return (self.operation, self.status) == ("start", "cancelled") and self.call_id > 0 and not self.deleted
 
     @property
     def leaves_inactive(self) -> bool:
-        """Whether the resource is known not to run after it. A recurring monitor that finds nothing tells of a failure,
-        which only a stop ends (P1)."""
+        """Return True if this result proves that the resource is not running.
+
+        A recurring monitor never does: "not running" is then a failure, and the resource still needs a stop.
+        """
         if self.interval_ms or ARRIVES_FROM in self.meta or self.status not in ("done", "not installed"):
             return False
         return (self.operation, self.rc) in FINDS_INACTIVE
 
 
 class CancelOperation(Message, frozen=True, kw_only=True):
-    """From the crmd: end a recurring operation. Answered by Cancelled, also when there is none."""
+    """Asks lrmd to cancel a recurring operation. Answered by Cancelled, even if there is no such operation."""
 
     resource_id: str
     operation: str
@@ -128,7 +134,7 @@ class Cancelled(Message, frozen=True, kw_only=True):
 
 
 class ForgetResource(Message, frozen=True, kw_only=True):
-    """From the crmd: end its recurring operations and drop its history. Answered by Forgotten."""
+    """Asks lrmd to clean up a resource: cancel its operations and delete its history. Answered by Forgotten."""
 
     resource_id: str
     user_data: str = ""
@@ -140,22 +146,25 @@ class Forgotten(Message, frozen=True, kw_only=True):
 
 
 class WithdrawBeginnings(Message, frozen=True, kw_only=True):
-    """From the crmd, before it tells a DC the history: starts, promotions and migrations that still wait end as
-    cancelled. They were decided on grounds that may be gone, and would begin when nobody reckons with it (P1)."""
+    """Asks lrmd to cancel all starts, promotions and migrations that are still waiting.
+
+    The crmd sends this before it reports the history to a DC. Those operations may be outdated, and could otherwise
+    start a resource that the DC does not expect to run.
+    """
 
 
 class GetHistory(Message, frozen=True, kw_only=True):
-    """From the crmd after Connected: answer with History, everything known, also of operations still running."""
+    """Asks lrmd for History: all known results and pending operations. The crmd sends it after connecting."""
 
 
 class History(Message, frozen=True, kw_only=True):
     results: list[OperationResult]
     running: list[RunOperation]
     doubtful: list[str] = []
-    """Resources that may have been active when they were forgotten, and of which nothing was learnt since."""
+    """The resources that may have been active at their cleanup, and have had no result since."""
 
     def active(self) -> set[str]:
-        """Resources whose last operation may have left them running. Fence devices run nowhere."""
+        """Return the resources whose last operation may have left them running. Fence devices are never included."""
         last = {
             result.resource.id: result
             for result in sorted(self.results, key=lambda result: result.call_id)
@@ -173,7 +182,7 @@ Activity = Literal["starting", "started", "promoting", "promoted", "demoting", "
 
 
 class GetActivities(Message, frozen=True, kw_only=True):
-    """From a program: answer with Activities."""
+    """Asks lrmd for Activities. Sent by a client."""
 
 
 class Activities(Message, frozen=True, kw_only=True):
@@ -183,23 +192,23 @@ class Activities(Message, frozen=True, kw_only=True):
 
 
 class RunAlert(Message, frozen=True, kw_only=True):
-    """From the crmd: call an alert agent once. Not answered, and never repeated: what came of it is in the log.
-
-    `alert` is its id in the CIB, `path` the agent. `environment` holds CRM_alert_* without the timestamps, and the
-    alert's own parameters; the LRM adds the node's surroundings and the moment `at_ms` (Unix time), also in the form
-    `timestamp_format` (strftime, with %N for fractions of a second).
-    """
+    """Asks lrmd to call an alert agent once. It is neither answered nor repeated; lrmd logs the outcome."""
 
     alert: str
+    """The alert's id in the CIB."""
     path: str
     timeout_ms: int
     timestamp_format: str
+    """The strftime format of CRM_alert_timestamp, with %N for fractions of a second."""
     at_ms: int
+    """The Unix time of the event."""
     environment: dict[str, str] = {}
+    """The alert's parameters and the CRM_alert_* variables. lrmd adds the timestamps and the node's base environment.
+    """
 
 
 class GetMetadata(Message, frozen=True, kw_only=True):
-    """From the crmd or a program: an agent's meta-data. Answered by Metadata."""
+    """Asks lrmd for an agent's metadata. Sent by the crmd or a client, and answered by Metadata."""
 
     request_id: str
     agent_class: str
@@ -215,7 +224,7 @@ class Metadata(Message, frozen=True, kw_only=True):
 
 
 class AgentChanged(Message, frozen=True, kw_only=True):
-    """To the crmd: the agent's file is another one than before, so that what was known of its meta-data is void."""
+    """Tells the crmd that an agent's file has changed, so its cached metadata is no longer valid."""
 
     agent_class: str
     agent_type: str
@@ -223,7 +232,10 @@ class AgentChanged(Message, frozen=True, kw_only=True):
 
 
 class ListAgents(Message, frozen=True, kw_only=True):
-    """From a program: the standards (agent_class ""), or the agents of a class and provider. Answered by Agents."""
+    """Asks lrmd for the agents of a class and provider, or for the classes if `agent_class` is "".
+
+    Answered by Agents.
+    """
 
     request_id: str
     agent_class: str = ""

@@ -1,17 +1,35 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The local resource manager's decisions: what runs when, and what is told of it.
+"""The core of lrmd: decides when each operation runs, and what is reported to the crmd.
 
-    order (RunOperation) ──► queue of its resource ──► a slot ──► runner ──► result ──► crmd, record
-                                 ▲                                    │
-                                 └── timer: interval after the end ───┘   recurring operations
+    RunOperation ──► the resource's queue ──► a slot ──► a job ──► result ──► crmd, record
+                              ▲                                      │
+                              └──── timer (recurring operations) ────┘
 
-Rules of this package
+    manager          the Machine: dispatches events
+    requests         accepts, merges or rejects the crmd's requests
+    resources        all known resources, and the records that survive a restart
+    queue            one resource's tasks and history
+    slots            limits how many operations run at once
+    jobs             starts agents and tracks them while they run
+    completion       reports and saves results; `results` builds them
+    recurring        schedules recurring operations
+    watches          runs a monitor at once when the resource's process exits
+    stop_escalation  saves evidence and kills processes after a failed stop
+    cleanup          deletes a resource's history
+    emergency_stop   stops all resources when the crmd cannot
+    adoption         takes over the jobs and records of the previous lrmd
+    alerts           runs alert agents
+    metadata         caches agent metadata
+    activities       derives each resource's current state
+    units, unit_*    operations on systemd units
 
-* A result is sent, then recorded, then its job is dropped. A crash between any two leaves enough to send it again,
-  and never makes an agent run again.
-* An order is known by its user_data. A repeated one is answered, or left to be answered; it is not run twice.
-* The newest view is recorded before its first order runs (P2).
-* Classes other than stonith are run by io; operations of class stonith are stonithd's, over its link.
+Rules
+
+* A result is sent, then saved, and only then is its job dropped. After a crash between any two steps, lrmd can send the
+  result again and never reruns the agent.
+* A request is identified by its user_data. A repeated request gets the same result and is not run twice.
+* The newest membership view is saved before its first request runs (single DC).
+* Operations of the class stonith are forwarded to stonithd.
 """
 
 from __future__ import annotations
@@ -23,10 +41,11 @@ MIN_PARALLEL = 4
 
 
 def build(*, node: str, processors: int = 1) -> Machine:
-    """The LRM of `node`. At most 4 orders and 4 monitors run at once, or as many as half the processors, whichever is
-    more; stops hardly ever wait (`ha.lrm.core.slots`).
+    """Return the lrmd core for `node`.
 
-    Source: the LRM of cluster-glue (max-children).
+    The limit on parallel operations is 4, or half the number of processors if that is more. It applies to monitors and
+    other operations separately, and stops have a much higher one (`ha.lrm.core.slots`). Source: cluster-glue's
+    max-children.
     """
     return ResourceManager(node=node, max_parallel=max(MIN_PARALLEL, processors // 2))
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ha.lrm.core.queue import TELLS_NO_STATE
+from ha.lrm.core.queue import STATELESS_OPERATIONS
 from ha.lrm.msg import Activity, OperationResult, RunOperation
 
 _PENDING: dict[str, Activity] = {
@@ -21,11 +21,11 @@ def activities(results: Iterable[OperationResult], pending: Iterable[RunOperatio
     found: dict[str, Activity | None] = {}
     for result in results:
         before = found.get(result.resource.id)
-        if result.operation not in TELLS_NO_STATE and not (result.interval_ms and result.status == "cancelled"):
+        if result.operation not in STATELESS_OPERATIONS and not (result.interval_ms and result.status == "cancelled"):
             found[result.resource.id] = _after(result, before)
-    for order in pending:
-        if order.operation in _PENDING and found.get(order.resource.id) != "stopping":
-            found[order.resource.id] = _PENDING[order.operation]
+    for request in pending:
+        if request.operation in _PENDING and found.get(request.resource.id) != "stopping":
+            found[request.resource.id] = _PENDING[request.operation]
     return {name: activity for name, activity in found.items() if activity is not None}
 
 

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A restarted LRM takes up what its predecessor left: records of resources, and jobs that run or have ended.
+"""Lets a restarted lrmd take over the records and jobs of the previous one, so that no resource is disturbed.
 
-For each job found, by what the resource's record says:
+Each job that is found in the spool is handled by what the resource's record says:
 
-    its result is recorded          the predecessor died before dropping it: drop it
-    otherwise, a one-shot order     await it; the result goes to the crmd, which may have heard it before
-    a recurring operation's run     await it; discard the result when the operation was cancelled meanwhile
+    its result is already saved     drop the job
+    a one-shot operation            wait for it and report the result, which the crmd may receive twice
+    a run of a recurring operation  wait for it; discard the result if the operation was cancelled
 
-Recurring operations go on: the first within one interval, at a random moment, so that a node's monitors do not all
-start at once. Orders that waited in a queue are gone: the crmd repeats what it has no answer to.
+Recurring operations resume at a random time within one interval, so that a node's monitors do not all start at once.
+Requests that were only queued are lost, and the crmd repeats them.
 """
 
 from __future__ import annotations
@@ -37,7 +37,8 @@ class Adoption:
         self._watches = watches
         self._chance = chance
 
-    def take_up(self, adopted: Adopted) -> None:
+    def adopt(self, adopted: Adopted) -> None:
+        """Restore the records, wait for the jobs, and resume the recurring operations."""
         for complaint in adopted.complaints:
             self._outbox.log("error", complaint)
         self._restore_records(adopted.records)
@@ -58,6 +59,7 @@ class Adoption:
                 self._outbox.log("error", f"discarding the unreadable record {name}: {error}")
 
     def _enqueue_jobs(self, jobs: tuple[AdoptedJob, ...]) -> None:
+        """Queue the adopted jobs in the order of their call ids, and drop those with an unreadable ticket."""
         tickets: list[tuple[int, int, str, Ticket]] = []
         for job in jobs:
             try:
@@ -72,29 +74,29 @@ class Adoption:
             self._enqueue(job_id, ticket)
 
     def _enqueue(self, job: str, ticket: Ticket) -> None:
-        order = ticket.order
-        queue = self._resources.queue_for(order.resource)
+        request = ticket.order
+        queue = self._resources.queue_for(request.resource)
         queue.last_call_id = max(queue.last_call_id, ticket.call_id)
         recurring = _recurring_of(queue, ticket)
         if recurring is None and any(result.call_id == ticket.call_id for result in queue.recent):
             self._jobs.drop(job)
             return
-        task = self._slots.enqueue(queue, order, ticket.call_id, recurring, job)
+        task = self._slots.enqueue(queue, request, ticket.call_id, recurring, job)
         task.queued_ms = min(ticket.queued_ms, self._outbox.now)
         task.attempt, task.victims, task.evidence = ticket.attempt, ticket.victims, ticket.evidence
-        task.discard = order.interval_ms > 0 and recurring is None
+        task.discard = request.interval_ms > 0 and recurring is None
 
     def _resume_recurring(self) -> None:
         for _, queue in sorted(self._resources.queues.items()):
             for key, known in sorted(queue.recurring.items()):
                 if not queue.is_pending(known):
-                    within_ms = known.order.start_delay_ms if known.last is None else key[1]
+                    within_ms = known.request.start_delay_ms if known.last is None else key[1]
                     due = self._outbox.now + self._chance.randint(0, max(1, within_ms))
                     self._outbox.arm_at(recurring_timer(queue, known), due)
                 self._watches.resume(queue, known, recurring_timer(queue, known))
 
 
 def _recurring_of(queue: ResourceQueue, ticket: Ticket) -> Recurring | None:
-    """The recurring operation whose run the job is; None for a one-shot order, or when it was cancelled since."""
+    """Return the recurring operation that the job is a run of, or None if it is one-shot or was cancelled."""
     known = queue.recurring.get((ticket.order.operation, ticket.order.interval_ms))
     return known if known is not None and known.call_id == ticket.call_id else None

@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Alert agents: called in the order the crmd asked, a few at once, beside the slots of the resources' operations.
+"""Runs alert agents in the order in which the crmd requested them, a few at a time.
 
-    RunAlert ──► waiting (bounded) ──► a place ──► runner ──► the log
-
-An agent that hangs costs its place until its timeout, and no resource anything. What does not fit is left out, and the
-log says how much.
+Alerts have their own queue and their own limit, so an alert agent that hangs never delays a resource. If the queue is
+full, further alerts are dropped and their number is logged.
 """
 
 from __future__ import annotations
@@ -19,7 +17,7 @@ MAX_PARALLEL = 4
 MAX_WAITING = 1_000
 MAX_TIMEOUT_MS = 24 * 3_600_000
 GUARD_MARGIN_MS = 5_000
-"""How long after an agent's timeout its runner may still be silent before it is killed itself."""
+"""If a runner has not finished this long after its agent's timeout, it is killed."""
 ALERT_TIMER = "alert "
 
 
@@ -30,24 +28,26 @@ class Alerts:
         self._serial = 0
         self._waiting: deque[RunAlert] = deque()
         self._running: dict[str, RunAlert] = {}
-        self._left_out = 0
+        self._dropped = 0
 
     def on_started(self, incarnation: str) -> None:
         self._incarnation = incarnation
 
     def run(self, message: RunAlert) -> None:
+        """Queue a call of an alert agent, or drop it if the queue is full."""
         if len(self._waiting) >= MAX_WAITING:
-            self._left_out += 1
-            if self._left_out > 1:
+            self._dropped += 1
+            if self._dropped > 1:
                 return
             self._outbox.log(
                 "warning", f"dropping alert {message.alert}: {MAX_WAITING} calls of alert agents are already queued"
             )
             return
         self._waiting.append(message)
-        self._pump()
+        self._start_waiting()
 
-    def _pump(self) -> None:
+    def _start_waiting(self) -> None:
+        """Start queued alerts until MAX_PARALLEL are running."""
         while self._waiting and len(self._running) < MAX_PARALLEL:
             message = self._waiting.popleft()
             self._serial += 1
@@ -68,36 +68,38 @@ class Alerts:
                     ),
                 )
             )
-        if self._left_out and not self._waiting:
+        if self._dropped and not self._waiting:
             self._outbox.log(
-                "warning", f"{self._left_out} calls of alert agents were dropped because the queue was full"
+                "warning", f"{self._dropped} calls of alert agents were dropped because the queue was full"
             )
-            self._left_out = 0
+            self._dropped = 0
 
-    def ended(self, job: str, outcome: AgentResult) -> None:
+    def on_job_ended(self, job: str, outcome: AgentResult) -> None:
         message = self._running.pop(job)
         self._outbox.disarm(f"{ALERT_TIMER}{job}")
-        self._outbox.log(*_verdict(message, outcome))
-        self._pump()
+        self._outbox.log(*_log_line(message, outcome))
+        self._start_waiting()
 
-    def overdue(self, job: str) -> None:
-        """The guard's time is up: the runner is stuck."""
+    def on_overdue(self, job: str) -> None:
+        """Kill a runner that has not finished although its agent's timeout is long past."""
         if job not in self._running:
-            return  # the timer had run out when it was disarmed
+            return  # the timer fired just before it was disarmed
         alert = self._running[job].alert
         text = f"alert {alert}: killing its runner, which has not responded {GUARD_MARGIN_MS} ms after the timeout"
         self._outbox.log("error", text)
         self._outbox.emit(Execute(f"kill {job}", KillAgent(job=job)))
 
 
-def _verdict(message: RunAlert, outcome: AgentResult) -> tuple[Level, str]:
+def _log_line(message: RunAlert, outcome: AgentResult) -> tuple[Level, str]:
+    """Return the level and text of the log line for a finished alert agent."""
     recipient = message.environment.get("CRM_alert_recipient", "")
     name = f"alert {message.alert}" + (f" to {recipient}" if recipient else "")
     what = message.environment.get("CRM_alert_kind", "")
     if outcome.status == "done" and outcome.rc == 0:
         return ("debug", f"{name} ({what}): {outcome.exec_ms} ms")
-    said = outcome.exit_reason or outcome.output.rpartition("\n")[2]
+    details = outcome.exit_reason or outcome.output.rpartition("\n")[2]
     return (
         "warning",
-        f"{name} ({what}): {message.path} failed ({outcome.status}, rc {outcome.rc})" + (f": {said}" if said else ""),
+        f"{name} ({what}): {message.path} failed ({outcome.status}, rc {outcome.rc})"
+        + (f": {details}" if details else ""),
     )

@@ -26,25 +26,30 @@ class Cleanup:
         self._resources = resources
         self._slots = slots
         self._recurring = recurring
-        self._forgot: deque[tuple[str, str]] = deque(maxlen=MAX_REMEMBERED_CLEANUPS)
+        self._completed: deque[tuple[str, str]] = deque(maxlen=MAX_REMEMBERED_CLEANUPS)
+        """The (resource id, user_data) of recent cleanups. A repeated request must not delete newer operations."""
 
     def forget(self, message: ForgetResource) -> None:
+        """Cancel the resource's operations and delete its history.
+
+        If an agent is running, `finish` follows its exit.
+        """
         queue = self._resources.queues.get(message.resource_id)
-        if queue is None or (message.user_data and (message.resource_id, message.user_data) in self._forgot):
-            self._forgot.append((message.resource_id, message.user_data))
+        if queue is None or (message.user_data and (message.resource_id, message.user_data) in self._completed):
+            self._completed.append((message.resource_id, message.user_data))
             self._outbox.send(CRMD, Forgotten(resource_id=message.resource_id, user_data=message.user_data))
             return
-        if message.user_data and message.user_data in queue.forgetters:
-            return  # asked again; what was ordered since the first time is not to be forgotten
+        if message.user_data and message.user_data in queue.pending_cleanups:
+            return  # a repeated request must not cancel operations that came after the first
         self._recurring.withdraw_all(queue)
         for task in queue.waiting:
-            self._outbox.send(CRMD, cancelled_result(task.order, task.call_id))
+            self._outbox.send(CRMD, cancelled_result(task.request, task.call_id))
         queue.waiting.clear()
         queue.clear_history()
         self._slots.reconsider(queue)
-        queue.forgetters.append(message.user_data)
+        queue.pending_cleanups.append(message.user_data)
         if queue.running is not None:
-            return  # its end is awaited: it must not run on beside what is ordered next
+            return  # the running agent must exit before the resource's next operation starts
         self.finish(queue)
 
     def finish(self, queue: ResourceQueue, drop: str = "") -> None:
@@ -55,7 +60,7 @@ class Cleanup:
             self._resources.save(queue, drop)
         else:
             self._resources.remove(resource_id, drop)
-        for user_data in queue.forgetters:
-            self._forgot.append((resource_id, user_data))
+        for user_data in queue.pending_cleanups:
+            self._completed.append((resource_id, user_data))
             self._outbox.send(CRMD, Forgotten(resource_id=resource_id, user_data=user_data))
-        queue.forgetters.clear()
+        queue.pending_cleanups.clear()

@@ -22,7 +22,9 @@ from ha.machine import Execute, Level, Outbox
 from ha.stonith.msg import DeviceOperation
 
 DEFAULT_TIMEOUT_MS = 20_000
+"""The timeout of a request that gives none. Source: Pacemaker's default-action-timeout."""
 GUARD_MARGIN_MS = 5_000
+"""If a runner has not finished this long after its agent's timeout, it is killed."""
 
 
 class Jobs:
@@ -31,62 +33,65 @@ class Jobs:
         self._slots = slots
         self._incarnation = ""
         self._serial = 0
-        self._tasks: dict[str, ResourceQueue] = {}
+        self._queues: dict[str, ResourceQueue] = {}
+        """The queue whose running task each job belongs to, by job id."""
         self._stamps: dict[tuple[str, str, str], int] = {}
+        """The modification time of each agent's file at its last run, by class, provider and type."""
 
     def on_started(self, incarnation: str) -> None:
         self._incarnation = incarnation
 
     def find(self, job: str) -> Task | None:
         """Return the task that runs as `job`, or None if that job has ended."""
-        queue = self._tasks.get(job)
+        queue = self._queues.get(job)
         return None if queue is None else queue.running
 
     def start_ready(self) -> None:
-        """Begin all that may begin, what was ordered first before the rest."""
+        """Start every task that is ready and has a free slot, oldest first."""
         while (queue := self._slots.next_ready()) is not None:
             self._start(queue)
 
     def _start(self, queue: ResourceQueue) -> None:
+        """Start the queue's first task: run its agent, wait for its adopted job, or forward it to stonithd."""
         task = queue.waiting[0]
         adopted = task.job != ""
         job = task.job or self._new_job_id()
         queue.begin(job, self._outbox.now)
         self._slots.reconsider(queue)
-        self._tasks[job] = queue
-        self._outbox.arm_in(f"guard {job}", timeout_ms(task.order) + GUARD_MARGIN_MS)
+        self._queues[job] = queue
+        self._outbox.arm_in(f"guard {job}", timeout_ms(task.request) + GUARD_MARGIN_MS)
         if task.is_fence_device:
             self._outbox.send(STONITHD, _device_operation(task))
             return
         self._slots.acquire(task)
-        order = task.order
+        request = task.request
         if adopted:
-            operation = "monitor" if task.attempt == CONFIRM else order.operation
-            request: RunAgent | AwaitAgent = AwaitAgent(
-                job=job, resource=queue.means_for(order)[0], operation=operation
+            operation = "monitor" if task.attempt == CONFIRM else request.operation
+            call: RunAgent | AwaitAgent = AwaitAgent(
+                job=job, resource=queue.agent_and_parameters(request)[0], operation=operation
             )
         else:
-            request = _request(queue, task, job, order.operation, timeout_ms(order))
-        self._outbox.emit(Execute(f"run {job}", request))
+            call = _agent_call(queue, task, job, request.operation, timeout_ms(request))
+        self._outbox.emit(Execute(f"run {job}", call))
 
-    def try_again(self, job: str, operation: str, attempt: int, timeout_ms: int) -> None:
-        """For the stop ladder: the task that runs as `job` goes on as another one, in its place and slot."""
-        queue = self._tasks.pop(job)
+    def run_next_step(self, job: str, operation: str, attempt: int, timeout_ms: int) -> None:
+        """Continue the task of `job` with another agent call, for a stop escalation. The task keeps its slot."""
+        queue = self._queues.pop(job)
         task = queue.running
         assert task is not None
         task.job, task.attempt = self._new_job_id(), attempt
-        self._tasks[task.job] = queue
-        # Dropped before the next is written: of one order there is one job at any instant. Should we die between the
-        # two, nothing has answered the order, and the crmd repeats it.
+        self._queues[task.job] = queue
+        # The old job is dropped first, so that a request never has two. If lrmd dies in between, the request is
+        # unanswered and the crmd repeats it.
         self.drop(job)
         self._outbox.arm_in(f"guard {task.job}", timeout_ms + GUARD_MARGIN_MS)
-        self._outbox.emit(Execute(f"run {task.job}", _request(queue, task, task.job, operation, timeout_ms)))
+        self._outbox.emit(Execute(f"run {task.job}", _agent_call(queue, task, task.job, operation, timeout_ms)))
 
-    def agent_seen(self, job: str, stamp: int) -> None:
-        """An agent that was replaced, by an upgrade of its package say, may promise other things."""
-        queue = self._tasks[job]
+    def check_agent_version(self, job: str, stamp: int) -> None:
+        """Inform the crmd if the job's agent file has changed since its last run, since its metadata may differ now."""
+        queue = self._queues[job]
         assert queue.running is not None
-        agent, _ = queue.means_for(queue.running.order)
+        agent, _ = queue.agent_and_parameters(queue.running.request)
         key = (agent.agent_class, agent.provider, agent.agent_type)
         known = self._stamps.get(key, stamp)
         if stamp:
@@ -97,17 +102,17 @@ class Jobs:
         self._outbox.log("info", f"agent {':'.join(filter(None, key))} has changed")
         self._outbox.send(CRMD, changed)
 
-    def stonithd_connected(self) -> None:
-        """Say again what a stonithd that went away may not have heard."""
-        running = [queue.running for queue in self._tasks.values()]
+    def on_stonithd_connected(self) -> None:
+        """Resend the pending fence device operations, which a restarted stonithd may have lost."""
+        running = [queue.running for queue in self._queues.values()]
         for task in running:
             if task is not None and task.is_fence_device:
                 self._outbox.send(STONITHD, _device_operation(task))
 
     def interrupt(self, task: Task, why: str, level: Level = "warning") -> None:
         """Kill the agent of a running task. Its result will count as cancelled, not as failed."""
-        task.cut = True
-        self._outbox.log(level, f"killing {describe(task.order)}: {why}")
+        task.interrupted = True
+        self._outbox.log(level, f"killing {describe(task.request)}: {why}")
         self.kill(task.job)
 
     def kill(self, job: str) -> None:
@@ -120,7 +125,7 @@ class Jobs:
 
     def release(self, job: str) -> ResourceQueue:
         """Stop tracking a job, free its slot, and return the queue in which its task runs."""
-        queue = self._tasks.pop(job)
+        queue = self._queues.pop(job)
         assert queue.running is not None
         assert queue.running.job == job
         self._slots.release(queue.running)
@@ -131,36 +136,36 @@ class Jobs:
         return f"{self._incarnation}.{self._serial}"
 
 
-def _request(queue: ResourceQueue, task: Task, job: str, operation: str, timeout_ms: int) -> RunAgent:
-    order = task.order
-    resource, parameters = queue.means_for(order)
+def _agent_call(queue: ResourceQueue, task: Task, job: str, operation: str, timeout_ms: int) -> RunAgent:
+    request = task.request
+    resource, parameters = queue.agent_and_parameters(request)
     ticket = Ticket(
-        order=order, call_id=task.call_id, queued_ms=task.queued_ms, attempt=task.attempt, victims=task.victims,
+        order=request, call_id=task.call_id, queued_ms=task.queued_ms, attempt=task.attempt, victims=task.victims,
         evidence=task.evidence,
     )  # fmt: skip
     return RunAgent(
         job=job,
         resource=resource,
         operation=operation,
-        interval_ms=order.interval_ms,
+        interval_ms=request.interval_ms,
         timeout_ms=timeout_ms,
         parameters=parameters,
-        meta=order.meta,
+        meta=request.meta,
         ticket=encode(ticket),
     )
 
 
-def timeout_ms(order: RunOperation) -> int:
-    return order.timeout_ms or DEFAULT_TIMEOUT_MS
+def timeout_ms(request: RunOperation) -> int:
+    return request.timeout_ms or DEFAULT_TIMEOUT_MS
 
 
 def _device_operation(task: Task) -> DeviceOperation:
-    order = task.order
+    request = task.request
     return DeviceOperation(
         request_id=task.job,
-        device=order.resource.id,
-        agent=order.resource.agent_type,
-        operation=order.operation,
-        timeout_ms=timeout_ms(order),
-        parameters=order.parameters,
+        device=request.resource.id,
+        agent=request.resource.agent_type,
+        operation=request.operation,
+        timeout_ms=timeout_ms(request),
+        parameters=request.parameters,
     )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The LRM's machine: takes events apart and hands them to the queues, the slots and the restart's adoption."""
+"""The Machine of lrmd: builds its parts, and dispatches events to them."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from ha.lrm.core.adoption import Adoption
 from ha.lrm.core.alerts import ALERT_TIMER, Alerts
 from ha.lrm.core.cleanup import Cleanup
 from ha.lrm.core.completion import Completion
-from ha.lrm.core.departure import ORDER_TIMER, Departure
+from ha.lrm.core.emergency_stop import STOP_ORDER_TIMER, EmergencyStop
 from ha.lrm.core.jobs import Jobs
-from ha.lrm.core.metadata import Asker, MetadataCache
+from ha.lrm.core.metadata import MetadataCache, Requester
 from ha.lrm.core.peers import CRMD, RMD, STONITHD
 from ha.lrm.core.recurring import RecurringOperations
 from ha.lrm.core.requests import Requests
@@ -74,8 +74,7 @@ from ha.runner.model import Adopted
 from ha.stonith.msg import DeviceOperationDone
 
 MAX_HELD_MESSAGES = 10_000
-"""Messages that wait for the adoption of earlier jobs to end (milliseconds). Beyond it they are refused in the log:
-the crmd repeats them."""
+"""The number of messages that may wait for adoption to finish. Further ones are dropped, and the crmd repeats them."""
 
 
 class ResourceManager:
@@ -92,47 +91,50 @@ class ResourceManager:
         self._cleanup = Cleanup(outbox, resources, slots, recurring)
         self._requests = Requests(outbox, resources, slots, jobs, recurring)
         self._completion = Completion(outbox, resources, slots, jobs, recurring, self._cleanup, watches)
-        self._departure = Departure(outbox, resources, slots, jobs, self._requests)
+        self._emergency_stop = EmergencyStop(outbox, resources, slots, jobs, self._requests)
         self._alerts = Alerts(outbox)
         self._adoption: Adoption | None = None
+        """Set from the start of lrmd until the previous lrmd's jobs have been adopted."""
         self._held: deque[Received] = deque()
         self._metadata = MetadataCache()
-        self._searches: dict[int, tuple[Asker, str]] = {}
+        self._searches: dict[int, tuple[Requester, str]] = {}
+        """The requester and request id of each pending ListAgents, by serial number."""
         self._search_serial = 0
         self._wall_offset_ms: int | None = None
-        self._found: Adopted | None = None  # what was found before the wall clock was known
+        self._found: Adopted | None = None
+        """The previous lrmd's jobs and records, if they were read before the wall clock was known."""
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
         self._outbox.begin(now)
         match event:
             case Started():
-                self._start(event)
+                self._on_started(event)
             case Wall(offset_ms):
-                self._set_wall(offset_ms)
+                self._on_wall_clock(offset_ms)
             case Received() if self._adoption is not None:
                 self._hold(event)
             case Received(sender, message):
-                self._receive(sender, message)
+                self._on_message(sender, message)
             case Fired(timer):
                 self._on_timer(timer)
             case Finished(operation, outcome):
-                self._finish(operation, outcome)
+                self._on_finished(operation, outcome)
             case Connected(peer) if peer == STONITHD:
-                self._jobs.stonithd_connected()
+                self._jobs.on_stonithd_connected()
             case Connected() | Lost() | Stopping():
                 pass  # a peer that reconnects repeats its requests, and runners outlive lrmd
         return self._outbox.take()
 
     def _on_timer(self, timer: str) -> None:
-        if timer == ORDER_TIMER:
-            self._departure.wait_no_longer()
+        if timer == STOP_ORDER_TIMER:
+            self._emergency_stop.start_stops()
             return
         if timer.startswith(ALERT_TIMER):
-            self._alerts.overdue(timer.removeprefix(ALERT_TIMER))
+            self._alerts.on_overdue(timer.removeprefix(ALERT_TIMER))
             return
         kind, _, name = timer.partition(" ")
         if kind == "guard":
-            self._completion.overdue(name)
+            self._completion.on_overdue(name)
         elif kind == "delay":
             serial, resource_id = name.split(" ", 1)
             self._requests.on_delay_passed(int(serial), resource_id)
@@ -140,11 +142,11 @@ class ResourceManager:
             assert kind == "recur", timer
             operation, interval, resource_id = name.split(" ", 2)
             self._recurring.on_due(operation, int(interval), resource_id)
-        self._departure.proceed()
+        self._emergency_stop.proceed()
 
     # Start -----------------------------------------------------------------------------------------------------------
 
-    def _start(self, event: Started) -> None:
+    def _on_started(self, event: Started) -> None:
         self._jobs.on_started(event.incarnation)
         self._alerts.on_started(event.incarnation)
         chance = random.Random(event.seed)
@@ -161,7 +163,7 @@ class ResourceManager:
 
     # Messages --------------------------------------------------------------------------------------------------------
 
-    def _receive(self, sender: Local | Remote | Client | Wire, message: Message) -> None:
+    def _on_message(self, sender: Local | Remote | Client | Wire, message: Message) -> None:
         if isinstance(sender, (Remote, Wire)):
             self._outbox.log(
                 "warning",
@@ -176,20 +178,20 @@ class ResourceManager:
             case ListAgents():
                 self._find_agents(message, sender)
             case DeviceOperationDone() if sender == STONITHD:
-                self._completion.device_done(message)
+                self._completion.on_device_result(message)
             case StopResources() if sender == RMD:
-                self._departure.begin()
-            case ForgetResource() if self._departure.has_begun:
+                self._emergency_stop.begin()
+            case ForgetResource() if self._emergency_stop.has_begun:
                 pass  # a resource that is being stopped keeps its history; the crmd asks again
             case ForgetResource() if sender == CRMD:
-                self._departure.before_cleanup(message.resource_id)
+                self._emergency_stop.before_cleanup(message.resource_id)
                 self._cleanup.forget(message)
             case RunOperation() if sender == CRMD:
                 self._requests.on_request(message)
             case CancelOperation() if sender == CRMD:
                 self._recurring.cancel(message)
             case WithdrawBeginnings() if sender == CRMD:
-                self._requests.withdraw_beginnings()
+                self._requests.cancel_activations()
             case GetHistory() if sender == CRMD:
                 self._outbox.send(CRMD, self._history())
             case RunAlert() if sender == CRMD:
@@ -201,39 +203,39 @@ class ResourceManager:
         results, running = self._resources.history()
         return History(results=results, running=running, doubtful=self._resources.with_unknown_state())
 
-    # What has ended --------------------------------------------------------------------------------------------------
+    # Finished operations ---------------------------------------------------------------------------------------------
 
-    def _finish(self, operation: str, outcome: object) -> None:
+    def _on_finished(self, operation: str, outcome: object) -> None:
         kind, _, name = operation.partition(" ")
         match kind, outcome:
             case "adopt", Adopted():
                 self._adopt(outcome)
             case "run", AgentResult():
-                self._jobs.agent_seen(name, outcome.agent_stamp)
-                self._completion.ended(name, outcome)
-                self._departure.proceed()
+                self._jobs.check_agent_version(name, outcome.agent_stamp)
+                self._completion.on_job_ended(name, outcome)
+                self._emergency_stop.proceed()
             case "alert", AgentResult():
-                self._alerts.ended(name, outcome)
+                self._alerts.on_job_ended(name, outcome)
             case "find", ProcessFound() | ProcessUnknown():
-                self._watches.found(int(name), outcome)
+                self._watches.on_process_found(int(name), outcome)
             case "watch", ProcessEnded():
-                self._watches.ended(int(name))
+                self._watches.on_process_ended(int(name))
             case "evidence", EvidenceKept() | OSError():
                 self._completion.on_evidence_saved(name, outcome)
-                self._departure.proceed()
+                self._emergency_stop.proceed()
             case "slay", ProcessesKilled() | OSError():
                 self._completion.on_processes_killed(name, outcome)
-                self._departure.proceed()
+                self._emergency_stop.proceed()
             case "stop-order", StopOrder() | OSError():
-                self._departure.ordered(outcome)
+                self._emergency_stop.on_stop_order(outcome)
             case "metadata", MetadataRead():
-                self._tell_metadata(int(name), outcome)
+                self._answer_metadata(int(name), outcome)
             case "agents", AgentsFound():
-                asker, request_id = self._searches.pop(int(name))
-                self._answer(asker, Agents(request_id=request_id, names=list(outcome.names)))
+                requester, request_id = self._searches.pop(int(name))
+                self._answer(requester, Agents(request_id=request_id, names=list(outcome.names)))
             case "agents", OSError():
-                asker, request_id = self._searches.pop(int(name))
-                self._answer(asker, Agents(request_id=request_id, names=[]))
+                requester, request_id = self._searches.pop(int(name))
+                self._answer(requester, Agents(request_id=request_id, names=[]))
                 self._outbox.log("warning", f"cannot list agents: {outcome}")
             case (("keep" | "drop" | "kill" | "unwatch"), Done()):
                 pass
@@ -242,7 +244,7 @@ class ResourceManager:
             case _:
                 raise AssertionError(f"{operation} ended in {outcome!r}")
 
-    def _set_wall(self, offset_ms: int) -> None:
+    def _on_wall_clock(self, offset_ms: int) -> None:
         self._wall_offset_ms = offset_ms
         self._completion.on_wall_clock(offset_ms)
         found, self._found = self._found, None
@@ -250,38 +252,39 @@ class ResourceManager:
             self._adopt(found)
 
     def _adopt(self, adopted: Adopted) -> None:
+        """Take over the previous lrmd's jobs and records, then handle the messages that waited for that."""
         if self._wall_offset_ms is None:
-            self._found = adopted  # results among it are dated
+            self._found = adopted  # their results need the wall clock for timestamps
             return
         assert self._adoption is not None
-        self._adoption.take_up(adopted)
+        self._adoption.adopt(adopted)
         self._adoption = None
         while self._held:
             event = self._held.popleft()
-            self._receive(event.sender, event.message)
+            self._on_message(event.sender, event.message)
 
     # Agents on disk --------------------------------------------------------------------------------------------------
 
-    def _read_metadata(self, request: GetMetadata, asker: Asker) -> None:
-        reading = self._metadata.ask(request, asker)
+    def _read_metadata(self, request: GetMetadata, requester: Requester) -> None:
+        reading = self._metadata.ask(request, requester)
         if reading is None:
             return
         serial, what = reading
         self._outbox.emit(Execute(f"metadata {serial}", what))
 
-    def _tell_metadata(self, serial: int, read: MetadataRead) -> None:
-        waiting, rc, xml, reason = self._metadata.answered(serial, read)
-        for asker, request_id in waiting:
-            self._answer(asker, Metadata(request_id=request_id, rc=rc, xml=xml, reason=reason))
+    def _answer_metadata(self, serial: int, read: MetadataRead) -> None:
+        waiting, rc, xml, reason = self._metadata.on_read(serial, read)
+        for requester, request_id in waiting:
+            self._answer(requester, Metadata(request_id=request_id, rc=rc, xml=xml, reason=reason))
 
-    def _find_agents(self, request: ListAgents, asker: Asker) -> None:
+    def _find_agents(self, request: ListAgents, requester: Requester) -> None:
         self._search_serial += 1
-        self._searches[self._search_serial] = (asker, request.request_id)
+        self._searches[self._search_serial] = (requester, request.request_id)
         what = FindAgents(agent_class=request.agent_class, provider=request.provider)
         self._outbox.emit(Execute(f"agents {self._search_serial}", what))
 
-    def _answer(self, asker: Asker, message: Message) -> None:
-        if isinstance(asker, Client):
-            self._outbox.reply(asker, message)
+    def _answer(self, requester: Requester, message: Message) -> None:
+        if isinstance(requester, Client):
+            self._outbox.reply(requester, message)
         else:
-            self._outbox.send(asker, message)
+            self._outbox.send(requester, message)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Meta-data of agents, asked for again and again by crmd and shells: read once per version of the agent's file."""
+"""Caches agent metadata, which the crmd and the tools request often. It is read once for each version of an agent."""
 
 from __future__ import annotations
 
@@ -12,37 +12,41 @@ from ha.lrm.msg import GetMetadata
 from ha.machine import Client, Local
 
 MAX_CACHED_AGENTS = 256
-"""Beyond it the longest unused is dropped and read again when asked for."""
+"""The size of the cache. The least recently used entry is dropped first."""
 
-Asker = Local | Client
+Requester = Local | Client
 AgentKey = tuple[str, str, str]
 
 
 class Reading(Struct):
-    """A reading under way: for whom, and what was known of the agent when it began (checksum, xml)."""
+    """A read of one agent's metadata that is in progress."""
 
     key: AgentKey
     known: tuple[str, str]
-    waiting: list[tuple[Asker, str]] = []
+    """The cached (checksum, XML) at the start of the read, or two empty strings."""
+    waiting: list[tuple[Requester, str]] = []
+    """The requesters, with their request ids."""
 
 
 class MetadataCache:
-    """Who waits for which agent's meta-data, and what is known by checksum."""
+    """Holds each agent's metadata with the checksum of its file, and merges concurrent requests for one agent."""
 
     def __init__(self) -> None:
         self._known: OrderedDict[AgentKey, tuple[str, str]] = OrderedDict()
         self._readings: dict[int, Reading] = {}
         self._serial = 0
 
-    def ask(self, request: GetMetadata, asker: Asker) -> tuple[int, ReadMetadata] | None:
-        """The reading to be done, numbered; None when an equal one is under way."""
+    def ask(self, request: GetMetadata, requester: Requester) -> tuple[int, ReadMetadata] | None:
+        """Register a request. Return the serial number and the read to execute, or None if that read is already
+        running.
+        """
         key = (request.agent_class, request.provider, request.agent_type)
         for reading in self._readings.values():
             if reading.key == key:
-                reading.waiting.append((asker, request.request_id))
+                reading.waiting.append((requester, request.request_id))
                 return None
         self._serial += 1
-        reading = Reading(key, self._known.get(key, ("", "")), [(asker, request.request_id)])
+        reading = Reading(key, self._known.get(key, ("", "")), [(requester, request.request_id)])
         self._readings[self._serial] = reading
         return self._serial, ReadMetadata(
             agent_class=request.agent_class,
@@ -51,8 +55,8 @@ class MetadataCache:
             known=reading.known[0],
         )
 
-    def answered(self, serial: int, read: MetadataRead) -> tuple[list[tuple[Asker, str]], int, str, str]:
-        """Who is to be told (asker, request_id), and what: rc, xml, reason."""
+    def on_read(self, serial: int, read: MetadataRead) -> tuple[list[tuple[Requester, str]], int, str, str]:
+        """Cache the outcome of a read. Return the waiting requesters and their answer: exit code, XML and reason."""
         reading = self._readings.pop(serial)
         self._known.pop(reading.key, None)
         entry = reading.known if read.unchanged else (read.checksum, read.xml)

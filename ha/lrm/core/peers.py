@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The addresses of the local workers that lrmd talks to."""
+"""The addresses of the local workers that lrmd exchanges messages with."""
 
 from __future__ import annotations
 

@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One resource: its queue of operations, its recurring operations, its history. No effects are made here.
+"""The state of one resource: its queue of tasks, its recurring operations and its history. Nothing here emits effects.
 
-A task is in one of three places, and only these functions move it:
+    waiting ──begin──► running ──end──► finished; the result is in the history
+       └──withdraw──► cancelled
 
-    queued ──begin──► running ──end──► gone (its result is history)
-       └──────────────withdraw─────────► gone (cancelled)
-
-Operations of one resource run one at a time, in the order in which they came.
+The operations of one resource run one at a time, in the order of their arrival.
 """
 
 from __future__ import annotations
@@ -20,90 +18,107 @@ from ha.lrm.model.records import RecurringRecord, ResourceRecord
 from ha.lrm.msg import ARRIVES_FROM, OperationResult, Resource, RunOperation
 
 MAX_RECENT_RESULTS = 8
-"""Results kept for orders that are repeated. The crmd repeats what it has no answer to, never older ones."""
+"""The number of results that are kept for repeated requests. The crmd repeats only its latest ones."""
 
-TELLS_NO_STATE = frozenset({"notify", "meta-data", "validate-all"})
-KEEPS_RECURRING = TELLS_NO_STATE | {"monitor"}
-"""Operations that leave the resource's state alone. Any other ends the recurring ones: a monitor of the old state
-must not report a failure of the new one. The scheduler orders them anew. (Pacemaker's controller does likewise.)"""
+STATELESS_OPERATIONS = frozenset({"notify", "meta-data", "validate-all"})
+"""The operations whose result says nothing about the state of the resource."""
+KEEPS_RECURRING = STATELESS_OPERATIONS | {"monitor"}
+"""The operations that do not change the resource's state.
 
-RUN_ONCE = frozenset({"monitor", "start", "stop", "promote", "demote", "migrate_to", "migrate_from"})
-"""Operations that a second orderer need not have run again: what is under way does what it wants. A second migrate_to
-would even fail, for the resource has gone, and have it restarted; and slow probes would pile up."""
+Any other cancels the recurring operations, because a monitor for the old state would report the new one as a failure.
+The scheduler then requests them again. Pacemaker's controller does the same.
+"""
 
-BEGINNINGS = frozenset({"start", "promote", "migrate_to", "migrate_from"})
+MERGEABLE = frozenset({"monitor", "start", "stop", "promote", "demote", "migrate_to", "migrate_from"})
+"""The operations for which a second, equal request is merged with the pending one.
+
+A second migrate_to would fail and cause a restart, since the resource has already left. Slow probes would pile up.
+"""
+
+ACTIVATIONS = frozenset({"start", "promote", "migrate_to", "migrate_from"})
+"""The operations that make a resource active or promoted, on this node or another."""
 STOPS = frozenset({"stop", "demote"})
-BEGIN_WITH = frozenset({"start", "migrate_from"})
+STARTS = frozenset({"start", "migrate_from"})
 RELOADS = frozenset({"reload", "reload-agent"})
 
 STOP, STOP_AGAIN, CONFIRM = 1, 2, 3
+"""The steps of a stop escalation (`Task.attempt`). A task that is not a stop always has the first."""
 
 RecurringKey = tuple[str, int]
-"""Operation and interval_ms: what names a recurring operation of a resource."""
+"""The operation name and interval_ms, which identify a recurring operation within its resource."""
 
 
 class Recurring(Struct, eq=False):
-    """A repeated operation; `last` is the newest result that was reported.
+    """A recurring operation, such as a monitor."""
 
-    `alarmed`: it became due while a run of it was under way, which may have looked too early.
-    """
-
-    order: RunOperation
+    request: RunOperation
     call_id: int
     last: OperationResult | None = None
-    alarmed: bool = False
+    """The latest result that was reported to the crmd."""
+    is_due_again: bool = False
+    """It became due during a run, which may have checked too early. The next run then follows at once."""
 
     @property
     def key(self) -> RecurringKey:
-        return (self.order.operation, self.order.interval_ms)
+        return (self.request.operation, self.request.interval_ms)
 
 
 class Task(Struct, eq=False):
-    """One run of an operation, waiting or under way.
+    """One run of an operation, waiting or running."""
 
-    `job` is "" until it begins; an adopted task has one from the start. `recurring` is None for a one-shot order.
-    `attempt`, `victims` and `evidence` are the stop ladder's (`ha.lrm.core.ladder`).
-    `discard`: nobody wants the result any more, the queue only waits for the end. `cut`: killed for an urgent stop.
-    `delayed`: its start-delay has not passed yet; it keeps its place in the queue and takes no slot.
-    """
-
-    order: RunOperation
+    request: RunOperation
     call_id: int
     queued_ms: int
     serial: int
+    """Orders the tasks of all resources by arrival."""
     recurring: Recurring | None = None
+    """The recurring operation that this is a run of, or None for a one-shot operation."""
     job: str = ""
+    """The job id, or "" until the task starts. An adopted task has one while it still waits."""
     begun_ms: int = 0
     discard: bool = False
-    cut: bool = False
+    """The result is no longer wanted. The queue only waits for the agent to exit."""
+    interrupted: bool = False
+    """The agent is being killed to make way for another operation."""
     delayed: bool = False
+    """Its start-delay has not passed. It keeps its place in the queue, and takes no slot."""
     killed: bool = False
+    """Its runner was killed for not finishing after the timeout."""
     attempt: int = STOP
     victims: int = 0
+    """The number of processes that the stop escalation killed."""
     evidence: str = ""
+    """The path of the stop escalation's evidence file."""
 
     @property
     def is_fence_device(self) -> bool:
-        return self.order.resource.agent_class == "stonith"
+        return self.request.resource.agent_class == "stonith"
 
 
 class ResourceQueue(Struct, eq=False):
+    """The tasks, recurring operations and results of one resource."""
+
     resource: Resource
     waiting: deque[Task] = field(default_factory=deque)
     running: Task | None = None
     recurring: dict[RecurringKey, Recurring] = {}
     last: OperationResult | None = None
+    """The result of the latest one-shot operation that shows the resource's state."""
     last_failure: OperationResult | None = None
     recent: deque[OperationResult] = field(default_factory=lambda: deque(maxlen=MAX_RECENT_RESULTS))
     last_call_id: int = 0
-    forgetters: list[str] = []  # user_data of ForgetResource to be answered at the end
+    pending_cleanups: list[str] = []
+    """The user_data of each ForgetResource that is answered when the running agent has exited."""
     has_migrated: bool = False
-    """To another node, as the last thing it did here; until a DC was told that did not know."""
+    """The latest operation moved the resource to another node. Cleared when a second migrate_to has been rejected."""
     runs_with: dict[str, str] | None = None
-    """The parameters with which it was started, reloaded or found running last. It has to be stopped with these: the
-    configuration may have others by now, or none."""
+    """The parameters with which the resource was last started, reloaded or found running.
+
+    It must be stopped with these, even if the configuration has changed since.
+    """
     runs_by: Resource | None = None
-    """Its agent then, which has to stop it, too: another one would not find it, and say that it is stopped."""
+    """The agent of that operation. The same agent must stop the resource: another would wrongly report it as stopped.
+    """
 
     # Tasks -----------------------------------------------------------------------------------------------------------
 
@@ -123,13 +138,16 @@ class ResourceQueue(Struct, eq=False):
         return task
 
     def put_back(self) -> None:
-        """The running task turned out not to have begun."""
+        """Return the running task to the head of the queue, because its agent turned out never to have started."""
         task = self.end()
         task.job = ""
         self.waiting.appendleft(task)
 
     def withdraw(self, recurring: Recurring) -> None:
-        """Take a recurring operation out, wherever it is. A run under way goes on, its result is nobody's."""
+        """Remove a recurring operation and its waiting run.
+
+        A run in progress continues, but its result is discarded.
+        """
         assert self.recurring.get(recurring.key) is recurring
         del self.recurring[recurring.key]
         self.waiting = deque(task for task in self.waiting if task.recurring is not recurring)
@@ -137,87 +155,103 @@ class ResourceQueue(Struct, eq=False):
             self.running.discard = True
 
     def tasks(self) -> list[Task]:
-        """All that have not ended, in their order."""
+        """Return the running task and the waiting ones, in order."""
         return [*([self.running] if self.running else []), *self.waiting]
 
-    def beginnings(self) -> list[Task]:
-        """What would make it active, here or elsewhere, and has not begun."""
-        return [task for task in self.waiting if task.job == "" and task.order.operation in BEGINNINGS]
+    def waiting_activations(self) -> list[Task]:
+        """Return the waiting starts, promotions and migrations whose agents have not been started."""
+        return [task for task in self.waiting if task.job == "" and task.request.operation in ACTIVATIONS]
 
     @property
-    def is_ending(self) -> bool:
-        """Whether it was last told to stop, whatever came of that, or is to be forgotten."""
+    def is_stopping(self) -> bool:
+        """Return True if the resource's latest state change, finished or pending, is a stop, or if a cleanup is
+        pending.
+        """
         told = [self.last.operation] if self.last is not None else []
-        told += [task.order.operation for task in self.tasks() if task.order.operation not in KEEPS_RECURRING]
-        return bool(self.forgetters) or told[-1:] == ["stop"]
+        told += [task.request.operation for task in self.tasks() if task.request.operation not in KEEPS_RECURRING]
+        return bool(self.pending_cleanups) or told[-1:] == ["stop"]
 
     def is_pending(self, recurring: Recurring) -> bool:
-        """Whether a run of it is waiting or under way."""
+        """Return True if a run of the recurring operation is waiting or running."""
         return any(task.recurring is recurring for task in self.tasks())
 
-    def find_pending(self, order: RunOperation) -> Task | None:
-        """The task of the same order, sent before and not ended yet."""
-        if not order.user_data:
+    def find_pending(self, request: RunOperation) -> Task | None:
+        """Return the unfinished task of an earlier copy of this request, or None."""
+        if not request.user_data:
             return None
-        return next((task for task in self.tasks() if same_order(task.order, order) and not task.discard), None)
+        return next(
+            (task for task in self.tasks() if is_same_request(task.request, request) and not task.discard), None
+        )
 
-    def take_over(self, order: RunOperation) -> bool:
-        """Whether an equal operation is the last that was ordered and has not ended: its result is now the order's.
+    def merge(self, request: RunOperation) -> bool:
+        """Merge the request with the latest pending task if that does the same work, and return True if it was merged.
 
-        The orderer before is a DC of the past, or the same one that has decided anew meanwhile.
+        The task's result then answers the new request. The old one came from a former DC or an aborted transition.
         """
         last = next((task for task in reversed(self.waiting) if task.recurring is None), self.running)
-        if last is None or last.discard or order.operation not in RUN_ONCE or not equal_work(last.order, order):
+        if (
+            last is None
+            or last.discard
+            or request.operation not in MERGEABLE
+            or not does_same_work(last.request, request)
+        ):
             return False
-        if order.interval_ms or (order.operation == "monitor" and last is self.running and self.forgetters):
-            return False  # a recurring operation begins anew, and so does a probe whose result will be forgotten
-        if _of_one_transition(last.order, order):
-            return False  # that waits for both: two instances of a clone have one name here
-        last.order = order
+        if request.interval_ms or (request.operation == "monitor" and last is self.running and self.pending_cleanups):
+            return False  # a recurring operation restarts, and so does a probe whose result a cleanup will delete
+        if _is_same_transition(last.request, request):
+            return False  # the transition waits for both: two instances of a clone share one name here
+        last.request = request
         return True
 
     # History ---------------------------------------------------------------------------------------------------------
 
-    def find_result(self, order: RunOperation) -> OperationResult | None:
-        """The result of the same order, sent before."""
-        if not order.user_data:
+    def find_result(self, request: RunOperation) -> OperationResult | None:
+        """Return the result of an earlier copy of this request, or None."""
+        if not request.user_data:
             return None
-        known = self.recurring.get((order.operation, order.interval_ms))
-        if known is not None and known.last is not None and known.order.user_data == order.user_data:
+        known = self.recurring.get((request.operation, request.interval_ms))
+        if known is not None and known.last is not None and known.request.user_data == request.user_data:
             return known.last
-        return next((result for result in reversed(self.recent) if same_order(result, order)), None)
+        return next((result for result in reversed(self.recent) if is_same_request(result, request)), None)
 
     def remember(self, result: OperationResult, recurring: Recurring | None) -> None:
-        """What a notification says does not take the place of the start: a new DC would not know that it runs here."""
+        """Add a result to the history.
+
+        A notification does not replace the start as the last operation, or a new DC would not know that the resource
+        runs here.
+        """
         if recurring is not None:
             recurring.last = result
         else:
             self.recent.append(result)
-        if result.operation in TELLS_NO_STATE:
+        if result.operation in STATELESS_OPERATIONS:
             return
         if recurring is None:
-            self._note_parameters(result)
+            self._remember_parameters(result)
             self.last = result
             self.has_migrated = result.operation == "migrate_to" and not is_failure(result)
         if is_failure(result):
             self.last_failure = result
 
-    def _note_parameters(self, result: OperationResult) -> None:
+    def _remember_parameters(self, result: OperationResult) -> None:
+        """Update `runs_with` and `runs_by` from a one-shot result."""
         went_well = result.status == "done" and result.rc in codes.NO_FAILURES
         if went_well and (result.operation == "stop" or result.rc == codes.NOT_RUNNING):
             self.runs_with = self.runs_by = None
-        elif result.operation in BEGIN_WITH or (went_well and result.operation in RELOADS | {"monitor"}):
+        elif result.operation in STARTS or (went_well and result.operation in RELOADS | {"monitor"}):
             self.runs_with, self.runs_by = result.parameters, result.resource
 
-    def means_for(self, order: RunOperation) -> tuple[Resource, dict[str, str]]:
-        """The agent, and what it is told."""
-        if order.operation not in STOPS or self.runs_with is None:
-            return order.resource, order.parameters
-        return self.runs_by or order.resource, self.runs_with
+    def agent_and_parameters(self, request: RunOperation) -> tuple[Resource, dict[str, str]]:
+        """Return the agent and parameters for a request. A stop or demote uses those that the resource was started
+        with.
+        """
+        if request.operation not in STOPS or self.runs_with is None:
+            return request.resource, request.parameters
+        return self.runs_by or request.resource, self.runs_with
 
     @property
     def is_promoted(self) -> bool:
-        """As far as the last operation tells."""
+        """Return True if the last one-shot operation shows the resource as promoted."""
         last = self.last
         if last is None or last.status != "done":
             return False
@@ -231,7 +265,9 @@ class ResourceQueue(Struct, eq=False):
         self.recent.clear()
 
     def results(self) -> list[OperationResult]:
-        """What is known, by call id: the last one-shot operation, the last failure, each recurring one."""
+        """Return the last one-shot result, the last failure and the last result of each recurring operation, by call
+        id.
+        """
         known = [self.last, self.last_failure, *(recurring.last for recurring in self.recurring.values())]
         distinct: list[OperationResult] = []
         for result in known:
@@ -240,13 +276,15 @@ class ResourceQueue(Struct, eq=False):
         return sorted(distinct, key=lambda result: (result.call_id, result.operation, result.interval_ms))
 
     def newest_change_s(self) -> int:
-        """The latest date of what is known, 0 when nothing is."""
+        """Return the latest `last_rc_change_s` of the resource's results, or 0 if it has none."""
         return max((result.last_rc_change_s for result in self.results()), default=0)
 
     def unreported(self) -> list[RunOperation]:
-        """Orders without a result yet: waiting, under way, or repeated ones before their first end."""
-        orders = [task.order for task in self.tasks() if task.recurring is None and not task.discard]
-        return orders + [known.order for _, known in sorted(self.recurring.items()) if known.last is None]
+        """Return the requests without a result: pending one-shot operations, and recurring ones before their first
+        result.
+        """
+        requests = [task.request for task in self.tasks() if task.recurring is None and not task.discard]
+        return requests + [known.request for _, known in sorted(self.recurring.items()) if known.last is None]
 
     def record(self) -> ResourceRecord:
         return ResourceRecord(
@@ -254,7 +292,7 @@ class ResourceQueue(Struct, eq=False):
             last=self.last,
             last_failure=self.last_failure,
             recurring=[
-                RecurringRecord(order=known.order, call_id=known.call_id, last=known.last)
+                RecurringRecord(order=known.request, call_id=known.call_id, last=known.last)
                 for _, known in sorted(self.recurring.items())
             ],
             recent=list(self.recent),
@@ -269,39 +307,39 @@ class ResourceQueue(Struct, eq=False):
         queue.recent.extend(record.recent)
         queue.runs_with, queue.runs_by = record.runs_with, record.runs_by
         if record.runs_with is None:
-            for result in record.recent:  # a lrmd before this one, upgraded in place, has kept them there alone
-                queue._note_parameters(result)
+            for result in record.recent:  # an older lrmd, upgraded in place, saved the parameters only there
+                queue._remember_parameters(result)
         for kept in record.recurring:
             known = Recurring(kept.order, kept.call_id, kept.last)
             queue.recurring[known.key] = known
         return queue
 
 
-def same_order(one: RunOperation | OperationResult, other: RunOperation) -> bool:
-    """Whether both speak of the same order; user_data alone would do, were every orderer careful."""
+def is_same_request(one: RunOperation | OperationResult, other: RunOperation) -> bool:
+    """Return True if both belong to the same request. The operation is compared too, in case user_data is reused."""
     return (one.user_data, one.operation, one.interval_ms) == (other.user_data, other.operation, other.interval_ms)
 
 
-def equal_work(one: RunOperation, other: RunOperation) -> bool:
-    """Whether both have the same done, whoever ordered it."""
+def does_same_work(one: RunOperation, other: RunOperation) -> bool:
+    """Return True if both requests would call the agent in the same way, whichever transition they belong to."""
     return (one.operation, one.interval_ms, one.resource, one.parameters, _peers(one)) == (
         other.operation, other.interval_ms, other.resource, other.parameters, _peers(other))  # fmt: skip
 
 
-def _of_one_transition(one: RunOperation, other: RunOperation) -> bool:
-    """By their keys, ACTION:TRANSITION:RC:DC."""
+def _is_same_transition(one: RunOperation, other: RunOperation) -> bool:
+    """Return True if the transition keys (ACTION:TRANSITION:RC:DC) of both requests name the same transition."""
     return ":" in one.user_data and one.user_data.split(":")[1::2] == other.user_data.split(":")[1::2]
 
 
-def _peers(order: RunOperation) -> tuple[str, ...]:
-    """Between which nodes a resource migrates."""
-    if not order.operation.startswith("migrate_"):
-        return (order.meta.get(ARRIVES_FROM, ""),)
-    return tuple(order.meta.get(name, "") for name in ("migrate_source", "migrate_target"))
+def _peers(request: RunOperation) -> tuple[str, ...]:
+    """Return the source and target of a migration. For other operations, return the node from which one may arrive."""
+    if not request.operation.startswith("migrate_"):
+        return (request.meta.get(ARRIVES_FROM, ""),)
+    return tuple(request.meta.get(name, "") for name in ("migrate_source", "migrate_target"))
 
 
 def is_failure(result: OperationResult) -> bool:
-    """Whether the result is not what was expected; the scheduler says what is by meta attribute op_target_rc."""
+    """Return True if the result differs from the scheduler's expectation (op_target_rc), or is an error without one."""
     if result.status == "cancelled":
         return False
     if result.status != "done":

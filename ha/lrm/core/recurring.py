@@ -25,27 +25,31 @@ class RecurringOperations:
         self._jobs = jobs
         self._watches = watches
 
-    def schedule(self, queue: ResourceQueue, order: RunOperation, call_id: int) -> None:
-        former = queue.recurring.get((order.operation, order.interval_ms))
+    def schedule(self, queue: ResourceQueue, request: RunOperation, call_id: int) -> None:
+        """Register a recurring operation, replacing one of the same name and interval, and queue its first run."""
+        former = queue.recurring.get((request.operation, request.interval_ms))
         if former is not None:
             self.withdraw(queue, former)
-        known = Recurring(order, call_id)
+        known = Recurring(request, call_id)
         queue.recurring[known.key] = known
         self._resources.save(queue)
-        if order.start_delay_ms > 0:
-            self._outbox.arm_in(recurring_timer(queue, known), order.start_delay_ms)
+        if request.start_delay_ms > 0:
+            self._outbox.arm_in(recurring_timer(queue, known), request.start_delay_ms)
         else:
-            self._slots.enqueue(queue, order, call_id, known)
+            self._slots.enqueue(queue, request, call_id, known)
 
     def cancel_all(self, queue: ResourceQueue) -> None:
-        """A run that is nobody's any more, also since a refresh or a cancel, must not hold up what comes next."""
+        """Cancel the resource's recurring operations, and kill a discarded run so that it cannot delay the
+        next task.
+        """
         if self.withdraw_all(queue):
             self._resources.save(queue)
         run = queue.running
-        if run is not None and run.discard and not run.cut and not run.is_fence_device:
+        if run is not None and run.discard and not run.interrupted and not run.is_fence_device:
             self._jobs.interrupt(run, "its result is no longer needed, and it may hang", "info")
 
     def withdraw(self, queue: ResourceQueue, known: Recurring) -> None:
+        """Remove a recurring operation with its timer and process watch. The caller saves the record."""
         queue.withdraw(known)
         self._slots.reconsider(queue)
         timer = recurring_timer(queue, known)
@@ -54,6 +58,7 @@ class RecurringOperations:
         self._watches.end(queue, known)
 
     def cancel(self, message: CancelOperation) -> None:
+        """Handle CancelOperation. It is answered even if there is no such operation."""
         queue = self._resources.queues.get(message.resource_id)
         known = queue.recurring.get((message.operation, message.interval_ms)) if queue else None
         if queue is not None and known is not None:
@@ -81,15 +86,15 @@ class RecurringOperations:
         if queue is None or known is None:
             return  # the timer fired just before it was disarmed
         if queue.is_pending(known):
-            known.alarmed = True
+            known.is_due_again = True
             return
-        self._slots.enqueue(queue, known.order, known.call_id, known)
+        self._slots.enqueue(queue, known.request, known.call_id, known)
         self._jobs.start_ready()
 
     def schedule_next_run(self, queue: ResourceQueue, known: Recurring) -> None:
-        self._outbox.arm_in(recurring_timer(queue, known), 0 if known.alarmed else known.order.interval_ms)
-        known.alarmed = False
+        self._outbox.arm_in(recurring_timer(queue, known), 0 if known.is_due_again else known.request.interval_ms)
+        known.is_due_again = False
 
 
 def recurring_timer(queue: ResourceQueue, known: Recurring) -> str:
-    return f"recur {known.order.operation} {known.order.interval_ms} {queue.resource.id}"
+    return f"recur {known.request.operation} {known.request.interval_ms} {queue.resource.id}"

@@ -19,12 +19,12 @@ from ha.machine import Outbox
 
 MAX_RESOURCES = 20_000
 MAX_WAITING_TASKS = 100
-"""Per resource. An order beyond either limit is refused with status `invalid`."""
-IN_THE_WAY = "the resource must be stopped immediately"
+"""The number of tasks that may wait for one resource. A request beyond either limit is rejected as `invalid`."""
+URGENT_STOP = "the resource must be stopped immediately"
 HAS_MIGRATED = "the resource has already migrated"
-"""A DC that is new, or has just changed its mind, did not know it. The agent would call it a failure."""
+"""The reason given to a DC that did not know of the migration. The agent would report a failure instead."""
 
-IS_ENDING = "the resource is being stopped or removed"
+IS_STOPPING = "the resource is being stopped or removed"
 WITHDRAWN = "the DC aborted the transition"
 OVERTAKEN = "a stop was requested before the operation began"
 
@@ -39,73 +39,74 @@ class Requests:
         self._jobs = jobs
         self._recurring = recurring
         self._refusal = ""
+        """The reason why all requests are rejected, or "" while they are accepted."""
 
-    def on_request(self, order: RunOperation) -> None:
+    def on_request(self, request: RunOperation) -> None:
         """Queue an operation, unless the request is a duplicate, out of date or beyond a limit."""
-        stale = self._check_view(order) or self._refusal
-        queue = self._resources.queues.get(order.resource.id)
+        stale = self._check_view(request) or self._refusal
+        queue = self._resources.queues.get(request.resource.id)
         if not stale and queue is not None:
-            if self._answer_duplicate(queue, order):
+            if self._answer_duplicate(queue, request):
                 return
-            if order.operation == "stop":
-                self._slots.reject_waiting(queue, queue.beginnings(), OVERTAKEN)
-            if self._merge(queue, order):
+            if request.operation == "stop":
+                self._slots.reject_waiting(queue, queue.waiting_activations(), OVERTAKEN)
+            if self._merge(queue, request):
                 return
-            stale = _check_migration(queue, order)
-        if refusal := stale or self._check_limits(order, queue):
-            self._outbox.log("warning", f"rejecting {describe(order)}: {refusal}")
-            self._outbox.send(CRMD, refused_result(order, refusal, stale=bool(stale)))
+            stale = _check_migration(queue, request)
+        if refusal := stale or self._check_limits(request, queue):
+            self._outbox.log("warning", f"rejecting {describe(request)}: {refusal}")
+            self._outbox.send(CRMD, refused_result(request, refusal, stale=bool(stale)))
         else:
-            self._accept(order)
+            self._accept(request)
 
-    def _answer_duplicate(self, queue: ResourceQueue, order: RunOperation) -> bool:
+    def _answer_duplicate(self, queue: ResourceQueue, request: RunOperation) -> bool:
         """Return True if this very request was received before. Its result is sent again if it is known."""
-        if (known := queue.find_result(order)) is not None:
+        if (known := queue.find_result(request)) is not None:
             self._outbox.send(CRMD, known)
             return True
-        return queue.find_pending(order) is not None or self._is_first_run_due(queue, order)
+        return queue.find_pending(request) is not None or self._is_registered(queue, request)
 
-    def _merge(self, queue: ResourceQueue, order: RunOperation) -> bool:
+    def _merge(self, queue: ResourceQueue, request: RunOperation) -> bool:
         """Return True if an equal operation is pending. Its result then answers this request."""
-        if not queue.take_over(order):
+        if not queue.merge(request):
             return False
-        text = f"{describe(order)} is already in progress; its result will also answer the new request"
+        text = f"{describe(request)} is already in progress; its result will also answer the new request"
         self._outbox.log("info", text)
         self._slots.reconsider(queue)  # a task that has become urgent needs no slot
-        if order.urgent:
+        if request.urgent:
             self.make_way(queue)
         self._jobs.start_ready()
         return True
 
-    def _accept(self, order: RunOperation) -> None:
-        queue = self._resources.queue_for(order.resource)
-        queue.resource = order.resource
+    def _accept(self, request: RunOperation) -> None:
+        queue = self._resources.queue_for(request.resource)
+        queue.resource = request.resource
         call_id = self._resources.new_call_id(queue)
-        if order.interval_ms > 0:
-            self._recurring.schedule(queue, order, call_id)
+        if request.interval_ms > 0:
+            self._recurring.schedule(queue, request, call_id)
         else:
-            if order.operation not in KEEPS_RECURRING:
+            if request.operation not in KEEPS_RECURRING:
                 self._recurring.cancel_all(queue)
-            if order.urgent:
+            if request.urgent:
                 self.make_way(queue)
-            task = self._slots.enqueue(queue, order, call_id)
-            if order.start_delay_ms > 0 and not order.urgent:
+            task = self._slots.enqueue(queue, request, call_id)
+            if request.start_delay_ms > 0 and not request.urgent:
                 task.delayed = True
-                self._outbox.arm_in(f"delay {task.serial} {queue.resource.id}", order.start_delay_ms)
+                self._outbox.arm_in(f"delay {task.serial} {queue.resource.id}", request.start_delay_ms)
         self._jobs.start_ready()
 
-    def _check_view(self, order: RunOperation) -> str:
+    def _check_view(self, request: RunOperation) -> str:
         """Return the reason to reject a request from an older membership view, or "". A newer view is saved."""
         newest = self._resources.newest_view
-        if order.view is None or order.view == newest:
+        if request.view is None or request.view == newest:
             return ""
-        if newest is not None and order.view < newest:
-            return f"its membership view {order.view.instance} is older than the current view {newest.instance}"
-        self._resources.save_view(order.view)
+        if newest is not None and request.view < newest:
+            return f"its membership view {request.view.instance} is older than the current view {newest.instance}"
+        self._resources.save_view(request.view)
         return ""
 
     def on_delay_passed(self, serial: int, resource_id: str) -> None:
-        """Make a delayed task eligible. It may have been given back or cancelled in the meantime."""
+        """Let a task start after its start-delay, unless it has been cancelled in the meantime."""
         queue = self._resources.queues.get(resource_id)
         task = None if queue is None else next((each for each in queue.waiting if each.serial == serial), None)
         if queue is None or task is None:
@@ -115,36 +116,40 @@ class Requests:
         self._jobs.start_ready()
 
     def refuse_all(self, reason: str) -> None:
-        """Take no order from now on, and give back those that wait. What runs, runs on; nothing is repeated."""
+        """Reject all waiting and future requests, and cancel the recurring operations. Running operations continue."""
         self._refusal = reason
         for _, queue in sorted(self._resources.queues.items()):
             self._recurring.cancel_all(queue)
-            queue.forgetters.clear()  # its end is still to be seen to; the crmd asks again
+            queue.pending_cleanups.clear()  # the resource must still be stopped; the crmd repeats the cleanup
             waiting = [task for task in queue.waiting if task.job == ""]
             for task in waiting:
-                self._outbox.send(CRMD, refused_result(task.order, reason, stale=True))
+                self._outbox.send(CRMD, refused_result(task.request, reason, stale=True))
             queue.waiting = deque(task for task in queue.waiting if task.job != "")
             self._slots.reconsider(queue)
 
-    def withdraw_beginnings(self) -> None:
+    def cancel_activations(self) -> None:
+        """Cancel the starts, promotions and migrations of all resources that are still waiting."""
         for _, queue in sorted(self._resources.queues.items()):
-            if waiting := queue.beginnings():
+            if waiting := queue.waiting_activations():
                 self._slots.reject_waiting(queue, waiting, WITHDRAWN)
         self._jobs.start_ready()
 
     def make_way(self, queue: ResourceQueue) -> None:
-        """For a stop that cannot wait: what runs is killed, as at its timeout; what waits is given back."""
+        """Clear a resource's queue for an urgent stop: kill the running agent and cancel waiting tasks,
+        except stops.
+        """
         for each in queue.waiting:
             each.delayed = False
-        waiting = [task for task in queue.waiting if task.job == "" and task.order.operation not in STOPS]
-        self._slots.reject_waiting(queue, waiting, IN_THE_WAY)
+        waiting = [task for task in queue.waiting if task.job == "" and task.request.operation not in STOPS]
+        self._slots.reject_waiting(queue, waiting, URGENT_STOP)
         task = queue.running
-        if task is None or task.cut or task.order.operation in STOPS or task.is_fence_device:
+        if task is None or task.interrupted or task.request.operation in STOPS or task.is_fence_device:
             return
-        self._jobs.interrupt(task, IN_THE_WAY)
+        self._jobs.interrupt(task, URGENT_STOP)
 
-    def _check_limits(self, order: RunOperation, queue: ResourceQueue | None) -> str:
-        if order.interval_ms < 0 or order.timeout_ms < 0 or order.start_delay_ms < 0:
+    def _check_limits(self, request: RunOperation, queue: ResourceQueue | None) -> str:
+        """Return the reason to reject a request that is invalid or exceeds a limit, or ""."""
+        if request.interval_ms < 0 or request.timeout_ms < 0 or request.start_delay_ms < 0:
             return "its interval, timeout or start delay is negative"
         if queue is None and len(self._resources.queues) >= MAX_RESOURCES:
             return f"the limit of {MAX_RESOURCES} resources is reached"
@@ -152,17 +157,17 @@ class Requests:
             return f"{MAX_WAITING_TASKS} operations are already queued for the resource"
         return ""
 
-    def _is_first_run_due(self, queue: ResourceQueue, order: RunOperation) -> bool:
-        """A repeated order of a recurring operation that waits for its start delay."""
-        known = queue.recurring.get((order.operation, order.interval_ms))
-        return known is not None and order.user_data != "" and known.order.user_data == order.user_data
+    def _is_registered(self, queue: ResourceQueue, request: RunOperation) -> bool:
+        """Return True if this request for a recurring operation is already registered and waits for its first run."""
+        known = queue.recurring.get((request.operation, request.interval_ms))
+        return known is not None and request.user_data != "" and known.request.user_data == request.user_data
 
 
-def _check_migration(queue: ResourceQueue, order: RunOperation) -> str:
+def _check_migration(queue: ResourceQueue, request: RunOperation) -> str:
     """Return the reason to reject a migrate_to of a resource that has left this node or is stopping, or ""."""
-    if order.operation != "migrate_to":
+    if request.operation != "migrate_to":
         return ""
     if queue.running is None and queue.has_migrated:
         queue.has_migrated = False  # reject only once: if the scheduler insists, the agent decides
         return HAS_MIGRATED
-    return IS_ENDING if queue.is_ending else ""
+    return IS_STOPPING if queue.is_stopping else ""

@@ -96,7 +96,7 @@ class Resources:
         queues = [queue for _, queue in sorted(self.queues.items())]
         return (
             [result for queue in queues for result in queue.results()],
-            [order for queue in queues for order in queue.unreported()],
+            [request for queue in queues for request in queue.unreported()],
         )
 
     def _write(self, label: str, name: str, data: bytes | None, drop: str = "") -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Results as the crmd gets them."""
+"""Builds the OperationResult messages for the crmd."""
 
 from __future__ import annotations
 
@@ -18,13 +18,16 @@ def result_of(
     newest_change_s: int,
     deleted: bool,
 ) -> OperationResult:
-    """`previous` is the last reported result of the same recurring operation.
+    """Return the result of a finished task.
 
-    `newest_change_s` is the latest `last_rc_change_s` of the resource. The scheduler tells by it which of two results
-    is the newer one, so it never goes back, whatever was done to the wall clock meanwhile, and two results of one call
-    id differ in it. After a clock was set back a failure may so expire late (failure-timeout), but is never hidden.
+    `previous` is the last reported result of the same recurring operation, and `newest_change_s` the resource's latest
+    `last_rc_change_s`.
+
+    The scheduler orders results by `last_rc_change_s`. That value therefore never decreases, even if the wall clock
+    does, and differs between two results of one call id. After the clock is set back, a failure may expire late
+    (failure-timeout), but is never hidden.
     """
-    order = task.order
+    request = task.request
     started_ms = outcome.started_ms or task.begun_ms
     last_run_s = (started_ms + wall_offset_ms) // 1000
     rc: int = codes.ERR_GENERIC if task.killed else outcome.rc
@@ -35,17 +38,17 @@ def result_of(
     elif previous is not None:
         last_rc_change_s = max(last_rc_change_s, previous.last_rc_change_s + 1)
     return OperationResult(
-        resource=order.resource,
-        operation=order.operation,
-        interval_ms=order.interval_ms,
+        resource=request.resource,
+        operation=request.operation,
+        interval_ms=request.interval_ms,
         call_id=task.call_id,
         rc=rc,
         status=status,
         exit_reason=outcome.exit_reason,
         output=outcome.output,
-        parameters=order.parameters,
-        meta=order.meta,
-        user_data=order.user_data,
+        parameters=request.parameters,
+        meta=request.meta,
+        user_data=request.user_data,
         last_run_s=last_run_s,
         last_rc_change_s=last_rc_change_s,
         queue_ms=max(0, started_ms - task.queued_ms),
@@ -54,41 +57,45 @@ def result_of(
     )
 
 
-def refused_result(order: RunOperation, reason: str, *, stale: bool) -> OperationResult:
-    """For an order that was not accepted: it never ran and is not in the history (call_id 0).
+def refused_result(request: RunOperation, reason: str, *, stale: bool) -> OperationResult:
+    """Return the result for a rejected request, which has call id 0 and is not in the history.
 
-    A stale one, of an older view, counts as cancelled: that says nothing bad of the resource. Others are invalid.
+    A `stale` request is reported as cancelled, which is not a failure of the resource. Any other is invalid.
     """
     status: ExecutionStatus = "cancelled" if stale else "invalid"
-    return _unrun(order, call_id=0, reason=f"operation rejected: {reason}", status=status, deleted=False)
+    return _unrun(request, call_id=0, reason=f"operation rejected: {reason}", status=status, deleted=False)
 
 
-def cancelled_result(order: RunOperation, call_id: int) -> OperationResult:
-    """For an order that waited when its resource was forgotten."""
-    return _unrun(order, call_id=call_id, reason="the resource was removed from lrmd", status="cancelled", deleted=True)
+def cancelled_result(request: RunOperation, call_id: int) -> OperationResult:
+    """Return the result for a request that was still waiting when its resource was cleaned up."""
+    return _unrun(
+        request, call_id=call_id, reason="the resource was removed from lrmd", status="cancelled", deleted=True
+    )
 
 
 def _unrun(
-    order: RunOperation, *, call_id: int, reason: str, status: ExecutionStatus, deleted: bool
+    request: RunOperation, *, call_id: int, reason: str, status: ExecutionStatus, deleted: bool
 ) -> OperationResult:
     return OperationResult(
-        resource=order.resource,
-        operation=order.operation,
-        interval_ms=order.interval_ms,
+        resource=request.resource,
+        operation=request.operation,
+        interval_ms=request.interval_ms,
         call_id=call_id,
         rc=codes.ERR_GENERIC,
         status=status,
         exit_reason=reason,
-        parameters=order.parameters,
-        meta=order.meta,
-        user_data=order.user_data,
+        parameters=request.parameters,
+        meta=request.meta,
+        user_data=request.user_data,
         deleted=deleted,
     )
 
 
-def last_words(result: OperationResult) -> str:
-    """Why it failed: the reason that the agent gives, and the last line beside it, which often names the cause. That
-    one is of the program that the agent runs, say."""
+def failure_details(result: OperationResult) -> str:
+    """Return the explanation of a failure: the agent's exit reason, and the last other line of its output.
+
+    That line often comes from the program that the agent ran, and names the cause.
+    """
     reason = result.exit_reason
     lines = (line.strip() for line in reversed(result.output.splitlines()))
     printed = next((line for line in lines if line and (not reason or reason not in line)), "")
@@ -96,5 +103,6 @@ def last_words(result: OperationResult) -> str:
 
 
 def describe(of: RunOperation | OperationResult) -> str:
+    """Return the name of an operation for the log, such as "monitor of web every 10000 ms"."""
     every = f" every {of.interval_ms} ms" if of.interval_ms else ""
     return f"{of.operation} of {of.resource.id}{every}"

@@ -22,7 +22,7 @@ from ha.lrm.core.unit_steps import (
     SERVICE,
     UNKNOWN_METHOD,
     Ask,
-    Nonsense,
+    InvalidReply,
     Pause,
     Refused,
     Step,
@@ -101,4 +101,4 @@ def _process(row: object) -> Process:
         case (str(), int() as pid, str() as command):
             return Process(pid, command)
         case _:
-            raise Nonsense(f"GetUnitProcesses lists {str(row)[:80]}")
+            raise InvalidReply(f"GetUnitProcesses lists {str(row)[:80]}")

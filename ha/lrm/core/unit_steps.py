@@ -30,28 +30,29 @@ OBJECT_PATH = re.compile(r"/|(/[A-Za-z0-9_]{1,255}){1,20}")
 
 
 class Refused(Exception):
-    """The manager, or the bus, answered a call with an error; `name` is the D-Bus name of it."""
+    """systemd or the bus answered a call with an error. `name` is the D-Bus error name."""
 
     def __init__(self, name: str, text: str) -> None:
         super().__init__(f"{text} ({name})" if text else name)
         self.name = name
 
 
-class Nonsense(Exception):
-    """An answer that is not of the form that the interface promises."""
+class InvalidReply(Exception):
+    """A reply does not have the form that systemd's D-Bus interface defines."""
 
 
 class BusFailure(Struct, frozen=True):
-    """The dialogue came to no end of its own. `late`: its deadline passed; else the bus or an answer was at fault."""
+    """A dialogue ended without an outcome, because of a timeout, a bus error or an invalid reply."""
 
     reason: str
     late: bool = False
+    """The dialogue's timeout has passed."""
     absent: bool = False
-    """This node has no systemd: there is nobody to ask."""
+    """This node has no system bus, and therefore no systemd."""
 
 
 class Ask(Struct, frozen=True):
-    """A method call; what is sent back is the answer's body, a tuple."""
+    """Call a D-Bus method. The result of this step is the reply's body, a tuple."""
 
     method: str
     signature: str = ""
@@ -76,7 +77,7 @@ class AwaitReload(Struct, frozen=True):
 
 
 class AwaitJob(Struct, frozen=True):
-    """Sent back: the result in the signal JobRemoved, or "" if none arrived within `timeout_ms`."""
+    """Wait for a systemd job. The result of this step is the job's result, or "" if it takes over `timeout_ms`."""
 
     job: str
     timeout_ms: int = JOB_SIGNAL_TIMEOUT_MS
@@ -95,18 +96,18 @@ def get_property(path: str, interface: str, name: str, kind: type) -> Generator[
     body = yield Ask("Get", "ss", (interface, name), path=path, interface=PROPERTIES)
     variant = single_value(body, tuple)
     if len(variant) != 2 or type(variant[1]) is not kind:
-        raise Nonsense(f"unexpected value of property {name}: {variant!r}")
+        raise InvalidReply(f"unexpected value of property {name}: {variant!r}")
     return variant[1]
 
 
 def object_path(body: object) -> str:
     path: str = single_value(body, str)
     if not OBJECT_PATH.fullmatch(path):
-        raise Nonsense(f"invalid D-Bus object path {path[:80]!r}")
+        raise InvalidReply(f"invalid D-Bus object path {path[:80]!r}")
     return path
 
 
 def single_value(body: object, kind: type) -> Any:
     if not isinstance(body, tuple) or len(body) != 1 or not isinstance(body[0], kind):
-        raise Nonsense(f"invalid reply {str(body)[:80]}: expected one {kind.__name__}")
+        raise InvalidReply(f"invalid reply {str(body)[:80]}: expected one {kind.__name__}")
     return body[0]

@@ -30,8 +30,10 @@ class Reloads(Generic[Operation]):
 
     def __init__(self) -> None:
         self._stops: set[Operation] = set()
-        self._waiting: dict[Operation, int] = {}  # -> since when
-        self._served: set[Operation] = set()  # by the reload in flight
+        self._waiting: dict[Operation, int] = {}
+        """The operations that wait for the next reload, with the time at which each began to wait."""
+        self._served: set[Operation] = set()
+        """The operations that the reload in flight serves."""
         self._last_stop_ms = 0
         self._last_served_ms = 0
         self.has_removed_drop_ins = False
@@ -48,7 +50,7 @@ class Reloads(Generic[Operation]):
         self._waiting[operation] = now
 
     def release(self, operation: Operation, now: int) -> None:
-        """Forget an operation that has ended, or whose reload has."""
+        """Forget an operation that has ended, or whose reload has finished."""
         self._waiting.pop(operation, None)
         if operation in self._stops:
             self._stops.remove(operation)

@@ -24,7 +24,7 @@ from ha.lrm.core.unit_steps import (
     Ask,
     AwaitJob,
     AwaitReload,
-    Nonsense,
+    InvalidReply,
     Pause,
     Refused,
     RemoveDropIn,
@@ -42,7 +42,7 @@ MAX_LISTED_UNITS = 20_000
 
 
 class UnitOutcome(Struct, frozen=True):
-    """An OCF code, and why when it is none of success."""
+    """The OCF exit code of an action on a unit, and the reason if it failed."""
 
     rc: int
     reason: str = ""
@@ -52,7 +52,7 @@ Dialogue = Generator[Step, Any, UnitOutcome]
 
 
 def action(operation: str, unit: str) -> Dialogue:
-    """The dialogue of an operation of the LRM."""
+    """Return the dialogue that runs a resource operation on a unit."""
     match operation:
         case "start":
             return _start(unit)
@@ -149,7 +149,7 @@ def _not_installed(unit: str) -> UnitOutcome:
 
 
 def reload() -> Generator[Step, Any, None]:
-    """The daemon-reload that other dialogues wait for."""
+    """Run the daemon-reload that other dialogues wait for."""
     yield Ask("Reload")
 
 
@@ -159,7 +159,7 @@ def exists(unit: str) -> Generator[Step, Any, bool]:
 
 
 def main_pid(unit: str) -> Generator[Step, Any, int]:
-    """The process that makes out the service, 0 for none."""
+    """Return the pid of a service's main process, or 0 if it has none."""
     path = yield from _find("GetUnit", unit)
     if not path or not unit.endswith(".service"):
         return 0
@@ -168,23 +168,23 @@ def main_pid(unit: str) -> Generator[Step, Any, int]:
 
 
 def list_units() -> Generator[Step, Any, tuple[str, ...]]:
-    """All units of the kinds that make sense as resources, by their names as resources, sorted."""
+    """Return the sorted resource names of all units whose type is useful as a resource."""
     names: set[str] = set()
     for method in ("ListUnits", "ListUnitFiles"):
         body = yield Ask(method)
         rows = body[0] if isinstance(body, tuple) and len(body) == 1 and isinstance(body[0], list) else None
         if rows is None:
-            raise Nonsense(f"invalid reply to {method}: expected a list")
+            raise InvalidReply(f"invalid reply to {method}: expected a list")
         for row in rows[:MAX_LISTED_UNITS]:
             if not isinstance(row, tuple) or not row or not isinstance(row[0], str):
-                raise Nonsense(f"{method} lists {row!r}")
+                raise InvalidReply(f"{method} lists {row!r}")
             name = row[0].rpartition("/")[2]
             if name.endswith(LISTED_SUFFIXES):
                 names.add(resource_name(name))
     return tuple(sorted(names))
 
 
-# What dialogues have in common -------------------------------------------------------------------------------------
+# Shared steps --------------------------------------------------------------------------------------------------------
 
 
 def _load(unit: str) -> Generator[Step, Any, str]:

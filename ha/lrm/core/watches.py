@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Processes of resources, watched beside the polling: when one ends, the monitor that would have come later runs now.
+"""Watches the main process of each resource, and runs the resource's monitor at once when that process exits.
 
-    monitor well ──► FindProcess ──► WatchProcess ──► ProcessEnded ──► monitor at once ──► its word is the result
+    monitor succeeds ──► FindProcess ──► WatchProcess ──► ProcessEnded ──► monitor runs now
 
-The end of a process is a sign, never a result: what the crmd is told is what the agent then says. A resource whose
-process cannot be named is polled, as ever. A watch belongs to one recurring operation and goes with it.
+The exit of a process is only a hint. The crmd always gets the monitor's result. A resource whose process cannot be
+found is checked only at its monitor's interval. Each watch belongs to one recurring operation and ends with it.
 """
 
 from __future__ import annotations
@@ -18,22 +18,25 @@ from ha.lrm.model.processes import pid_file
 from ha.lrm.msg import OperationResult
 from ha.machine import Execute, Instant, Outbox
 
-MIN_ALARM_GAP_MS = 1_000
-"""Between two monitors of a resource that the end of a process caused: a daemon whose processes come and go while its
-monitor finds it well costs one a second at most."""
+MIN_TRIGGER_GAP_MS = 1_000
+"""The shortest time between two monitors that process exits trigger, for a healthy daemon whose pid keeps changing."""
 
 RUNNING = frozenset({codes.SUCCESS, codes.RUNNING_PROMOTED, codes.DEGRADED, codes.DEGRADED_PROMOTED})
 
 
 class Watch(Struct, eq=False):
-    """`adopted`: begun by a restarted LRM, whose resource may have died while nobody looked."""
+    """The watch on one resource's process, for one of its recurring operations."""
 
     resource_id: str
     key: RecurringKey
     timer: str
+    """The timer that starts the next run of the recurring operation."""
     named: bool
+    """The resource is a systemd unit or has a pid file parameter, so its process is expected to be found."""
     adopted: bool
+    """A restarted lrmd created this watch. The process may have exited while no lrmd was running."""
     pid: int = 0
+    """0 until the process has been found."""
 
 
 class Watches:
@@ -42,30 +45,33 @@ class Watches:
         self._serial = 0
         self._watches: dict[int, Watch] = {}
         self._by_operation: dict[tuple[str, RecurringKey], int] = {}
-        self._alarms: dict[str, Instant] = {}  # timer -> the last time that it was set off
-        self._polled: dict[tuple[str, RecurringKey], str] = {}  # why: told once
+        self._triggered_at: dict[str, Instant] = {}
+        """For each timer, the last time at which a process exit triggered it."""
+        self._polled: dict[tuple[str, RecurringKey], str] = {}
+        """For each operation without a watch, the reason that was last logged."""
 
     def resume(self, queue: ResourceQueue, known: Recurring, timer: str) -> None:
-        """After a restart of the LRM."""
-        if known.last is None or not is_well(known.last):
+        """Look for the process of a healthy resource again after a restart of lrmd."""
+        if known.last is None or not is_healthy(known.last):
             return
         self._find(queue, known, timer, adopted=True)
 
-    def looked(
+    def on_monitor_result(
         self, queue: ResourceQueue, known: Recurring, timer: str, result: OperationResult, changed: bool
     ) -> None:
-        """A run of the recurring operation ended; `changed`: otherwise than the one before."""
+        """Start or end the watch after a monitor run. `changed` means that its result differs from the previous one."""
         serial = self._by_operation.get((queue.resource.id, known.key))
-        if not is_well(result):
+        if not is_healthy(result):
             self.end(queue, known)
             return
         if serial is not None:
             return
-        if not changed and not _names_process(known) and timer not in self._alarms:
-            return  # it was not to be found before
+        if not changed and not _names_process(known) and timer not in self._triggered_at:
+            return  # the last lookup found nothing, and nothing has changed
         self._find(queue, known, timer, adopted=False)
 
     def end(self, queue: ResourceQueue, known: Recurring) -> None:
+        """Stop watching the process for this recurring operation."""
         self._polled.pop((queue.resource.id, known.key), None)
         serial = self._by_operation.pop((queue.resource.id, known.key), None)
         if serial is None:
@@ -75,12 +81,13 @@ class Watches:
             self._outbox.emit(Execute(f"unwatch {serial}", UnwatchProcess(watch=f"watch {serial}")))
 
     def forget(self, timer: str) -> None:
-        self._alarms.pop(timer, None)
+        self._triggered_at.pop(timer, None)
 
-    def found(self, serial: int, outcome: ProcessFound | ProcessUnknown) -> None:
+    def on_process_found(self, serial: int, outcome: ProcessFound | ProcessUnknown) -> None:
+        """Watch the process that a lookup has found. If an adopted resource's process is gone, run its monitor now."""
         watch = self._watches.get(serial)
         if watch is None:
-            return  # no longer wanted
+            return  # the watch was cancelled during the lookup
         if isinstance(outcome, ProcessFound):
             watch.pid = outcome.pid
             self._outbox.emit(
@@ -93,23 +100,25 @@ class Watches:
             self._outbox.arm_at(watch.timer, self._outbox.now)
             return
         operation = (watch.resource_id, watch.key)
-        is_news = watch.named and self._polled.get(operation) != outcome.reason
+        is_new_reason = watch.named and self._polled.get(operation) != outcome.reason
         self._polled[operation] = outcome.reason
         self._outbox.log(
-            "info" if is_news else "debug",
+            "info" if is_new_reason else "debug",
             f"{watch.resource_id}: cannot watch its process, so only the recurring monitor detects a failure: "
             f"{outcome.reason}",
         )
 
-    def ended(self, serial: int) -> None:
+    def on_process_ended(self, serial: int) -> None:
+        """Run the monitor of a resource whose process has exited."""
         watch = self._watches.get(serial)
         if watch is None:
-            return  # its end was on the way when the watch was given up
+            return  # the watch was cancelled just as the process exited
         self._remove(serial)
         due = max(
-            self._outbox.now, self._alarms.get(watch.timer, self._outbox.now - MIN_ALARM_GAP_MS) + MIN_ALARM_GAP_MS
+            self._outbox.now,
+            self._triggered_at.get(watch.timer, self._outbox.now - MIN_TRIGGER_GAP_MS) + MIN_TRIGGER_GAP_MS,
         )
-        self._alarms[watch.timer] = due
+        self._triggered_at[watch.timer] = due
         text = f"{watch.resource_id}: its process {watch.pid} has exited; running {watch.key[0]} now"
         self._outbox.log("warning", text)
         self._outbox.arm_at(watch.timer, due)
@@ -120,7 +129,7 @@ class Watches:
         self._serial += 1
         self._watches[self._serial] = Watch(queue.resource.id, known.key, timer, _names_process(known), adopted)
         self._by_operation[queue.resource.id, known.key] = self._serial
-        what = FindProcess(resource=queue.resource, pid_file=pid_file(known.order.parameters))
+        what = FindProcess(resource=queue.resource, pid_file=pid_file(known.request.parameters))
         self._outbox.emit(Execute(f"find {self._serial}", what))
 
     def _remove(self, serial: int) -> None:
@@ -128,9 +137,10 @@ class Watches:
         del self._by_operation[watch.resource_id, watch.key]
 
 
-def is_well(result: OperationResult) -> bool:
+def is_healthy(result: OperationResult) -> bool:
+    """Return True if the result shows the resource as running."""
     return result.status == "done" and result.rc in RUNNING
 
 
 def _names_process(known: Recurring) -> bool:
-    return known.order.resource.agent_class == "systemd" or pid_file(known.order.parameters) != ""
+    return known.request.resource.agent_class == "systemd" or pid_file(known.request.parameters) != ""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The LRM's hands: agents on disk, run under runners."""
+"""The I/O adapter of lrmd: finds agents on disk and runs them under runners, and controls systemd units."""
 
 from __future__ import annotations
 

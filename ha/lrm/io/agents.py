@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Serves the requests of `ha.lrm.model.execution` with the agents of this machine."""
+"""Executes the requests of `ha.lrm.model.execution` with the agents of this machine."""
 
 from __future__ import annotations
 
@@ -57,10 +57,12 @@ from ha.runner.spool import Spool, SpoolError
 from ha.shell import Loop
 
 STANDARDS = ("heartbeat", "lsb", "ocf", "service", "stonith")
-"""And systemd, where it answers."""
+"""The agent classes that are always available. "systemd" is added if systemd answers."""
 LEAVE_NO_PROCESS = frozenset({"stop", "monitor", "status", "notify", "validate-all", "meta-data"})
-"""Actions that start nothing which belongs to the resource: they do without its control group, and so without its
-limits. A service that has used up its tasks or its memory must still be stoppable, or its node would be fenced."""
+"""The actions that start no process of the resource, and run outside its control group and limits.
+
+A service that has used up its tasks or memory must still be stoppable, or its node would be fenced.
+"""
 RUNNING = codes.NO_FAILURES - {codes.NOT_RUNNING}
 METADATA_JOB_PREFIX = "metadata-"
 METADATA_TIMEOUT_MS = 30_000
@@ -69,7 +71,7 @@ MAX_AGENT_BYTES = 16_000_000
 
 
 class AgentAdapter:
-    """`spool` and `server` are made before the worker has threads (see `ha.runner.server`)."""
+    """Runs agents for lrmd's core. `spool` and `server` must be created before the worker starts threads."""
 
     requests: tuple[type, ...] = (
         RunAgent, AwaitAgent, KillAgent, DropJob, KeepRecord, AdoptAgents, ReadMetadata, FindAgents, RunAlertAgent,
@@ -94,7 +96,7 @@ class AgentAdapter:
             )
         self._around = Surroundings(environment)
         self._state_directory = environment["HA_RSCTMP"]
-        self._owner = cluster_owner(self._root)  # once: who knows how long a look-up of users takes
+        self._owner = cluster_owner(self._root)  # once, because a user lookup can be slow
         self._runners = Runners(self._spool, self._server, loop)
         self._cgroups = Cgroups(self._root, loop.node)
         if self._cgroups.directory is None:
@@ -134,7 +136,7 @@ class AgentAdapter:
                 failed = self._runners.keep(request.name, request.data, request.drop)
                 self._loop.finish(operation, failed or Done())
             case AdoptAgents():
-                # An earlier life's alerts end by themselves: whoever is alerted still wants to know.
+                # Alert agents that the previous lrmd started may finish, since their recipients still want the alert.
                 adopted = self._runners.take_up(kill=METADATA_JOB_PREFIX, let_end=(ALERT_JOB_PREFIX,))
                 self._loop.finish(operation, adopted)
             case ReadMetadata():
@@ -179,7 +181,7 @@ class AgentAdapter:
     # Operations ------------------------------------------------------------------------------------------------------
 
     def _run(self, operation: str, request: RunAgent, resource: Resource) -> None:
-        """`resource` is the request's with its class made definite."""
+        """Start the agent for a request. `resource` is the request's, with the class "service" already resolved."""
         agent_class = resource.agent_class
         if agent_class == "systemd":
             return self._units.run(
@@ -203,7 +205,7 @@ class AgentAdapter:
         except secrets.SecretError as error:
             if request.operation != "stop":
                 return self._fail(operation, codes.ERR_ARGS, "no secrets", str(error))
-            parameters = request.parameters  # a resource must not be unstoppable for want of its password
+            parameters = request.parameters  # a missing password must not make the stop fail
             self._loop.note("warning", f"stopping {resource.id} without its secrets: {error}")
         try:
             how = call(
@@ -237,11 +239,14 @@ class AgentAdapter:
         return None
 
     def _group_of(self, resource_id: str, request: RunAgent) -> str:
-        """Its control group, with the limits that hold from now on; "" for an action that does without. A service
-        without its limit is a lesser evil than none: that is said, and goes on."""
+        """Create the resource's control group, apply its limits and return its path, or "" if the action runs without
+        one.
+
+        A limit that cannot be applied is logged, and the action still runs.
+        """
         if request.operation in LEAVE_NO_PROCESS:
             return ""
-        group = self._cgroups.make(resource_id, anew=request.operation == "start")
+        group = self._cgroups.make(resource_id, reset=request.operation == "start")
         try:
             limits = read_limits(request.meta)
         except LimitError as error:
@@ -271,9 +276,11 @@ class AgentAdapter:
     def _finish(
         self, operation: str, agent_class: str, action: str, end: End, stamp: int = 0, limited: str = ""
     ) -> None:
-        """`limited`: the resource whose limits may explain a failure; a probe or a stop has none to explain."""
+        """Pass an agent's result to the core. If it failed, any limits that the resource `limited` has hit are added to
+        the reason.
+        """
         result = agent_result(agent_class, action, end)
-        if limited and result.rc not in RUNNING and (reached := self._cgroups.reached(limited)):
+        if limited and result.rc not in RUNNING and (reached := self._cgroups.describe_enforcement(limited)):
             reason = f"{result.exit_reason}; {reached}" if result.exit_reason else reached
             result = replace(result, exit_reason=reason)
         self._loop.finish(operation, replace(result, agent_stamp=stamp))
@@ -281,12 +288,15 @@ class AgentAdapter:
     def _choose_class(
         self, resource: Resource, then: Callable[[Resource], None], otherwise: Callable[[str], None]
     ) -> None:
-        """`service` stands for a systemd unit where there is one of that name, else for an init script."""
+        """Resolve the class "service" to "systemd" if such a unit exists and to "lsb" if not, then call `then`.
+
+        If systemd cannot be asked, `otherwise` is called with the reason.
+        """
         if resource.agent_class != "service":
             return then(resource)
 
         def answered(is_unit: bool | str) -> None:
-            if isinstance(is_unit, str):  # the script may be there as well, and be the wrong one
+            if isinstance(is_unit, str):  # an init script of this name might be the wrong choice
                 return otherwise(f"cannot determine whether {resource.agent_type} is a systemd unit: {is_unit}")
             return then(replace(resource, agent_class="systemd" if is_unit else "lsb"))
 
@@ -359,7 +369,7 @@ class AgentAdapter:
             raise FileNotFoundError("there is no CIB in shared memory")
         try:
             return stop_order(cib)
-        except Exception as error:  # this CIB may be what another worker kept dying of: the stops must not fail by it
+        except Exception as error:  # this CIB may be what crashed another worker; the stops must still run
             raise OSError(f"cannot parse the CIB: {error!r}") from error
 
     def _find_agents(self, request: FindAgents) -> AgentsFound:

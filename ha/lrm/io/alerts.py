@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Alert agents as processes: which user they are, what they find in their environment.
+"""Builds the job for an alert agent: its user and its environment.
 
-Source: Pacemaker Explained, "Alerts": agents run as the cluster's user, CRM_alert_timestamp in the configured format
-(strftime, and %N for nanoseconds, whose width says how many digits), the moment also as seconds and microseconds.
+Source: Pacemaker Explained, "Alerts". Agents run as the cluster's user. CRM_alert_timestamp has the configured strftime
+format, in which %N stands for nanoseconds and its width for the number of digits.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _FRACTION = re.compile(r"%%|%([0-9]{0,2})N")
 
 
 def timestamp(form: str, at_ms: int) -> str:
-    """The moment (Unix time) in this node's time zone; without a usable form, in ISO 8601."""
+    """Format the Unix time `at_ms` in the local time zone. An unusable format gives ISO 8601."""
     moment = datetime.datetime.fromtimestamp(at_ms // 1000, tz=datetime.UTC).astimezone()
     digits = f"{at_ms % 1000:03d}000000"
     plain = _FRACTION.sub(lambda m: m[0] if m[0] == "%%" else digits[: int(m[1] or 9)], form)
@@ -33,7 +33,10 @@ def timestamp(form: str, at_ms: int) -> str:
 
 
 def alert_job(request: RunAlertAgent, surroundings: dict[str, str], owner: tuple[int, int] | None, title: str) -> Job:
-    """`owner`: (uid, gid) of the cluster's user when we are root on a machine's own node."""
+    """Return the job that runs an alert agent.
+
+    `owner` is the cluster user's (uid, gid), or None to keep lrmd's user.
+    """
     environment = {
         **surroundings,
         **request.environment,

@@ -1,20 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A control group for each resource (cgroup v2): its processes are known however they daemonise, and may be limited.
+"""Gives each resource a control group (cgroup v2), which tracks its processes however they detach, and can limit them.
 
-    MOUNT / HOME / ha-NODE-ROOT / RESOURCE        memory.max, cpu.max, pids.max (`ha.lrm.model.limits`)
-                 / ha-cluster                     whoever else was in HOME, once there are limits
+    MOUNT/HOME/ha-NODE-ROOT/RESOURCE   memory.max, cpu.max, pids.max (`ha.lrm.model.limits`)
+    MOUNT/HOME/ha-cluster              the processes that were in HOME, once a resource has limits
 
-HOME is the group of the unit heartbeat-resources.service, where it runs: else systemd could not start heartbeat.service
-again while a resource with a limit lives, since the kernel lets no process into a group whose children have
-controllers. Without that unit it is the group that lrmd itself is in. Either unit delegates its tree to us
-(Delegate=yes). Where the tree cannot be written, resources have no groups, and their processes are known by the marks
-that their agents' environment carried (see `ha.lrm.io.members`).
+HOME is the group of heartbeat-resources.service if that unit runs, and otherwise lrmd's own group. Both units have
+Delegate=yes. The separate unit lets systemd restart heartbeat.service while a limited resource runs, since the kernel
+admits no process to a group whose children have controllers.
 
-Controllers are switched on when the first resource has a limit. The kernel gives them to a group only when no process
-is in the group itself, so those in HOME move into one beside the resources; of a group that was not delegated to
-us nothing is moved, and there are no limits.
+Controllers are enabled when the first resource has a limit. For the same reason, the processes in HOME are first moved
+to ha-cluster. If HOME is not delegated, nothing is moved and limits are not available.
 
-Source: cgroups(7), the kernel's cgroup-v2 documentation, systemd's "Control Group APIs and Delegation".
+If the tree is not writable, resources have no groups, and `ha.lrm.io.members` finds their processes by their
+environment. Sources: cgroups(7), the kernel's cgroup-v2 documentation, systemd's "Control Group APIs and Delegation".
 """
 
 from __future__ import annotations
@@ -31,11 +29,11 @@ from ha.root import Root
 
 MAX_NAME_LENGTH = 200
 SWITCH = "HA_CGROUPS"
-"""In lrmd's environment: "no" leaves resources without control groups."""
+"""The variable in lrmd's environment that turns control groups off when it is "no"."""
 CLUSTER = "ha-cluster"
 RESOURCES_UNIT = "heartbeat-resources.service"
 MAX_ROUNDS = 20
-"""Of moving processes away: each may have forked another one."""
+"""The number of passes for moving processes out of a group. Each process may fork before it is moved."""
 CONTROLLERS = {"memory": "memory.max", "cpu": "cpu.max", "pids": "pids.max"}
 EVENTS = ("memory.events", "pids.events")
 DELEGATED = ("user.delegate", "trusted.delegate")
@@ -43,12 +41,13 @@ DELEGATED = ("user.delegate", "trusted.delegate")
 
 
 class Cgroups:
-    """`directory` is where the resources' groups are, None when there are none; `why_not` then says why."""
+    """Manages the resources' control groups below `directory`. If that is None, `why_not` says why there are none."""
 
     def __init__(self, root: Root, node: str) -> None:
         self.why_not = ""
         self.directory: Path | None = None
-        self._refused: dict[str, str] | None = None  # controller -> why it cannot be had; None: not tried yet
+        self._refused: dict[str, str] | None = None
+        """The reason for each controller that could not be enabled. None until the first attempt."""
         if os.environ.get(SWITCH, "yes") == "no":
             self.why_not = f"{SWITCH}=no"
             return
@@ -64,23 +63,27 @@ class Cgroups:
         if self.directory is not None:
             self._sweep(self.directory)
 
-    def make(self, resource_id: str, *, anew: bool = False) -> str:
-        """The directory of the resource's group, made when missing; "" when it can have none. `anew`: an empty one is
-        replaced, so that the kernel counts from now on (`reached`)."""
+    def make(self, resource_id: str, *, reset: bool = False) -> str:
+        """Create the resource's group if it is missing, and return its directory, or "" if it cannot have one.
+
+        With `reset`, an empty group is recreated, which clears the event counters that `describe_enforcement` reads.
+        """
         if self.directory is None:
             return ""
         path = self.directory / _name(resource_id)
-        if anew:
-            with contextlib.suppress(OSError):  # there is none, or processes live in it
+        if reset:
+            with contextlib.suppress(OSError):  # the group does not exist, or still has processes
                 path.rmdir()
         try:
             path.mkdir(exist_ok=True)
-        except OSError:  # the tree was taken from us; the marks remain
+        except OSError:  # the tree is no longer writable; the environment still identifies the processes
             return ""
         return str(path)
 
     def limit(self, resource_id: str, limits: Mapping[str, str]) -> list[str]:
-        """Set the resource's limits (file -> text), take back those of before, and say why some are not in force."""
+        """Write the resource's limits (content by file name), and lift all others. Return a message for each that
+        failed.
+        """
         if self.directory is None:
             return [f"{file}: control groups are not available ({self.why_not})" for file in limits]
         if limits and self._refused is None:
@@ -97,8 +100,8 @@ class Cgroups:
                 failures.append(f"{file}: {reason}")
         return failures
 
-    def reached(self, resource_id: str) -> str:
-        """Which limits the kernel has enforced since the resource's start, in words; "" for none."""
+    def describe_enforcement(self, resource_id: str) -> str:
+        """Return a sentence on the limits that the kernel has enforced since the resource started, or ""."""
         if self.directory is None:
             return ""
         events = []
@@ -118,20 +121,23 @@ class Cgroups:
             return set()
 
     def kill(self, resource_id: str) -> None:
-        """SIGKILL to all members in one stroke, against which no fork helps (since Linux 5.14)."""
+        """Send SIGKILL to all processes of the resource's group atomically, so that no fork escapes.
+
+        Needs Linux 5.14.
+        """
         if self.directory is not None:
             with contextlib.suppress(FileNotFoundError):
                 (self.directory / _name(resource_id) / "cgroup.kill").write_text("1", encoding="ascii")
 
     def close(self) -> None:
-        """What is empty goes; the rest stays with the resources that run on."""
+        """Remove the empty groups. Those of running resources stay."""
         if self.directory is not None:
             self._sweep(self.directory)
             with contextlib.suppress(OSError):
                 self.directory.rmdir()
 
     def _sweep(self, directory: Path) -> None:
-        """Groups without members are of no use; those with members cannot be removed, and are not."""
+        """Remove every empty group in `directory`."""
         for path in sorted(directory.iterdir()):
             if path.is_dir():
                 with contextlib.suppress(OSError):
@@ -139,7 +145,7 @@ class Cgroups:
 
 
 def enable_controllers(directory: Path) -> dict[str, str]:
-    """For the groups in `directory`, each by itself: a kernel may refuse one. Returns the refused with the reasons."""
+    """Enable each controller for the groups in `directory`. Return the reason for each that the kernel refused."""
     own = directory.parent
     try:
         available = set((own / "cgroup.controllers").read_text(encoding="ascii").split())
@@ -177,7 +183,7 @@ def _is_delegated(group: Path) -> bool:
 
 
 def _move_away(own: Path) -> None:
-    """The cluster's processes, and those that they fork meanwhile. One that has ended cannot be moved."""
+    """Move all processes of the group `own`, and any that they fork meanwhile, to its child group ha-cluster."""
     target = own / CLUSTER
     target.mkdir(exist_ok=True)
     for _ in range(MAX_ROUNDS):
@@ -191,11 +197,11 @@ def _move_away(own: Path) -> None:
 
 def _processes(group: Path) -> set[int]:
     text = (group / "cgroup.procs").read_text(encoding="ascii")
-    return {int(line) for line in text.split() if line != "0"}  # 0: of a namespace that we do not see
+    return {int(line) for line in text.split() if line != "0"}  # 0 stands for a process in another pid namespace
 
 
 def own_group() -> Path:
-    """The directory of the cluster's group in the unified hierarchy. Raises OSError when none is mounted."""
+    """Return the directory of the cluster's own control group. Raises OSError if cgroup v2 is not mounted."""
     mount = next(
         (fields[4] for line in Path("/proc/self/mountinfo").read_text(encoding="utf-8").splitlines()
          if "cgroup2" in (fields := line.split())[fields.index("-") + 1 :]), None,
@@ -210,5 +216,5 @@ def own_group() -> Path:
 
 
 def _name(resource_id: str) -> str:
-    """A directory's name that no file of the kernel's has, for those hold a dot."""
+    """Return the directory name for a resource's group. It has no dot, so it cannot clash with a kernel file."""
     return "r-" + quote(resource_id, safe="").replace(".", "%2E")[:MAX_NAME_LENGTH]

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The processes of a resource: who they are, what they do when a stop has failed, and their end.
+"""Finds the processes of a resource, records their state after a failed stop, and kills them.
 
-A process belongs to the resource when it is in the resource's control group, or when its environment carries the marks
-that the resource's agent was started with (HA_RESOURCE, HA_CURHOST, HA_ROOT): children inherit both. A daemon that
-cleans its environment, on a node without control groups, is not found.
+A process belongs to a resource if it is in the resource's control group, or if its environment has the HA_RESOURCE,
+HA_CURHOST and HA_ROOT of the resource's agent. Children inherit both. On a node without control groups, a daemon that
+clears its environment is not found.
 """
 
 from __future__ import annotations
@@ -32,7 +32,10 @@ PRIVATE_MODE = 0o600
 
 
 class Members:
-    """Its methods run in a thread: /proc may be slow when a machine is in trouble."""
+    """Inspects and kills the processes of resources.
+
+    Call it from a thread: reading /proc can block on a sick machine.
+    """
 
     def __init__(self, root: Root, node: str, cgroups: Cgroups) -> None:
         self._root = root
@@ -40,10 +43,11 @@ class Members:
         self._cgroups = cgroups
 
     def of(self, resource_id: str) -> set[int]:
+        """Return the pids of the resource's live processes, without init and lrmd itself."""
         marks = self._marks(resource_id)
         found = self._cgroups.members(resource_id)
         for entry in os.listdir("/proc"):
-            if entry.isdigit() and _carries(int(entry), marks):
+            if entry.isdigit() and _has_environment(int(entry), marks):
                 found.add(int(entry))
         alive = {pid for pid in found if _state(pid) not in ("", "Z", "X")}
         return alive - {1, os.getpid()}
@@ -55,7 +59,9 @@ class Members:
         return marks
 
     def gather(self, request: GatherEvidence) -> EvidenceKept:
-        """Write down what the resource's processes do, and what the machine cannot interrupt. Raises OSError."""
+        """Write an evidence file on the resource's processes and on all others in uninterruptible sleep. Raises
+        OSError.
+        """
         members = sorted(self.of(request.resource_id))
         parts = [request.text, f"{len(members)} processes of {request.resource_id}: {members}"]
         parts += [_describe(pid) for pid in members[:MAX_DESCRIBED]]
@@ -74,7 +80,9 @@ class Members:
         return EvidenceKept(path=str(path), members=len(members))
 
     def kill(self, request: KillProcesses) -> ProcessesKilled:
-        """SIGKILL to the resource's processes, and to those that they fork meanwhile, until none is left."""
+        """Send SIGKILL to the resource's processes and any that they fork, until none is left or KILL_WAIT_MS has
+        passed.
+        """
         killed: set[int] = set()
         deadline = time.monotonic() + KILL_WAIT_MS / 1000
         while (members := self.of(request.resource_id)) and time.monotonic() < deadline:
@@ -90,8 +98,8 @@ class Members:
         except ProcessLookupError:
             return
         try:
-            # Looked at once more, now that nobody else can get the number.
-            if pid in self._cgroups.members(resource_id) or _carries(pid, self._marks(resource_id)):
+            # The pid may have been reused since it was listed. The pidfd now pins the process, so check it again.
+            if pid in self._cgroups.members(resource_id) or _has_environment(pid, self._marks(resource_id)):
                 system_calls.pidfd_send_signal(pidfd, signal.SIGKILL)
                 poll = select.poll()
                 poll.register(pidfd, select.POLLIN)
@@ -102,7 +110,8 @@ class Members:
             os.close(pidfd)
 
 
-def _carries(pid: int, marks: set[bytes]) -> bool:
+def _has_environment(pid: int, marks: set[bytes]) -> bool:
+    """Return True if the process's environment contains all of these `NAME=value` entries."""
     return marks <= set(_read(f"/proc/{pid}/environ", MAX_ENVIRONMENT_BYTES).split(b"\0"))
 
 
@@ -121,7 +130,7 @@ def _state(pid: int) -> str:
 
 
 def _read(path: str, limit: int) -> bytes:
-    """What can be read of it; nothing of a process that is gone or not ours to see."""
+    """Return up to `limit` bytes of a /proc file, or b"" if the process is gone or access is denied."""
     try:
         with open(Path(path), "rb", buffering=0) as stream:
             parts = []

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Processes of resources: who they are, by their pid files; and when they end, by their pidfds."""
+"""Finds the main process of a resource by its pid file or systemd unit, and detects its exit with a pidfd."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ MAX_PID = 2**22
 
 
 def offered_pid_file(state_directory: str, resource_id: str) -> str:
-    """Where an agent may name its process (HA_PIDFILE): below HA_RSCTMP, with the other states of agents."""
+    """Return the path that an agent gets as HA_PIDFILE, in which it may write its daemon's pid.
+
+    It is below HA_RSCTMP.
+    """
     return f"{state_directory}/{quote(resource_id, safe='')[:MAX_FILE_NAME_LENGTH]}.process"
 
 
@@ -43,12 +46,12 @@ class ProcessWatcher:
                 resource.agent_type, lambda pid: self._loop.finish(operation, _process(pid, source))
             )
         path = request.pid_file or offered_pid_file(self._state_directory, resource.id)
-        return self._loop.in_thread(operation, read_pid_file, Path(path))  # it may lie on a file system that hangs
+        return self._loop.in_thread(operation, read_pid_file, Path(path))  # its file system may hang
 
     def watch(self, operation: str, request: WatchProcess) -> None:
         try:
             pidfd = system_calls.pidfd_open(request.pid)
-        except OSError:  # gone; what else may be wrong, the monitor that follows will tell
+        except OSError:  # the process is gone; the monitor that follows will find any other fault
             return self._loop.finish(operation, ProcessEnded())
         if start_ticks(request.pid) != request.start_ticks or has_ended(pidfd):
             os.close(pidfd)
@@ -69,7 +72,7 @@ class ProcessWatcher:
 
 
 def read_pid_file(path: Path) -> ProcessFound | ProcessUnknown:
-    """The process whose number is the first word of the file."""
+    """Return the process whose pid is the first word of the file, or the reason why there is none."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK | os.O_NOCTTY)
     except OSError as error:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""From the end of a process to the result of an operation."""
+"""Converts the end of an agent's process to an AgentResult."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import os
 import signal
 
 from ha.lrm.model import codes
-from ha.lrm.model.classes import MAX_OUTPUT_LENGTH, clean, exit_reason, logged_error, ocf_code, spoken_error
+from ha.lrm.model.classes import MAX_OUTPUT_LENGTH, clean, exit_reason, guess_error, logged_error, ocf_code
 from ha.lrm.model.execution import AgentResult
 from ha.runner.model import End
 
@@ -20,17 +20,17 @@ EXEC_ERRORS = {
     errno.EINVAL: (codes.ERR_ARGS, "invalid"),
     errno.E2BIG: (codes.ERR_ARGS, "invalid"),
 }
-"""What a failed exec means; any other errno is a soft error. Source: as Pacemaker's executor maps them."""
+"""The OCF code and status for each errno of a failed exec, as in Pacemaker's executor. Any other is a generic error."""
 
 
 def agent_result(agent_class: str, operation: str, end: End) -> AgentResult:
-    """`agent_class` is one that runs agents: ocf, lsb or heartbeat."""
+    """Return the result of a finished agent of the class ocf, lsb or heartbeat."""
     stdout = end.stdout.decode("utf-8", "replace")
     stderr = end.stderr.decode("utf-8", "replace")
     rc, status, reason = _fate(agent_class, operation, end, stdout)
     logged = "" if rc in codes.NO_FAILURES else logged_error(stderr)
     if rc not in codes.NO_FAILURES and agent_class != "ocf":
-        logged = logged or spoken_error(stderr)
+        logged = logged or guess_error(stderr)
     return AgentResult(
         rc=rc,
         status=status,  # type: ignore[arg-type]
@@ -43,6 +43,7 @@ def agent_result(agent_class: str, operation: str, end: End) -> AgentResult:
 
 
 def _fate(agent_class: str, operation: str, end: End, stdout: str) -> tuple[int, str, str]:
+    """Return the OCF code, the execution status and the default exit reason for the way in which a job ended."""
     match end.fate:
         case "exited":
             return ocf_code(agent_class, operation, end.code, stdout), "done", ""

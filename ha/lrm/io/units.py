@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Resources of class systemd: the LRM's requests as dialogues with systemd. The bus is opened when first needed."""
+"""Runs the operations of systemd resources as dialogues on the system bus, which is opened at first use."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from ha.shell import Loop
 if TYPE_CHECKING:
     from ha.lrm.io.systemd import SystemBus
 
-QUESTION_TIMEOUT_MS = 5_000
-"""For what nobody named a time for: lists, and whether there is such a unit."""
+QUERY_TIMEOUT_MS = 5_000
+"""The timeout of the queries that belong to no operation: listing units, and looking one up."""
 DROP_INS = "/run/systemd/system"
 
 
@@ -28,7 +28,8 @@ class UnitAdapter:
         self._root = root
         self._loop = loop
         self._bus: SystemBus | None = None
-        self._running: dict[str, Callable[[], None]] = {}  # job -> gives it up
+        self._running: dict[str, Callable[[], None]] = {}
+        """The function that aborts each running operation, by job id."""
 
     def close(self) -> None:
         if self._bus is not None:
@@ -36,8 +37,11 @@ class UnitAdapter:
 
     def run(self, job: str, agent_type: str, operation: str, timeout_ms: int,
             on_end: Callable[[AgentResult], None]) -> None:  # fmt: skip
-        """One operation of the LRM. It ends within `timeout_ms`; it leaves no job in the spool: after lrmd's death
-        the crmd orders it again, and systemd is told nothing that it may not be told twice."""
+        """Run one operation on a unit, and call `on_end` within `timeout_ms`.
+
+        No job is written to the spool. If lrmd dies, the crmd repeats the request, and every call to systemd is safe to
+        repeat.
+        """
         started_ms = self._loop.now()
         try:
             unit = unit_name(agent_type)
@@ -51,20 +55,22 @@ class UnitAdapter:
             on_end(_result(operation, outcome, started_ms, self._loop.now()))
 
         self._running[job] = lambda: None
-        give_up = self._system_bus().run(action(operation, unit), timeout_ms, ended, is_stop=operation == "stop")
+        abort = self._system_bus().run(action(operation, unit), timeout_ms, ended, is_stop=operation == "stop")
         if job in self._running:
-            self._running[job] = give_up
+            self._running[job] = abort
         return None
 
     def kill(self, job: str) -> bool:
-        """Whether the job was one of ours; it ends at once."""
-        give_up = self._running.get(job)
-        if give_up is not None:
-            give_up()
-        return give_up is not None
+        """Abort the job and return True if it is a unit operation. Otherwise return False."""
+        abort = self._running.get(job)
+        if abort is not None:
+            abort()
+        return abort is not None
 
     def if_exists(self, agent_type: str, then: Callable[[bool | str], None]) -> None:
-        """Tell whether systemd knows the unit (without a bus it does not), or why that cannot be known."""
+        """Call `then` with whether the unit exists (False without a bus), or with an error text if systemd cannot be
+        asked.
+        """
 
         def answered(outcome: object) -> None:
             if isinstance(outcome, BusFailure):
@@ -75,23 +81,26 @@ class UnitAdapter:
             unit = unit_name(agent_type)
         except ValueError:
             return then(False)
-        self._system_bus().run(exists(unit), QUESTION_TIMEOUT_MS, answered)
+        self._system_bus().run(exists(unit), QUERY_TIMEOUT_MS, answered)
         return None
 
     def main_pid(self, agent_type: str, then: Callable[[int], None]) -> None:
-        """The unit's main process, 0 when there is none or nobody says."""
+        """Call `then` with the pid of the unit's main process, or with 0 if it has none or systemd does not answer."""
         self._system_bus().run(
-            main_pid(unit_name(agent_type)), QUESTION_TIMEOUT_MS,
+            main_pid(unit_name(agent_type)), QUERY_TIMEOUT_MS,
             lambda outcome: then(outcome if isinstance(outcome, int) else 0),
         )  # fmt: skip
 
     def list_units(self, then: Callable[[tuple[str, ...]], None]) -> None:
         self._system_bus().run(
-            list_units(), QUESTION_TIMEOUT_MS, lambda outcome: then(outcome if isinstance(outcome, tuple) else ())
+            list_units(), QUERY_TIMEOUT_MS, lambda outcome: then(outcome if isinstance(outcome, tuple) else ())
         )
 
     def read_metadata(self, agent_type: str, known: str, then: Callable[[MetadataRead], None]) -> None:
-        """Made by us, the same for all units; the unit's name is its checksum."""
+        """Call `then` with generated metadata for the unit.
+
+        It depends only on the name, which serves as its checksum.
+        """
 
         def answered(there: bool | str) -> None:
             if there is not True:

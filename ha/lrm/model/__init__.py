@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the LRM knows: agent classes and their contracts, exit codes, requests to its io, its records."""
+"""The data of lrmd: agent classes and their calling conventions, exit codes, I/O requests and saved records."""

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The contracts of the agent classes: how an action is called, and what its end means in OCF's codes.
+"""The calling convention of each agent class: arguments, environment, and the conversion of exit codes to OCF's.
 
-Sources: OCF Resource Agent API 1.1; LSB 5.0 (init scripts); Linux-HA Heartbeat's resource scripts as its LRM of
-cluster-glue 1.0.12 treated them; Pacemaker 2.1.5's executor for the environment. See agents.md sections 1-4.
+Sources: OCF Resource Agent API 1.1; LSB 5.0 for init scripts; the LRM of cluster-glue 1.0.12 for Heartbeat's resource
+scripts; Pacemaker 2.1.5's executor for the environment.
 """
 
 from __future__ import annotations
@@ -17,35 +17,35 @@ from ha.lrm.msg import Resource
 
 EXIT_REASON_PREFIX = "ocf-exit-reason:"
 LOGGED_ERROR = " ERROR: "
-"""As `ocf_log err` of resource-agents writes it, after the date and the agent's name."""
-SOUNDS_WRONG = re.compile(r"\b(alert|emerg|crit|critical|error|fatal|failed|invalid|denied|unknown|cannot)\b", re.I)
+"""The marker that `ocf_log err` of resource-agents writes after the date and the agent's name."""
+ERROR_WORDS = re.compile(r"\b(alert|emerg|crit|critical|error|fatal|failed|invalid|denied|unknown|cannot)\b", re.I)
 MAX_EXIT_REASON_LENGTH = 512
 MAX_OUTPUT_LENGTH = 4_096
 MAX_HEARTBEAT_ARGUMENTS = 64
 PARAMETER_NAME = re.compile(r"[^\x00-\x20=]{1,256}")
 NOT_RUNNING_WORDS = re.compile(r"not.*running", re.DOTALL)
 NOT_PRINTABLE = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f\ud800-\udfff\ufffe\uffff]")
-"""What XML 1.0 cannot carry, and DEL."""
+"""The characters that XML 1.0 cannot hold, and DEL."""
 
 LSB_STATUS = {0: codes.SUCCESS, 1: codes.NOT_RUNNING, 2: codes.NOT_RUNNING, 3: codes.NOT_RUNNING}
-"""LSB's codes of `status`; any other is ERR_GENERIC."""
+"""The OCF code for each exit code of an init script's `status`. Any other becomes ERR_GENERIC."""
 
 STATUS_OPERATIONS = frozenset({"monitor", "status"})
 
 
 class CallError(ValueError):
-    """The order cannot be put to an agent of this class; the text says why."""
+    """The agent's class is unknown, or its parameters cannot be passed to it. The message gives the reason."""
 
 
 class Surroundings(Struct, frozen=True):
-    """What every agent of the node sees, whatever its class. `environment` holds PATH and the like."""
+    """The settings that all agents on this node share: the base environment, such as PATH, and OCF_ROOT."""
 
     environment: Mapping[str, str]
     ocf_root: str = "/usr/lib/ocf"
 
 
 class Call(Struct, frozen=True):
-    """What follows the agent's path on its command line, and its whole environment."""
+    """The arguments that follow the agent's path, and its complete environment."""
 
     arguments: tuple[str, ...]
     environment: Mapping[str, str] = {}
@@ -54,7 +54,10 @@ class Call(Struct, frozen=True):
 def call(
     resource: Resource, operation: str, parameters: Mapping[str, str], meta: Mapping[str, str], around: Surroundings
 ) -> Call:
-    """How to call the agent. Raises CallError for parameters that an environment or a command line cannot carry."""
+    """Return the arguments and environment for one action of an agent.
+
+    Raises CallError for a parameter that an environment or command line cannot hold.
+    """
     for name, value in (*parameters.items(), *meta.items()):
         if not PARAMETER_NAME.fullmatch(name):
             raise CallError(f"invalid parameter name {name!r}: expected 1 to 256 characters without spaces or '='")
@@ -94,13 +97,13 @@ def ocf_environment(
         name = name.replace("-", "_").removeprefix("CRM_meta_")
         if name in ("OCF_CHECK_LEVEL", "crm_feature_set"):
             environment[name if name.isupper() else f"OCF_RESKEY_{name}"] = value
-        elif name != "op_target_rc":  # the scheduler's own
+        elif name != "op_target_rc":  # meant for the cluster, not the agent
             environment[f"OCF_RESKEY_CRM_meta_{name}"] = value
     return environment
 
 
 def heartbeat_arguments(parameters: Mapping[str, str]) -> tuple[str, ...]:
-    """The values of the parameters named 1, 2, 3 ..., in the order of their numbers; gaps are skipped."""
+    """Return the values of the parameters named 1, 2, 3 and so on, in numeric order. Gaps are skipped."""
     numbered = sorted((int(name), value) for name, value in parameters.items() if name.isascii() and name.isdigit())
     if len(numbered) > MAX_HEARTBEAT_ARGUMENTS:
         raise CallError(f"{len(numbered)} arguments exceed the limit of {MAX_HEARTBEAT_ARGUMENTS}")
@@ -108,7 +111,7 @@ def heartbeat_arguments(parameters: Mapping[str, str]) -> tuple[str, ...]:
 
 
 def ocf_code(agent_class: str, operation: str, exit_code: int, stdout: str) -> int:
-    """The OCF code for an agent that ran to its end."""
+    """Return the OCF code for the exit code and output of an agent of any class."""
     match agent_class:
         case "lsb" if operation in STATUS_OPERATIONS:
             return LSB_STATUS.get(exit_code, codes.ERR_GENERIC)
@@ -121,7 +124,9 @@ def ocf_code(agent_class: str, operation: str, exit_code: int, stdout: str) -> i
 
 
 def heartbeat_status(exit_code: int, stdout: str) -> int:
-    """Heartbeat's scripts say their status in words; the exit code counts only for "not installed"."""
+    """Return the OCF code for `status` of a Heartbeat script. Its output decides, except for exit code 5 (not
+    installed).
+    """
     if exit_code == codes.ERR_INSTALLED:
         return codes.ERR_INSTALLED
     words = stdout.lower()
@@ -133,20 +138,23 @@ def heartbeat_status(exit_code: int, stdout: str) -> int:
 
 
 def exit_reason(stderr: str) -> str:
-    """The last reason that the agent gave in the OCF way; "" for none."""
+    """Return the last `ocf-exit-reason:` that the agent printed, or ""."""
     return _last_after(EXIT_REASON_PREFIX, stderr)
 
 
 def logged_error(stderr: str) -> str:
-    """The last error that the agent logged: many give their reason in no other way. "" for none."""
+    """Return the last error that the agent logged with ocf_log, or "". Many agents give no other reason."""
     return _last_after(LOGGED_ERROR, stderr)
 
 
-def spoken_error(stderr: str) -> str:
-    """Init scripts know no form for a reason: the first line that sounds like one, else the last."""
+def guess_error(stderr: str) -> str:
+    """Return the first line that looks like an error message, or else the last line.
+
+    Init scripts have no exit reason.
+    """
     lines = [line for line in stderr.splitlines() if line.strip()]
-    said = next(filter(SOUNDS_WRONG.search, lines), lines[-1] if lines else "")
-    return clean(said, MAX_EXIT_REASON_LENGTH)
+    chosen = next(filter(ERROR_WORDS.search, lines), lines[-1] if lines else "")
+    return clean(chosen, MAX_EXIT_REASON_LENGTH)
 
 
 def _last_after(mark: str, text: str) -> str:
@@ -158,7 +166,7 @@ def _last_after(mark: str, text: str) -> str:
 
 
 def clean(text: str, limit: int) -> str:
-    """Text that a log and an XML attribute can carry, at most `limit` characters."""
+    """Return at most `limit` characters of the text, with those replaced that a log or XML attribute cannot hold."""
     return NOT_PRINTABLE.sub("?", text).strip()[:limit]
 
 

@@ -20,4 +20,4 @@ DEGRADED_PROMOTED = history.DEGRADED_PROMOTED
 WITHOUT_DEGRADATION = history.WITHOUT_DEGRADATION
 
 NO_FAILURES = frozenset({SUCCESS, NOT_RUNNING, RUNNING_PROMOTED, DEGRADED, DEGRADED_PROMOTED})
-"""Codes that are no failure of an operation whose expected code is not known."""
+"""The codes that do not count as failures when an operation has no expected code."""

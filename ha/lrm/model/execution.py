@@ -1,14 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the LRM's core asks of the outside by Execute, and what it gets back in Finished.
+"""The I/O requests of lrmd's core (effect Execute), and their outcomes (event Finished).
 
-    RunAgent, AwaitAgent -> AgentResult       KillAgent, DropJob -> Done       KeepRecord -> Done, OSError
-    RunAlertAgent -> AgentResult              ReadStopOrder -> StopOrder, OSError
-    AdoptAgents -> Adopted                    ReadMetadata -> MetadataRead     FindAgents -> AgentsFound
-    GatherEvidence -> EvidenceKept, OSError            KillProcesses -> ProcessesKilled
-    FindProcess -> ProcessFound, ProcessUnknown        WatchProcess -> ProcessEnded        UnwatchProcess -> Done
+    RunAgent, AwaitAgent, RunAlertAgent  -> AgentResult
+    KillAgent, DropJob, UnwatchProcess   -> Done
+    KeepRecord                           -> Done or OSError
+    AdoptAgents                          -> Adopted
+    ReadMetadata                         -> MetadataRead
+    FindAgents                           -> AgentsFound
+    FindProcess                          -> ProcessFound or ProcessUnknown
+    WatchProcess                         -> ProcessEnded
+    GatherEvidence                       -> EvidenceKept or OSError
+    KillProcesses                        -> ProcessesKilled
+    ReadStopOrder                        -> StopOrder or OSError
 
-`ha.lrm.io` serves them with real agents, the simulator with simulated ones. A job's `ticket` and a record's `data` are
-the core's own bytes. Jobs and records survive the worker's death, not the machine's.
+`ha.lrm.io` executes them with real agents, and the simulator with fake ones. A job's `ticket` and a record's `data` are
+opaque to both. Jobs and records survive a restart of lrmd, but not a reboot.
 """
 
 from __future__ import annotations
@@ -19,7 +25,7 @@ from ha.lrm.msg import ExecutionStatus, Resource
 
 
 class RunAgent(msgspec.Struct, frozen=True, kw_only=True):
-    """Run one action of an agent under a runner of its own. `job` is unique for ever. Ends in AgentResult."""
+    """Run one action of a resource agent under its own runner. A job id is never reused."""
 
     job: str
     resource: Resource
@@ -32,9 +38,9 @@ class RunAgent(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class AwaitAgent(msgspec.Struct, frozen=True, kw_only=True):
-    """Take up a job of an earlier incarnation, running or ended. Ends in AgentResult, as its RunAgent would have.
+    """Wait for a job that the previous lrmd requested, which may be running or finished.
 
-    A job that no runner had begun is revoked: AgentResult with `revoked`, and it will never run.
+    If no runner has started it, it never runs, and its AgentResult has `revoked` set.
     """
 
     job: str
@@ -43,25 +49,26 @@ class AwaitAgent(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class AgentResult(msgspec.Struct, frozen=True, kw_only=True):
-    """`rc` is an OCF code, whatever the class. `started_ms` is an Instant, `exec_ms` a duration.
-
-    `agent_stamp` is another one when the agent's file was changed; 0: not known.
-    """
+    """The outcome of one agent call."""
 
     rc: int
+    """An OCF exit code, whatever the agent's class."""
     status: ExecutionStatus = "done"
     exit_reason: str = ""
     output: str = ""
     started_ms: int = 0
+    """The start as an Instant, not as Unix time."""
     exec_ms: int = 0
     revoked: bool = False
+    """The job was adopted before any runner started it, and will never run."""
     agent_stamp: int = 0
+    """A value that changes when the agent's file does, or 0 if it is not known."""
 
 
 class RunAlertAgent(msgspec.Struct, frozen=True, kw_only=True):
-    """Call an alert agent under a runner of its own, as the cluster's user. Ends in AgentResult; the job is dropped.
+    """Run an alert agent as the cluster's user. The fields are as in RunAlert, and the job is dropped automatically.
 
-    Fields as in RunAlert. One that is under way when the worker dies goes on, and nobody asks for its result.
+    If lrmd dies, the agent continues and its result is discarded.
     """
 
     job: str
@@ -73,22 +80,22 @@ class RunAlertAgent(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class KillAgent(msgspec.Struct, frozen=True, kw_only=True):
-    """Kill a job's runner and agent; its AgentResult (status error) then ends it."""
+    """Kill a job's runner and agent. The job then ends with an AgentResult of status "error"."""
 
     job: str
 
 
 class DropJob(msgspec.Struct, frozen=True, kw_only=True):
-    """Forget an ended job."""
+    """Delete a finished job from the spool."""
 
     job: str
 
 
 class KeepRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """Replace the record `name` (None removes it), then forget the ended job `drop`, if any.
+    """Replace the record `name`, or delete it if `data` is None. Then delete the finished job `drop`, if one is given.
 
-    In this order, so that a job's result is in the spool or in the record at any instant. Carried out at once: what
-    is executed later finds it done.
+    In this order, a job's result is always in the spool or in the record. The request completes before any later one
+    starts.
     """
 
     name: str
@@ -101,41 +108,43 @@ class Done(msgspec.Struct, frozen=True):
 
 
 class AdoptAgents(msgspec.Struct, frozen=True):
-    """What did earlier incarnations in this life of the machine leave?"""
+    """Return the records and jobs that earlier lrmd processes have left since this machine booted."""
 
 
 class FindProcess(msgspec.Struct, frozen=True, kw_only=True):
-    """Which process makes out the resource? For a systemd unit its main process; else the one in `pid_file`, or, when
-    that is "", in the file that the agent was offered to name it in (HA_PIDFILE). Ends in ProcessFound or
-    ProcessUnknown."""
+    """Find the main process of a resource.
+
+    For a systemd unit, that is its MainPID. Otherwise it is read from `pid_file`, or from the agent's HA_PIDFILE if
+    that is "".
+    """
 
     resource: Resource
     pid_file: str = ""
 
 
 class ProcessFound(msgspec.Struct, frozen=True, kw_only=True):
-    """`start_ticks` tells the process from a later one of its number."""
+    """A resource's main process. `start_ticks` distinguishes it from a later process with the same pid."""
 
     pid: int
     start_ticks: int
 
 
 class ProcessUnknown(msgspec.Struct, frozen=True, kw_only=True):
-    """`dead`: a process is named, and there is none of that number."""
+    """No process was found, for this `reason`. `dead` means that a pid was given but its process no longer exists."""
 
     reason: str
     dead: bool = False
 
 
 class WatchProcess(msgspec.Struct, frozen=True, kw_only=True):
-    """Ends in ProcessEnded when the process does, at once when it has; or never, after UnwatchProcess."""
+    """Wait until the process has exited. After UnwatchProcess, this request never finishes."""
 
     pid: int
     start_ticks: int
 
 
 class UnwatchProcess(msgspec.Struct, frozen=True, kw_only=True):
-    """`watch` is the operation of the Execute that began the watch; unknown ones are ignored."""
+    """Cancel a WatchProcess. `watch` is the operation name of its Execute; an unknown one is ignored."""
 
     watch: str
 
@@ -145,19 +154,21 @@ class ProcessEnded(msgspec.Struct, frozen=True):
 
 
 class GatherEvidence(msgspec.Struct, frozen=True, kw_only=True):
-    """Keep what the resource's processes do in a file that begins with `text`. Ends in EvidenceKept or OSError."""
+    """Write the state of the resource's processes to a new file that begins with `text`."""
 
     resource_id: str
     text: str
 
 
 class EvidenceKept(msgspec.Struct, frozen=True, kw_only=True):
+    """The path of the evidence file, and the number of the resource's processes that it found."""
+
     path: str
     members: int
 
 
 class KillProcesses(msgspec.Struct, frozen=True, kw_only=True):
-    """SIGKILL to the resource's processes, and no others. Ends in ProcessesKilled."""
+    """Send SIGKILL to all processes of the resource."""
 
     resource_id: str
 
@@ -168,7 +179,7 @@ class ProcessesKilled(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ReadMetadata(msgspec.Struct, frozen=True, kw_only=True):
-    """An agent's meta-data, unless its file still has the checksum `known`."""
+    """Read an agent's metadata, unless its file still has the checksum `known`."""
 
     agent_class: str
     agent_type: str
@@ -177,7 +188,10 @@ class ReadMetadata(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class MetadataRead(msgspec.Struct, frozen=True, kw_only=True):
-    """`checksum` "" when there is no such agent. `unchanged`: the known meta-data holds, `xml` is empty."""
+    """The outcome of ReadMetadata. `checksum` is "" if the agent does not exist.
+
+    If `unchanged` is set, the cached metadata is still valid and `xml` is empty.
+    """
 
     rc: int
     checksum: str = ""
@@ -187,7 +201,7 @@ class MetadataRead(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class FindAgents(msgspec.Struct, frozen=True, kw_only=True):
-    """The standards (both empty), OCF's providers (class "ocf", provider "?"), or the agents of a class."""
+    """List the agents of a class. An empty class lists the classes, and "ocf" with provider "?" the providers."""
 
     agent_class: str
     provider: str
@@ -198,4 +212,4 @@ class AgentsFound(msgspec.Struct, frozen=True):
 
 
 class ReadStopOrder(msgspec.Struct, frozen=True):
-    """From the CIB in this node's shared memory, which is there without any other worker."""
+    """Read the resources' stop order from the CIB in shared memory, which works even if all other workers are down."""

@@ -1,13 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a resource may use, by its meta attributes, as the files of a control group (v2) have it.
+"""Converts a resource's meta attributes for memory, CPU and tasks to the files of its control group (cgroup v2).
 
-| Meta attribute | Value | Kernel's file |
-|---|---|---|
-| memory-max | bytes, or with K, M, G, T (powers of 1024) | memory.max |
-| cpu-quota | share of one processor in percent: `150%` is one and a half | cpu.max |
-| tasks-max | number of processes and threads | pids.max |
+    memory-max  memory.max  bytes, or with K, M, G or T (powers of 1024)
+    cpu-quota   cpu.max     percent of one processor: 150% is one and a half
+    tasks-max   pids.max    the number of processes and threads
 
-Names and meanings: systemd.resource-control(5), MemoryMax, CPUQuota, TasksMax. Files: the kernel's cgroup-v2.rst.
+Sources: MemoryMax, CPUQuota and TasksMax in systemd.resource-control(5); the kernel's cgroup-v2.rst.
 """
 
 from __future__ import annotations
@@ -17,16 +15,19 @@ from collections.abc import Callable, Mapping
 
 CPU_PERIOD_US = 100_000
 MIN_MEMORY_BYTES = 1 << 20
-"""Less than a shell needs is a mistake of units."""
+"""A smaller limit would not even run a shell, so it probably lacks its unit."""
 MAX_NUMBER = 1 << 50
 
 
 class LimitError(ValueError):
-    """A value is no limit; the text names attribute and value."""
+    """A limit has an invalid value. The message names the attribute and the value."""
 
 
 def read_limits(meta: Mapping[str, str]) -> dict[str, str]:
-    """File -> text, of meta attributes as the LRM is told them or as the CIB has them. Raises LimitError."""
+    """Return the content for each cgroup file that the meta attributes set. Raises LimitError.
+
+    An attribute may be spelled as in the CIB (memory-max) or as in a request (memory_max, CRM_meta_memory_max).
+    """
     found = {}
     for name, (file, read) in _READERS.items():
         value = next((meta[form] for form in _forms(name) if form in meta), "")
@@ -36,23 +37,23 @@ def read_limits(meta: Mapping[str, str]) -> dict[str, str]:
 
 
 def describe_events(memory: str, pids: str) -> str:
-    """What the kernel did to keep a group within its limits, for whoever reads of a failure; "" for nothing.
+    """Return a sentence on the processes that the kernel killed or refused in a control group, or "" if it did not.
 
-    `memory` and `pids` are the texts of memory.events and pids.events, "" where there is none.
+    `memory` and `pids` are the contents of memory.events and pids.events, or "" for a missing file.
     """
     counts = {
         (file, name): int(count)
         for file, text in (("memory", memory), ("pids", pids))
         for name, count in (line.split() for line in text.splitlines())
     }
-    said = []
+    events = []
     if killed := counts.get(("memory", "oom_kill"), 0):
-        # The kernel counts here too whom it killed when the whole machine had no memory left.
+        # oom_kill also counts the kills that happen when the whole machine is out of memory.
         cause = "memory-max was reached" if counts.get(("memory", "oom"), 0) else "the machine was out of memory"
-        said.append(f"{cause}: the kernel killed {killed} of its processes")
+        events.append(f"{cause}: the kernel killed {killed} of its processes")
     if refused := counts.get(("pids", "max"), 0):
-        said.append(f"tasks-max was reached: the kernel refused {refused} new processes")
-    return "; ".join(said)
+        events.append(f"tasks-max was reached: the kernel refused {refused} new processes")
+    return "; ".join(events)
 
 
 def _forms(name: str) -> tuple[str, ...]:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Meta-data of classes whose agents have none: made from the header of an LSB script, or generic.
+"""Generates OCF metadata for agents that have none: from an init script's LSB header, or from a fixed template.
 
-Sources: OCF Resource Agent API 1.1 (document form); LSB 5.0 chapter 22.3 (comment conventions).
+Sources: OCF Resource Agent API 1.1; LSB 5.0, chapter 22.3.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ SCRIPT_ACTIONS = (
 
 
 def lsb_header(script: str) -> dict[str, str]:
-    """The keywords of the header comment, such as Provides and Short-Description; empty without a header."""
+    """Return the keywords of the script's LSB header, such as Provides, with their values. Empty without a header."""
     keywords: dict[str, str] = {}
     last = ""
     inside = False

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which process makes out a resource: what an order says of it."""
+"""Finds the pid file of a resource among its parameters."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ import re
 from collections.abc import Mapping
 
 PID_FILE_PARAMETER = re.compile(r"([a-z0-9]+_)?pid(_?file(_name)?)?", re.IGNORECASE)
-"""How agents call the parameter that names their pid file: pidfile, pid, pid_file, squid_pidfile, catalina_pid ..."""
+"""The names that agents use for their pid file parameter, such as pidfile, pid, pid_file and catalina_pid."""
 
 
 def pid_file(parameters: Mapping[str, str]) -> str:
-    """The pid file that the parameters name, "" when they name none; `pidfile` goes before other names.
+    """Return the absolute path of the pid file that the parameters name, or "". `pidfile` wins over other names.
 
-    It may be a parameter of the agent or one of the operation alone (`op monitor interval=10s pidfile=/run/x.pid`).
+    The parameter may belong to the resource or only to the operation (`op monitor interval=10s pidfile=/run/x.pid`).
     """
     names = [name for name in sorted(parameters) if PID_FILE_PARAMETER.fullmatch(name)]
     names.sort(key=lambda name: name != "pidfile")

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the LRM keeps of itself over its restarts: a ticket with each job, a record for each resource.
+"""The data that lrmd keeps across restarts: a ticket with each job, and a record for each resource.
 
-The formats are private to one machine and one boot, so an older lrmd never meets a newer one's, except over an update
-in place: unknown fields are ignored, missing ones defaulted.
+It lasts until the next reboot. An upgrade in place still lets a new lrmd read an old one's data, so field names must
+not change. Unknown fields are ignored, and missing ones get their defaults.
 """
 
 from __future__ import annotations
@@ -15,23 +15,25 @@ from ha.ccm.msg import ViewId
 from ha.lrm.msg import OperationResult, Resource, RunOperation
 
 VIEW = "view"
-"""The record that holds the newest view whose orders were obeyed (P2)."""
+"""The name of the record that holds the newest membership view in which a request was accepted."""
 
 CALLS = "calls"
-"""The record that holds the highest call id of forgotten resources."""
+"""The name of the record that holds the highest call id at the last removal of a resource."""
 
 RESOURCE_PREFIX = "resource:"
 DOUBT_PREFIX = "doubt:"
-"""Of records that hold the stop of a resource that was forgotten while it may have been active."""
+"""The prefix of the records that hold the stop request for a resource that was cleaned up while possibly active."""
 
 T = TypeVar("T")
 
 
 class RecordError(Exception):
-    """A record or ticket is not what it should be."""
+    """A saved record or job ticket is malformed."""
 
 
 class Ticket(msgspec.Struct, frozen=True, kw_only=True):
+    """The state of a job's task, stored with the job for a restarted lrmd. `order` is the crmd's request."""
+
     order: RunOperation
     call_id: int
     queued_ms: int
@@ -47,7 +49,7 @@ class RecurringRecord(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ResourceRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """`recent` are the newest results, for orders that are repeated; newest last."""
+    """The saved form of a ResourceQueue, without its tasks. `recent` lists the latest results, oldest first."""
 
     resource: Resource
     last: OperationResult | None = None
@@ -64,7 +66,7 @@ def encode(value: Ticket | ResourceRecord | RunOperation | ViewId | int) -> byte
 
 
 def decode(data: bytes, kind: type[T]) -> T:
-    """Raises RecordError for anything but a whole `kind`."""
+    """Decode a record of the type `kind`. Raises RecordError if it is malformed."""
     try:
         return msgspec.msgpack.decode(data, type=kind)
     except (msgspec.MsgspecError, RecursionError, UnicodeDecodeError) as error:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Units of systemd as resources: their names, their states, the drop-in, the meta-data.
+"""systemd units as resources: their names, their states, their drop-in file and their metadata.
 
-Sources: systemd's org.freedesktop.systemd1(5) and systemd.unit(5); for the drop-in, the codes and the timeouts
-Pacemaker 2.1.5's executor as described in agents.md section 5.
+Sources: org.freedesktop.systemd1(5) and systemd.unit(5); Pacemaker 2.1.5's executor for the drop-in, exit codes and
+timeouts.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ UNIT_NAME = re.compile(r"[A-Za-z0-9:_.\\@-]{1,240}")
 RUNNING_STATES = frozenset({"active", "reloading", "refreshing"})
 STOPPED_STATES = frozenset({"inactive", "failed"})
 PASSING_STATES = frozenset({"activating", "deactivating", "maintenance"})
-"""Neither running nor stopped: whoever asks has to wait."""
+"""The states of a unit in transition. An operation waits until the unit has left them."""
 
 DROP_IN_NAME = "zz-heartbeat.conf"
 """systemd applies drop-ins in the order of their names, and this one must follow override.conf of `systemctl edit`."""
@@ -27,19 +27,21 @@ OLD_DROP_IN_NAME = "50-heartbeat.conf"
 
 
 def unit_name(agent_type: str) -> str:
-    """The unit's full name, a service's without a suffix. Raises ValueError for what is no unit's name."""
+    """Return the unit's full name, adding ".service" if it has no suffix. Raises ValueError for an invalid name."""
     if not UNIT_NAME.fullmatch(agent_type) or agent_type.startswith("."):
         raise ValueError(f"invalid systemd unit name {agent_type!r}")
     return agent_type if agent_type.endswith(SUFFIXES) else f"{agent_type}.service"
 
 
 def resource_name(unit: str) -> str:
-    """How the unit is called as a resource: services without their suffix."""
+    """Return the unit's name as a resource type, which omits the suffix ".service"."""
     return unit.removesuffix(".service")
 
 
 def drop_in(unit: str) -> str:
-    """Keeps systemd from restarting the unit by itself, and from stopping it at shutdown before the cluster does."""
+    """Return a drop-in that keeps systemd from restarting the unit, or stopping it at shutdown before the
+    cluster does.
+    """
     text = (
         f"# Written by Heartbeat while it manages {unit}; removed when it stops the unit.\n"
         f"[Unit]\nDescription=Cluster Controlled {unit}\nBefore=heartbeat.service\n"

@@ -8,7 +8,7 @@ from collections import Counter
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from ha.lrm.core.queue import RUN_ONCE
+from ha.lrm.core.queue import MERGEABLE
 from ha.lrm.model.execution import AgentResult, RunAgent
 from ha.lrm.msg import (
     Cancelled,
@@ -80,7 +80,7 @@ class Course:
         again = {
             sent.user_data
             for sent in self.ordered
-            if sent.operation in RUN_ONCE and sent.user_data != last.get((sent.resource.id, sent.operation))
+            if sent.operation in MERGEABLE and sent.user_data != last.get((sent.resource.id, sent.operation))
         }
         return recurring | again
 
@@ -135,7 +135,7 @@ def test_any_course(course: list[tuple[object, ...]], durations: list[int], fork
                 wanted = [s for s in one_shots if (s.resource.id, s.operation) == (name, operation)]
                 recurs = any(s.interval_ms and (s.resource.id, s.operation) == (name, operation) for s in walk.ordered)
                 ran = [run for run in world.runs if (run.resource_id, run.operation) == (name, operation)]
-                fewest = min(1, len(wanted)) if operation in RUN_ONCE else len(wanted)
+                fewest = min(1, len(wanted)) if operation in MERGEABLE else len(wanted)
                 assert recurs or fewest <= len(ran) <= len(wanted), (
                     "each order runs once, or is answered by an equal one"
                 )

@@ -522,7 +522,7 @@ def test_what_an_older_lrmd_has_started_is_stopped_as_it_was_started() -> None:
     started = OperationResult(resource=web.resource, operation="start", interval_ms=0, call_id=1, rc=0, status="done",
                               parameters=web.parameters)  # fmt: skip
     queue = ResourceQueue.restore(ResourceRecord(resource=web.resource, last=started, recent=[started]))
-    assert queue.means_for(order("web", "stop")) == (web.resource, {"ip": "10.0.0.1"})
+    assert queue.agent_and_parameters(order("web", "stop")) == (web.resource, {"ip": "10.0.0.1"})
 
 
 @pytest.mark.parametrize("restarts", [False, True])

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ha.lrm.core.unit_steps import Nonsense, Refused
+from ha.lrm.core.unit_steps import InvalidReply, Refused
 from ha.lrm.core.units import UnitOutcome, action, list_units
 from ha.lrm.model.units import unit_metadata, unit_name
 
@@ -31,7 +31,7 @@ def test_any_answers_lead_to_an_outcome(operation: str, answers: list[Any]) -> N
             dialogue.send(answer)
     except StopIteration as end:
         assert isinstance(end.value, UnitOutcome)
-    except (Nonsense, Refused):
+    except (InvalidReply, Refused):
         pass
     dialogue.close()
 
@@ -42,7 +42,7 @@ def test_any_list_is_a_list_or_nonsense(answer: Any) -> None:
     dialogue.send(None)
     try:
         dialogue.send(answer)
-    except Nonsense:
+    except InvalidReply:
         return
     dialogue.close()
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""systemd over D-Bus, without a thread and without waiting: see `bus` and, for what is said, `ha.lrm.core.units`.
+"""A non-blocking D-Bus client for systemd. `bus` has the connection, and `ha.lrm.core.units` the calls.
 
-Imported when the first resource of class systemd or service is seen: a node without any never loads the library.
+It is imported only for the first resource of the class systemd or service, so other nodes never load jeepney.
 """
 
 from __future__ import annotations

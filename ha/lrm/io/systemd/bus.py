@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One connection to the system bus, and the dialogues that go on over it.
+"""One connection to the system bus, which runs the dialogues of `ha.lrm.core.units` concurrently.
 
-    run(dialogue) ──► step ──► method call ──► bus ──► answer ──► the dialogue's next step ... ──► on_end(outcome)
+    run(dialogue) ──► step ──► method call ──► reply ──► the dialogue's next step ... ──► on_end(outcome)
 
-Nothing but `close` blocks, and nothing is believed: a message that cannot be parsed, or that is too large, ends the
-connection and with it every dialogue that waits on it; the next dialogue connects anew. Each dialogue has a deadline of
-its own, so that a manager that never answers costs its caller that long and nobody else anything.
+Only `close` blocks. A malformed or oversized message closes the connection and fails all running dialogues; the next
+dialogue reconnects. Each dialogue has its own timeout, so an unanswered call delays no other operation.
 """
 
 from __future__ import annotations
@@ -32,7 +31,7 @@ from ha.lrm.core.unit_steps import (
     AwaitJob,
     AwaitReload,
     BusFailure,
-    Nonsense,
+    InvalidReply,
     Pause,
     Refused,
     RemoveDropIn,
@@ -49,7 +48,7 @@ SYSTEMD = DBusAddress(MANAGER_PATH, bus_name=DESTINATION, interface=MANAGER)
 JOB_REMOVED = f"type='signal',sender='{DESTINATION}',interface='{MANAGER}',member='JobRemoved',path='{MANAGER_PATH}'"
 READ_BYTES = 65_536
 MAX_BUFFERED_BYTES = 16_000_000
-"""Of a message that has not come whole yet, and of what the bus has not taken yet."""
+"""The limit on an incomplete incoming message, and on outgoing data that the bus has not read."""
 MAX_REMEMBERED_JOBS = 1_000
 MAX_ERROR_TEXT_LENGTH = 300
 RELOAD_TIMEOUT_MS = 600_000
@@ -62,7 +61,7 @@ OnEnd = Callable[[Answer | BusFailure], None]
 
 
 class Watcher(Protocol):
-    """What is needed of the worker's loop."""
+    """The part of the worker's event loop that the connection needs."""
 
     def watch(self, fd: int, on_readable: Callable[[], None]) -> None: ...
 
@@ -75,19 +74,21 @@ class Watcher(Protocol):
     def call_at(self, deadline: int, call: Callable[[], None]) -> None: ...
 
 
-class Talk(Struct, eq=False):
-    """A dialogue under way. `turn` counts its steps, so that what comes too late for one is not taken for the next."""
+class RunningDialogue(Struct, eq=False):
+    """A running dialogue."""
 
     dialogue: Generator[Step, Any, Answer]
     on_end: OnEnd
     turn: int = 0
+    """Counts the steps, so that a late reply or timer of one step is not applied to the next."""
     doing: str = "connecting to the bus"
+    """Describes the current step, for the exit reason after a failure."""
     awaited_job: str = ""
     ended: bool = False
 
 
 class Link(Struct, eq=False):
-    """The socket and what is on its way. `ready` once the bus has given us a name."""
+    """An open connection with its buffers."""
 
     socket: socket.socket
     authenticator: Authenticator | None
@@ -95,13 +96,18 @@ class Link(Struct, eq=False):
     unsent: bytearray = bytearray()
     serials: itertools.count[int] = field(default_factory=lambda: itertools.count(1))
     asked: dict[int, Callable[[Message], None]] = {}
+    """The reply handler of each pending call, by serial number."""
     manager: str = ""
-    """The unique name of systemd on the bus: signals of others, which any local user may send us, are not believed."""
+    """systemd's unique name on the bus. Signals from other senders are ignored, since any local user can send them."""
     ready: bool = False
+    """The bus has assigned this connection a name, so calls may be sent."""
 
 
 class SystemBus:
-    """`address` as `files.bus_address` gives it; `drop_ins` is the directory for them."""
+    """Runs dialogues with systemd.
+
+    `address` comes from `files.bus_address`, and `drop_ins` is the drop-in directory.
+    """
 
     def __init__(self, address: str | None, drop_ins: Path, watcher: Watcher, note: Callable[[str, str], None]) -> None:
         self._address = address
@@ -109,33 +115,38 @@ class SystemBus:
         self._watcher = watcher
         self._note = note
         self._link: Link | None = None
-        self._talks: dict[Talk, None] = {}
-        self._waiting: dict[Talk, Ask] = {}  # until the link is ready and has room for another pending reply
-        self._reloads: Reloads[Talk] = Reloads()
+        self._dialogues: dict[RunningDialogue, None] = {}
+        self._waiting: dict[RunningDialogue, Ask] = {}
+        """The calls that wait until the connection is ready and may have another pending reply."""
+        self._reloads: Reloads[RunningDialogue] = Reloads()
         self._reload_timer: int | None = None
-        self._removed: OrderedDict[str, str] = OrderedDict()  # job -> result, of jobs that ended
+        self._removed: OrderedDict[str, str] = OrderedDict()
+        """The results of systemd jobs that ended before a dialogue waited for them, by job path."""
 
     def run(
         self, dialogue: Generator[Step, Any, Answer], timeout_ms: int, on_end: OnEnd, *, is_stop: bool = False
     ) -> Callable[[], None]:
-        """Carry the dialogue out; `on_end` is called exactly once, within `timeout_ms`. Returns what gives it up."""
-        talk = Talk(dialogue, on_end)
-        self._talks[talk] = None
+        """Start a dialogue, and return a function that aborts it.
+
+        `on_end` is called exactly once, within `timeout_ms`.
+        """
+        running = RunningDialogue(dialogue, on_end)
+        self._dialogues[running] = None
         if is_stop:
-            self._reloads.on_stop_begun(talk)
+            self._reloads.on_stop_begun(running)
 
-        def give_up() -> None:
-            self._end(talk, BusFailure(f"timed out while {talk.doing}", late=True))
+        def abort() -> None:
+            self._end(running, BusFailure(f"timed out while {running.doing}", late=True))
 
-        self._watcher.call_at(self._watcher.now() + timeout_ms, give_up)
-        self._go_on(talk, None)
-        return give_up
+        self._watcher.call_at(self._watcher.now() + timeout_ms, abort)
+        self._advance(running, None)
+        return abort
 
     def close(self) -> None:
         """Close the connection, after the reload that removed drop-ins still need. systemd finishes its jobs."""
-        for talk in self._talks:
-            talk.ended = True
-        self._talks.clear()
+        for running in self._dialogues:
+            running.ended = True
+        self._dialogues.clear()
         self._waiting.clear()
         if self._reloads.has_removed_drop_ins:
             self._reload_before_closing()
@@ -147,72 +158,76 @@ class SystemBus:
 
     # Dialogues -------------------------------------------------------------------------------------------------------
 
-    def _go_on(self, talk: Talk, answer: object) -> None:
-        talk.turn += 1
-        talk.awaited_job = ""
+    def _advance(self, running: RunningDialogue, answer: object) -> None:
+        """Give the dialogue the result of its current step, and execute its next step."""
+        running.turn += 1
+        running.awaited_job = ""
         try:
             if isinstance(answer, Refused):
-                step = talk.dialogue.throw(answer)
+                step = running.dialogue.throw(answer)
             else:
-                step = talk.dialogue.send(answer)
+                step = running.dialogue.send(answer)
         except StopIteration as end:
-            return self._end(talk, end.value)
-        except (Refused, Nonsense, OSError) as error:
-            return self._end(talk, BusFailure(f"{error}, while {talk.doing}"))
-        return self._do(talk, step)
+            return self._end(running, end.value)
+        except (Refused, InvalidReply, OSError) as error:
+            return self._end(running, BusFailure(f"{error}, while {running.doing}"))
+        return self._do(running, step)
 
-    def _do(self, talk: Talk, step: Step) -> None:
+    def _do(self, running: RunningDialogue, step: Step) -> None:
         match step:
             case Ask():
-                talk.doing = f"calling systemd's {step.method}"
-                self._ask(talk, step)
+                running.doing = f"calling systemd's {step.method}"
+                self._ask(running, step)
             case WriteDropIn(unit, text):
                 try:
                     write_drop_in(self._drop_ins, unit, text)
                 except OSError as error:
-                    return self._end(talk, BusFailure(f"cannot write the drop-in of {unit}: {error}"))
-                self._go_on(talk, None)
+                    return self._end(running, BusFailure(f"cannot write the drop-in of {unit}: {error}"))
+                self._advance(running, None)
             case RemoveDropIn(unit):
                 try:
                     if remove_drop_in(self._drop_ins, unit):
                         self._reloads.on_drop_in_removed(self._watcher.now())
                 except OSError as error:
                     self._note("warning", f"{unit} is stopped, but its drop-in cannot be removed: {error}")
-                self._go_on(talk, None)
+                self._advance(running, None)
             case AwaitReload():
-                talk.doing = "waiting for systemd to reload"
-                self._reloads.request(talk, self._watcher.now())
+                running.doing = "waiting for systemd to reload"
+                self._reloads.request(running, self._watcher.now())
                 self._schedule_reload()
             case AwaitJob(job, timeout_ms):
-                talk.doing = f"waiting for systemd's job {job.rpartition('/')[2]} to finish"
+                running.doing = f"waiting for systemd's job {job.rpartition('/')[2]} to finish"
                 if job in self._removed:
-                    return self._go_on(talk, self._removed.pop(job))
-                talk.awaited_job = job
-                self._later(talk, timeout_ms, "")
+                    return self._advance(running, self._removed.pop(job))
+                running.awaited_job = job
+                self._later(running, timeout_ms, "")
             case Pause(duration_ms, waiting_for):
-                talk.doing = f"waiting for {waiting_for}"
-                self._later(talk, duration_ms, None)
+                running.doing = f"waiting for {waiting_for}"
+                self._later(running, duration_ms, None)
         return None
 
-    def _later(self, talk: Talk, delay_ms: int, answer: object) -> None:
-        turn = talk.turn
+    def _later(self, running: RunningDialogue, delay_ms: int, answer: object) -> None:
+        """Continue the dialogue with `answer` after the delay, unless something else has continued or ended
+        it by then.
+        """
+        turn = running.turn
 
         def due() -> None:
-            if not talk.ended and talk.turn == turn:
-                self._go_on(talk, answer)
+            if not running.ended and running.turn == turn:
+                self._advance(running, answer)
 
         self._watcher.call_at(self._watcher.now() + delay_ms, due)
 
-    def _end(self, talk: Talk, outcome: Answer | BusFailure) -> None:
-        if talk.ended:
+    def _end(self, running: RunningDialogue, outcome: Answer | BusFailure) -> None:
+        if running.ended:
             return
-        talk.ended = True
-        self._talks.pop(talk, None)
-        self._waiting.pop(talk, None)
-        self._reloads.release(talk, self._watcher.now())
+        running.ended = True
+        self._dialogues.pop(running, None)
+        self._waiting.pop(running, None)
+        self._reloads.release(running, self._watcher.now())
         self._schedule_reload()
-        talk.dialogue.close()
-        talk.on_end(outcome)
+        running.dialogue.close()
+        running.on_end(outcome)
 
     # Reloads ---------------------------------------------------------------------------------------------------------
 
@@ -232,18 +247,18 @@ class SystemBus:
         def reloaded(failure: BusFailure | None) -> None:
             if failure is not None and not served:
                 self._note("warning", f"systemd may still apply the drop-ins of stopped units: {failure.reason}")
-            for talk in served:
-                self._reloads.release(talk, self._watcher.now())
+            for running in served:
+                self._reloads.release(running, self._watcher.now())
                 if failure is not None:
-                    self._end(talk, failure)
-                elif not talk.ended:
-                    self._go_on(talk, None)
+                    self._end(running, failure)
+                elif not running.ended:
+                    self._advance(running, None)
             self._schedule_reload()
 
         self.run(reload(), RELOAD_TIMEOUT_MS, reloaded)
 
     def _reload_before_closing(self) -> None:
-        """Send a reload and stay connected briefly: systemd asks the bus who the caller is before it obeys."""
+        """Send a reload and stay connected briefly, because systemd asks the bus for the caller's identity first."""
         outcomes: list[BusFailure | None] = []
         deadline = time.monotonic() + LAST_RELOAD_WAIT_S
         self.run(reload(), RELOAD_TIMEOUT_MS, outcomes.append)
@@ -256,34 +271,34 @@ class SystemBus:
 
     # Calls -----------------------------------------------------------------------------------------------------------
 
-    def _ask(self, talk: Talk, ask: Ask) -> None:
-        if self._link is None and not self._connect(talk):
+    def _ask(self, running: RunningDialogue, ask: Ask) -> None:
+        if self._link is None and not self._connect(running):
             return
         link = self._link
-        if link is None:  # the bus refused us at once, and the talk has ended with all others
+        if link is None:  # the connection failed at once, which has ended all dialogues
             return
-        self._waiting[talk] = ask
+        self._waiting[running] = ask
         self._send_waiting(link)
 
     def _send_waiting(self, link: Link) -> None:
         while self._link is link and link.ready and self._waiting and may_call(len(link.asked)):
-            talk = next(iter(self._waiting))
-            self._send_call(link, talk, self._waiting.pop(talk))
+            running = next(iter(self._waiting))
+            self._send_call(link, running, self._waiting.pop(running))
 
-    def _send_call(self, link: Link, talk: Talk, ask: Ask) -> None:
-        turn = talk.turn
+    def _send_call(self, link: Link, running: RunningDialogue, ask: Ask) -> None:
+        turn = running.turn
         address = DBusAddress(ask.path, bus_name=DESTINATION, interface=ask.interface)
 
         def answered(message: Message) -> None:
-            if talk.ended or talk.turn != turn:
+            if running.ended or running.turn != turn:
                 return None
             if message.header.message_type is MessageType.error:
-                return self._go_on(talk, _refusal(message))
+                return self._advance(running, _refusal(message))
             sender = str(message.header.fields.get(HeaderFields.sender, ""))
-            if sender != link.manager:  # systemd has executed itself anew, and has another name on the bus since
+            if sender != link.manager:  # systemd has re-executed itself and has a new bus name
                 link.manager = sender
-                self._call(link, new_method_call(SYSTEMD, "Subscribe"), self._complain)
-            return self._go_on(talk, message.body)
+                self._call(link, new_method_call(SYSTEMD, "Subscribe"), self._log_subscription_error)
+            return self._advance(running, message.body)
 
         self._call(link, new_method_call(address, ask.method, ask.signature or None, ask.arguments), answered)
 
@@ -292,18 +307,18 @@ class SystemBus:
         link.asked[serial] = on_answer
         self._send(link, message.serialise(serial))
 
-    # The link --------------------------------------------------------------------------------------------------------
+    # The connection --------------------------------------------------------------------------------------------------
 
-    def _connect(self, talk: Talk) -> bool:
+    def _connect(self, running: RunningDialogue) -> bool:
         if self._address is None:
-            self._end(talk, BusFailure("this node has no system bus", absent=True))
+            self._end(running, BusFailure("this node has no system bus", absent=True))
             return False
         stream = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
         try:
             stream.connect(self._address)
         except OSError as error:
             stream.close()
-            self._end(talk, BusFailure(f"cannot connect to the system bus at {self._address}: {error}"))
+            self._end(running, BusFailure(f"cannot connect to the system bus at {self._address}: {error}"))
             return False
         self._link = link = Link(stream, Authenticator())
         self._watcher.watch(stream.fileno(), lambda: self._readable(link))
@@ -322,9 +337,9 @@ class SystemBus:
                 del link.unsent[: link.socket.send(link.unsent)]
         except BlockingIOError:
             if len(link.unsent) > MAX_BUFFERED_BYTES:
-                return self._lose(link, f"the system bus is not reading; {len(link.unsent)} bytes are queued")
+                return self._disconnect(link, f"the system bus is not reading; {len(link.unsent)} bytes are queued")
         except OSError as error:
-            return self._lose(link, f"the system bus closed the connection: {error}")
+            return self._disconnect(link, f"the system bus closed the connection: {error}")
         return self._watcher.watch_writable(link.socket.fileno(), (lambda: self._flush(link)) if link.unsent else None)
 
     def _readable(self, link: Link) -> None:
@@ -333,16 +348,18 @@ class SystemBus:
         except BlockingIOError:
             return None
         except OSError as error:
-            return self._lose(link, f"the system bus closed the connection: {error}")
+            return self._disconnect(link, f"the system bus closed the connection: {error}")
         if not data:
-            return self._lose(link, "the system bus closed the connection")
+            return self._disconnect(link, "the system bus closed the connection")
         try:
             messages = self._parse(link, data)
-        except Exception as error:  # whatever a parser makes of arbitrary bytes
-            return self._lose(link, f"invalid D-Bus message from the system bus: {type(error).__name__} {error}"[:200])
+        except Exception as error:  # the parser may raise anything for malformed bytes
+            return self._disconnect(
+                link, f"invalid D-Bus message from the system bus: {type(error).__name__} {error}"[:200]
+            )
         for message in messages:
             if self._link is link:
-                self._heard(link, message)
+                self._on_message(link, message)
         return None
 
     def _parse(self, link: Link, data: bytes) -> list[Message]:
@@ -351,40 +368,40 @@ class SystemBus:
             if link.authenticator.authenticated:
                 link.authenticator = None
                 self._send(link, BEGIN)
-                self._greet(link)
+                self._register(link)
             return []
         messages: list[Message] = link.parser.feed(data)
         if max(link.parser.buf.bytes_buffered, link.parser.next_msg_size or 0) > MAX_BUFFERED_BYTES:
             raise AuthenticationError(b"", f"a message of more than {MAX_BUFFERED_BYTES} bytes")
         return messages
 
-    def _greet(self, link: Link) -> None:
-        """Get a name, then hear of jobs that end; only then the calls that waited."""
+    def _register(self, link: Link) -> None:
+        """Register with the bus and subscribe to job signals, then send the calls that were waiting."""
 
         def owned(message: Message) -> None:
             match message.body:
                 case (str() as name,) if message.header.message_type is MessageType.method_return:
                     link.manager = name
                 case _:
-                    self._complain(message)
+                    self._log_subscription_error(message)
 
         def named(message: Message) -> None:
             if message.header.message_type is MessageType.error:
-                return self._lose(link, f"the system bus rejected the connection: {_refusal(message)}")
+                return self._disconnect(link, f"the system bus rejected the connection: {_refusal(message)}")
             self._call(link, new_method_call(BUS, "GetNameOwner", "s", (DESTINATION,)), owned)
             manager = DBusAddress(MANAGER_PATH, bus_name=DESTINATION, interface=MANAGER)
-            self._call(link, new_method_call(BUS, "AddMatch", "s", (JOB_REMOVED,)), self._complain)
-            self._call(link, new_method_call(manager, "Subscribe"), self._complain)
+            self._call(link, new_method_call(BUS, "AddMatch", "s", (JOB_REMOVED,)), self._log_subscription_error)
+            self._call(link, new_method_call(manager, "Subscribe"), self._log_subscription_error)
             link.ready = True
             return self._send_waiting(link)
 
         self._call(link, new_method_call(BUS, "Hello"), named)
 
-    def _complain(self, message: Message) -> None:
+    def _log_subscription_error(self, message: Message) -> None:
         if message.header.message_type is MessageType.error:
             self._note("warning", f"cannot subscribe to systemd's job signals; polling instead: {_refusal(message)}")
 
-    def _heard(self, link: Link, message: Message) -> None:
+    def _on_message(self, link: Link, message: Message) -> None:
         fields = message.header.fields
         match message.header.message_type:
             case MessageType.method_return | MessageType.error:
@@ -397,12 +414,12 @@ class SystemBus:
                     self._job_removed(message.body)
 
     def _job_removed(self, body: object) -> None:
-        """u id, o job, s unit, s result. A result before its AwaitJob is kept for it."""
+        """Pass the result in a JobRemoved signal (id, job, unit, result) to its dialogue, or keep it until one asks."""
         match body:
             case (int(), str() as job, str(), str() as result) if result:
-                for talk in list(self._talks):
-                    if talk.awaited_job == job:
-                        return self._go_on(talk, result)
+                for running in list(self._dialogues):
+                    if running.awaited_job == job:
+                        return self._advance(running, result)
                 self._removed[job] = result
                 if len(self._removed) > MAX_REMEMBERED_JOBS:
                     self._removed.popitem(last=False)
@@ -410,8 +427,8 @@ class SystemBus:
                 self._note("warning", f"ignoring an invalid JobRemoved signal: {str(body)[:MAX_ERROR_TEXT_LENGTH]}")
         return None
 
-    def _lose(self, link: Link, reason: str) -> None:
-        """The link is of no use any more: everything that waits on it ends."""
+    def _disconnect(self, link: Link, reason: str) -> None:
+        """Close a broken connection, and fail all running dialogues with `reason`."""
         if self._link is not link:
             return
         self._link = None
@@ -421,8 +438,8 @@ class SystemBus:
         with contextlib.suppress(OSError):
             link.socket.shutdown(socket.SHUT_RDWR)
         link.socket.close()
-        for talk in list(self._talks):
-            self._end(talk, BusFailure(f"{reason}, while {talk.doing}"))
+        for running in list(self._dialogues):
+            self._end(running, BusFailure(f"{reason}, while {running.doing}"))
 
 
 def _refusal(message: Message) -> Refused:

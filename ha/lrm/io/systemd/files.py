@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Where the bus is, and the drop-ins on disk."""
+"""Finds the system bus's socket, and writes and removes the units' drop-in files."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ SYSTEMD_BOOTED = "/run/systemd/system"
 
 
 def bus_address(root: Root, environment: Mapping[str, str] = os.environ) -> str | None:
-    """The path of the system bus's socket ("\\0name" for an abstract one); None when there is to be none.
+    """Return the path of the system bus's socket ("\\0name" if abstract), or None if this node must not use systemd.
 
-    There is none where systemd is not the machine's init (sd_booted(3)), and for a node under a root of its own, for
-    the machine's units are the machine's alone, unless the variable names one. Raises ValueError for an
-    address that is no unix socket.
+    DBUS_SYSTEM_BUS_ADDRESS decides if it is set. Otherwise there is no bus if systemd is not init (sd_booted(3)), or if
+    the node has its own root directory and so must not touch the machine's units. Raises ValueError for an address that
+    is not a Unix socket.
     """
     address = environment.get(ADDRESS_VARIABLE, "")
     if not address:

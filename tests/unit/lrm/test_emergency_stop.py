@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 
 from ha.cib.model.stop_chain import StopOrder
-from ha.lrm.core.departure import ORDER_WAIT_MS, OURS
+from ha.lrm.core.emergency_stop import OWN_TRANSITION_KEY, STOP_ORDER_WAIT_MS
 from ha.lrm.model.execution import AgentResult, RunAgent
 from ha.lrm.msg import ForgetResource, RunOperation
 from ha.machine import Client, Received
@@ -37,7 +37,7 @@ def test_without_a_cib_the_latest_started_is_stopped_first_and_one_after_another
     world = started(*(order(name, "start", parameters={"of": name}) for name in ("disk", "database", "web")))
     world.behave = lasting({"stop": 500})
     world.rmd_says(StopResources())
-    world.advance(ORDER_WAIT_MS)
+    world.advance(STOP_ORDER_WAIT_MS)
     assert world.ran() == ["web stop"]
     world.advance(999)
     assert world.ran() == ["web stop", "database stop"]
@@ -46,7 +46,7 @@ def test_without_a_cib_the_latest_started_is_stopped_first_and_one_after_another
     assert world.ran() == ["web stop", "database stop", "disk stop"]
     assert world.to_rmd == DONE
     assert [result.parameters for result in world.results()] == [{"of": "web"}, {"of": "database"}, {"of": "disk"}]
-    assert {result.user_data for result in world.results()} == {OURS}
+    assert {result.user_data for result in world.results()} == {OWN_TRANSITION_KEY}
 
 
 @pytest.mark.parametrize(

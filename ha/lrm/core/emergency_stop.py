@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Everything is stopped at rmd's order, when the crmd can no longer do it (P1).
+"""Stops all resources at rmd's request, when the node must leave the cluster and the crmd cannot stop them.
 
-The CIB tells what has to wait for what. The rest stops at the same time, so that all is over within the takeover grace.
-Of what it does not know the latest started resource is stopped first, one after another: a start is ordered only when
-those it has to wait for have ended, so dependencies hold in the reverse order. Each stop has its timeout. One that
-fails is tried once more when all others are stopped; what fails again is told.
+Problem. Other nodes may start these resources when the takeover grace ends, so all stops must finish by then, and
+without the scheduler.
 
-What is not known to be stopped is stopped: agents take a stop of what does not run for a success. Fence devices run
-nowhere.
+Rule. Resources stop in parallel, except where the CIB's ordering constraints make one wait for another.
+
+* Resources that the CIB does not list stop one at a time, the last started first. That respects their dependencies,
+  because each start was requested only after those it depends on.
+* A failed stop is retried once, after all other stops. A second failure is reported to rmd.
+* Every resource that is not known to be stopped gets a stop, which succeeds if it does not run. Fence devices need
+  none.
 """
 
 from __future__ import annotations
@@ -35,22 +38,24 @@ from ha.lrm.msg import (
 from ha.machine import Execute, Outbox
 from ha.rmd.msg import ResourcesStopped
 
-ORDER_TIMER, ORDER_WAIT_MS = "stop order", 1_500
-"""Until the CIB is read: what the grace allows for a worker that hangs (docs/internals/timing.md)."""
+STOP_ORDER_TIMER, STOP_ORDER_WAIT_MS = "stop order", 1_500
+"""The longest wait for the CIB to be read. The takeover grace allows this much (docs/internals/timing.md)."""
 
 REFUSAL = "this node is leaving the cluster and stopping its resources"
 
 CHANGES_STATE = frozenset(
     {"start", "stop", "promote", "demote", "monitor", "migrate_to", "migrate_from", "reload", "reload-agent"}
 )
-"""Operations after which it is known whether a resource runs."""
+"""The operations whose result shows whether a resource is running."""
 
-OURS = "0:0:0:00000000-0000-0000-0000-000000000000"
-"""The transition key of the LRM's own orders: of no transition, and 0 is what they are to end with. Without a key the
-scheduler would take their results for failures."""
+OWN_TRANSITION_KEY = "0:0:0:00000000-0000-0000-0000-000000000000"
+"""The transition key of the stops that lrmd issues itself: no transition, and the expected exit code 0.
+
+The scheduler would treat a result without a key as a failure.
+"""
 
 
-class Departure:
+class EmergencyStop:
     def __init__(self, outbox: Outbox, resources: Resources, slots: Slots, jobs: Jobs, requests: Requests) -> None:
         self._outbox = outbox
         self._resources = resources
@@ -59,27 +64,35 @@ class Departure:
         self._requests = requests
         self._begun = False
         self._is_waiting = False
-        self._order = StopOrder()
+        """The stops have not started yet, because the CIB is being read or a migration may still arrive."""
+        self._stop_order = StopOrder()
         self._active: list[str] = []
-        """What was to be stopped in the beginning, in the order of the starts."""
+        """The resources that were active when rmd asked, in the order of their starts."""
         self._round: TopologicalSorter[str] | None = None
+        """The dependencies among the stops of the current round, or None if no round is running."""
         self._left: set[str] = set()
-        """Of this round."""
+        """The resources that the current round must stop."""
         self._stopping: list[str] = []
         self._is_second_round = False
         self._failed: list[str] = []
 
     def before_cleanup(self, resource_id: str) -> None:
+        """Save a request that would stop the resource, if it may be active when its history is deleted.
+
+        A cleanup does not stop a resource. It counts as active until a later operation shows its state.
+        """
         queue = self._resources.queues.get(resource_id)
         if queue is None or (resource_id in self._resources.fallback_stops and queue.last is None):
             return
         if may_be_active(queue):
-            self._resources.save_fallback_stop(_order(queue, "stop"))
+            self._resources.save_fallback_stop(_make_request(queue, "stop"))
         else:
             self._resources.discard_fallback_stop(resource_id)
 
     def begin(self) -> None:
-        """StopResources has come; repeated, it is answered when all is done."""
+        """Handle StopResources: reject all further requests and read the stop order. A repeat is answered once all is
+        done.
+        """
         if self._begun:
             if not (self._is_waiting or self._round is not None):
                 self._answer()
@@ -98,35 +111,42 @@ class Departure:
             self._requests.make_way(queue)
         if active:
             self._outbox.emit(Execute("stop-order", ReadStopOrder()))
-            self._outbox.arm_in(ORDER_TIMER, ORDER_WAIT_MS)
+            self._outbox.arm_in(STOP_ORDER_TIMER, STOP_ORDER_WAIT_MS)
             return
-        self.wait_no_longer()
+        self.start_stops()
 
-    def ordered(self, order: StopOrder | OSError) -> None:
-        """The CIB is read. A migration to this node gets the rest of the wait to reach it: else its stop would find
-        nothing to break off (P1)."""
+    def on_stop_order(self, stop_order: StopOrder | OSError) -> None:
+        """Start the stops now that the CIB has been read.
+
+        If a resource may be migrating to this node, the full wait passes first. An earlier stop would find nothing, and
+        the resource could arrive after it.
+        """
         if not self._is_waiting:
             return
-        if isinstance(order, OSError):
+        if isinstance(stop_order, OSError):
             self._outbox.log(
                 "warning",
-                f"stopping resources one at a time, because their ordering constraints cannot be read: {order}",
+                f"stopping resources one at a time, because their ordering constraints cannot be read: {stop_order}",
             )
             return
-        self._order = order
+        self._stop_order = stop_order
         queues = [self._resources.queues[name] for name in self._active]
         is_one_expected = any(queue.last is not None and ARRIVES_FROM in queue.last.meta for queue in queues)
         if not is_one_expected:
-            self.wait_no_longer()
+            self.start_stops()
 
-    def wait_no_longer(self) -> None:
+    def start_stops(self) -> None:
+        """Start the first round of stops, with whatever ordering is known."""
         if not self._is_waiting:
             return
         self._is_waiting = False
-        self._begin_round(self._active, self._order.waits_for)
+        self._begin_round(self._active, self._stop_order.waits_for)
         self.proceed()
 
     def _begin_round(self, names: list[str], waits_for: Mapping[str, list[str]]) -> None:
+        """Build the dependencies for stopping `names`. Those that `waits_for` lacks stop one at a time, in reverse
+        order.
+        """
         self._round, self._left = TopologicalSorter(waits_for), set(names)
         unknown: list[str] = []
         for name in reversed(names):
@@ -140,7 +160,10 @@ class Departure:
         self._round.prepare()
 
     def proceed(self) -> None:
-        """Some operation has ended."""
+        """Start the stops whose predecessors have finished, and end the round after the last.
+
+        Called after every job.
+        """
         if self._round is None:
             return
         for name in list(filter(self._is_idle, self._stopping)):
@@ -160,6 +183,7 @@ class Departure:
             self._end_round()
 
     def _end_round(self) -> None:
+        """Retry the failed stops in a second round, or report to rmd."""
         if self._is_second_round or not self._failed:
             self._round = None
             self._answer()
@@ -179,11 +203,11 @@ class Departure:
     def _stop(self, queue: ResourceQueue) -> None:
         name = queue.resource.id
         kept = self._resources.fallback_stops.get(name) if queue.last is None else None
-        timeouts_ms = self._order.timeouts_ms.get(name.partition(":")[0], {})
+        timeouts_ms = self._stop_order.timeouts_ms.get(name.partition(":")[0], {})
         for operation in _operations_to_stop(queue):
-            order = kept or _order(queue, operation)
-            order = replace(order, timeout_ms=timeouts_ms.get(operation, order.timeout_ms))
-            self._slots.enqueue(queue, order, self._resources.new_call_id(queue))
+            request = kept or _make_request(queue, operation)
+            request = replace(request, timeout_ms=timeouts_ms.get(operation, request.timeout_ms))
+            self._slots.enqueue(queue, request, self._resources.new_call_id(queue))
         self._stopping.append(name)
 
     def _answer(self) -> None:
@@ -191,7 +215,7 @@ class Departure:
 
 
 def may_be_active(queue: ResourceQueue) -> bool:
-    """False for what is known not to run here."""
+    """Return True unless the resource is known not to run on this node."""
     if queue.resource.agent_class == "stonith":
         return False
     if queue.running is not None and queue.running.recurring is None:
@@ -201,13 +225,13 @@ def may_be_active(queue: ResourceQueue) -> bool:
 
 
 def _latest(queue: ResourceQueue) -> OperationResult | None:
-    """Of the one-shot operations that tell whether it runs."""
+    """Return the newest one-shot result that shows whether the resource is running, or None."""
     known = [result for result in (*queue.recent, queue.last) if result is not None]
     return max((r for r in known if r.operation in CHANGES_STATE), key=lambda r: r.call_id, default=None)
 
 
 def _started_by_call(queue: ResourceQueue) -> int:
-    """The call that made it run here, as far as that is remembered."""
+    """Return the call id of the resource's start, or the nearest known one if the start is no longer remembered."""
     calls = [result.call_id for result in queue.recent if result.operation in {"start", "migrate_from"}]
     latest = _latest(queue)
     if queue.running is not None and queue.running.recurring is None:
@@ -216,8 +240,12 @@ def _started_by_call(queue: ResourceQueue) -> int:
 
 
 def _operations_to_stop(queue: ResourceQueue) -> tuple[str, ...]:
-    """The grace has time for one stop: none follows one that is under way, and that expects nothing to arrive."""
-    running = queue.running.order if queue.running is not None else None
+    """Return the operations that stop the resource: a stop, after a demote if it is promoted.
+
+    The takeover grace has time for only one stop, so none is added to a running stop, unless a migration may still
+    arrive.
+    """
+    running = queue.running.request if queue.running is not None else None
     if running is not None and running.operation == "stop" and ARRIVES_FROM not in running.meta:
         return ()
     return ("demote", "stop") if _is_promoted(queue) else ("stop",)
@@ -230,14 +258,16 @@ def _is_promoted(queue: ResourceQueue) -> bool:
     )
 
 
-def _order(queue: ResourceQueue, operation: str) -> RunOperation:
-    """With the parameters of what was done last. Its timeout is not known here: the start's, and not less than the
-    default."""
+def _make_request(queue: ResourceQueue, operation: str) -> RunOperation:
+    """Return a request for `operation` with the parameters of the resource's latest operation.
+
+    The timeout is that operation's, and at least the default. The caller replaces it if the CIB has one.
+    """
     source: OperationResult | RunOperation | None = _latest(queue)
     if source is None:
-        source = next((known.order for known in queue.recurring.values()), None)
+        source = next((known.request for known in queue.recurring.values()), None)
     if queue.running is not None:
-        source = queue.running.order
+        source = queue.running.request
     meta = {} if source is None else source.meta
     timeout = meta.get("timeout", "")
     known_ms = int(timeout) if timeout.isascii() and timeout.isdigit() and len(timeout) < 10 else 0
@@ -246,6 +276,6 @@ def _order(queue: ResourceQueue, operation: str) -> RunOperation:
         operation=operation,
         timeout_ms=max(known_ms, DEFAULT_TIMEOUT_MS),
         parameters={} if source is None else source.parameters,
-        user_data=OURS,
+        user_data=OWN_TRANSITION_KEY,
         meta={name: value for name, value in meta.items() if name.removeprefix("CRM_meta_") not in OF_ONE_OPERATION},
     )
