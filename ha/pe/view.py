@@ -73,7 +73,10 @@ def is_there(node: Node) -> bool:
 
 
 def is_in_maintenance(node: Node) -> bool:
-    """Return the operator's setting. The scheduler also treats an unreachable node as if it were in maintenance."""
+    """Return True if the operator has put the node into maintenance.
+
+    `node.maintenance` is not enough, because the scheduler also sets it for an unreachable node.
+    """
     return is_true(node.attributes.get("maintenance")) if node.out_of_reach else node.maintenance
 
 
@@ -97,7 +100,7 @@ def promoted_nodes(resource: Resource) -> list[str]:
 
 
 def displayed_role(resource: Resource) -> Role:
-    """Return the role, in which a started instance of a promotable clone counts as unpromoted."""
+    """Return the current role for display. A started instance of a promotable clone is shown as Unpromoted."""
     if resource.orig_role is Role.STARTED and resource.top.promotable:
         return Role.UNPROMOTED
     return resource.orig_role

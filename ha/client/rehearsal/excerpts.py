@@ -55,9 +55,9 @@ class Excerpts:
         """Return the graph for a cluster that was read from `cut(resource)`. Raises ConcernsOthers."""
         components, wanted = self._families, self._wanted(resource)
         assert components is not None
-        cluster.turns.follow(components.turns_of_others(wanted), components.ranks)
+        cluster.assignment_counts.set_skipped(components.skipped_counts(wanted), components.ranks)
         graph = decide_on(cluster).graph_xml
-        has_moved = any(given != components.given.get(id) for id, given in cluster.turns.given.items())
+        has_moved = any(given != components.given.get(id) for id, given in cluster.assignment_counts.given.items())
         if _set_aside(cluster) != self._standby or (has_moved and not components.always_scheduled <= wanted):
             raise ConcernsOthers(resource)
         return graph

@@ -93,7 +93,7 @@ def _apply_freeze(resource: Resource) -> None:
 
 
 def _forbid_start(resource: Resource, node: Node) -> None:
-    """Ban what is not active yet from a node without sbd. Active resources stay: stopping them gains nothing."""
+    """Ban the resource from a node that lacks sbd, unless it is already active there: a stop would gain nothing."""
     if node not in resource.active:
         if not resource.fence_device:
             add_node_score(resource, node, MINUS_INFINITY, "no sbd daemon")

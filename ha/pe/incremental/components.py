@@ -23,11 +23,10 @@ from ha.pe.core.status.failcounts import base_name
 from ha.pe.incremental.node_states import NodeState, is_local_change, state_of
 from ha.pe.incremental.options import Options, has_global_change, has_local_change, options_of
 from ha.pe.incremental.stable_placements import relevant_nodes_of, unprobed_nodes_of
-from ha.pe.model.action import ADDED_TO_GRAPH, OPTIONAL, Action
-from ha.pe.model.cluster import Cluster
+from ha.pe.model.action import ADDED_TO_GRAPH, OPTIONAL
+from ha.pe.model.assignment_counts import CountChanges
+from ha.pe.model.cluster import Action, Cluster, Resource
 from ha.pe.model.heeded import PER_RESOURCE, attributes_named
-from ha.pe.model.resource import Resource
-from ha.pe.model.turns import Given
 
 RESOURCE_REFERENCES = ("rsc", "with-rsc", "first", "then")
 """The attributes of a constraint that name a resource, a template or a tag."""
@@ -86,8 +85,8 @@ class Components(Struct):
     """The values of each of those attributes on all nodes, at the last run."""
     connected: dict[int, set[int]] = {}
     """The components that new constraints have linked to each component since the last full run."""
-    given: dict[str, Given] = {}
-    """The placement that each outermost resource received in its turn (`ha.pe.model.turns`)."""
+    given: dict[str, CountChanges] = {}
+    """The count changes that each outermost resource caused (`ha.pe.model.assignment_counts`)."""
     blocked: set[int] = set()
     """The components that need an action which cannot run. A node's shutdown also waits for them."""
     with_fence_devices: set[int] = set()
@@ -129,7 +128,7 @@ class Components(Struct):
         ordered = [*sorted(priorities, key=lambda id: -priorities[id]), *removed]
         self.ranks = {id: rank for rank, id in enumerate(ordered)}
 
-    def turns_of_others(self, wanted: set[int]) -> Iterator[tuple[int, Given]]:
+    def skipped_counts(self, wanted: set[int]) -> Iterator[tuple[int, CountChanges]]:
         """Yield the rank and cached placement of each outermost resource outside the `wanted` components."""
         for id, given in self.given.items():
             if self.number_of[id] not in wanted:
@@ -201,7 +200,7 @@ class Components(Struct):
         self.nodes = _node_states(cluster, self.global_attributes)
         self.attributes = _attributes(cluster, self.attribute_users)
         self.given = {id: given for id, given in self.given.items() if self.number_of[id] not in scheduled}
-        self.given |= cluster.turns.given
+        self.given |= cluster.assignment_counts.given
         self.always_scheduled = (self.always_scheduled - scheduled) | _always_scheduled(cluster, self.number_of)
         self.blocked = (self.blocked - scheduled) | _blocked(cluster, self.number_of)
         self.with_fence_devices = self.fence_devices(cluster)

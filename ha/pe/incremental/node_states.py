@@ -5,7 +5,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ha.pe.model.node import FEATURE_SET_ATTRIBUTE, Node
+from ha.pe.model.cluster import Node
+from ha.pe.model.node import FEATURE_SET_ATTRIBUTE
 
 
 class NodeState(NamedTuple):

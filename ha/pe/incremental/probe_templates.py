@@ -22,8 +22,7 @@ from ha.pe.core.reading import read
 from ha.pe.incremental.components import Components, busy_in
 from ha.pe.incremental.excerpt import excerpt
 from ha.pe.incremental.node_states import NodeState, state_of
-from ha.pe.model.cluster import Cluster
-from ha.pe.model.node import Node
+from ha.pe.model.cluster import Cluster, Node
 
 NAME, ID = "foreseen-name", "foreseen-id"
 """The name and id of the placeholder node."""

@@ -232,7 +232,7 @@ class IncrementalScheduler:
             missing = components.also_affected(cluster, wanted, probed)
             if not missing and missing is not None:
                 definitions.update_priorities(cluster)
-                cluster.turns.follow(components.turns_of_others(wanted), components.ranks)
+                cluster.assignment_counts.set_skipped(components.skipped_counts(wanted), components.ranks)
                 decision = decide_on(cluster)
                 missing = components.also_affected(cluster, wanted, probed)
                 if missing is not None and any(

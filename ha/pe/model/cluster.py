@@ -14,6 +14,7 @@ from typing import ClassVar, Literal, NamedTuple, Protocol
 from ha.cib.language.digits import number
 from ha.cib.language.element import Element
 from ha.cib.language.scores import INFINITY
+from ha.pe.model.assignment_counts import AssignmentCounts
 from ha.pe.model.constraint import TicketDependency
 from ha.pe.model.document import Document
 from ha.pe.model.enums import Discovery, MultiplyActive, Requires
@@ -22,7 +23,6 @@ from ha.pe.model.properties import ClusterProperties
 from ha.pe.model.resource_index import ResourceIndex
 from ha.pe.model.roles import Role
 from ha.pe.model.score_sum import ScoreSum
-from ha.pe.model.turns import AssignmentCounts
 
 FEATURE_SET = "3.20.5"
 """The Pacemaker feature set whose behaviour the scheduler matches. Every action carries it as an attribute."""
@@ -607,10 +607,10 @@ class Cluster(ClusterProperties):
     """The state of one scheduler run: what the CIB contains, and what has been decided so far."""
 
     __slots__ = (
-        "_node_by_id", "_node_by_name", "actions", "arrivals", "colocations", "dc", "failed", "failed_keys",
-        "histories", "index", "kind_of", "locations", "lrm_index", "next_action_id", "nodes", "on_fail_block",
-        "orderings", "parameter_checks", "refreshed", "reporter", "resources", "restart_marks", "roles_in_doubt",
-        "singletons", "stop_needed", "turns", "unsettled", "wants_tables",
+        "_node_by_id", "_node_by_name", "actions", "arrivals", "assignment_counts", "colocations", "dc", "failed",
+        "failed_keys", "histories", "index", "kind_of", "locations", "lrm_index", "next_action_id", "nodes",
+        "on_fail_block", "orderings", "parameter_checks", "refreshed", "reporter", "resources", "restart_marks",
+        "roles_in_doubt", "singletons", "stop_needed", "unsettled", "wants_tables",
     )  # fmt: skip
 
     def __init__(
@@ -647,7 +647,7 @@ class Cluster(ClusterProperties):
         """Ids of the outermost resources that the incremental scheduler must reschedule after every change: their
         failures expire or put a node into standby, or a tie between their nodes was broken by resource counts.
         """
-        self.turns = AssignmentCounts()
+        self.assignment_counts = AssignmentCounts()
         self.histories: dict[Element, list[ResourceHistory]] = {}
         self.lrm_index: dict[str, dict[str, Element]] | None = None
         self.on_fail_block: dict[str, list[Element]] | None = None

@@ -13,8 +13,8 @@ from lxml.etree import _Element as Element
 
 from ha.pe.core.engine import schedule
 from ha.pe.incremental.components import Components, find_components
+from ha.pe.model.cluster import Node
 from ha.pe.model.heeded import attributes_named, is_heeded
-from ha.pe.model.node import Node
 from tests.conformance import checker
 from tests.conformance.cases import CASES, NO_CASES
 from tests.unit.pe.following import Follower

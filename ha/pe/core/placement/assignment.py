@@ -206,10 +206,10 @@ def assign_all(cluster: Cluster) -> None:
                 resource.assign(resource.migration_target, True)
     for resource in cluster.resources:
         if not resource.is_remote_connection:
-            cluster.turns.begin(resource.id, cluster.nodes)
+            cluster.assignment_counts.begin(resource.id, cluster.nodes)
             resource.assign(None, True)
-            cluster.turns.end(resource.id, cluster.nodes)
-    cluster.turns.finish(cluster.nodes)
+            cluster.assignment_counts.end(resource.id, cluster.nodes)
+    cluster.assignment_counts.finish(cluster.nodes)
     _show_capacities(cluster, "Remaining")
 
 

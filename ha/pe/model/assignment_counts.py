@@ -20,7 +20,7 @@ class CountedNode(Protocol):
     assigned_count: int
 
 
-Given = list[tuple[str, int]]
+CountChanges = list[tuple[str, int]]
 """The changes that one assignment caused: pairs of a node id and the number of resources that the node gained."""
 
 
@@ -30,13 +30,13 @@ class AssignmentCounts:
     """
 
     def __init__(self) -> None:
-        self.given: dict[str, Given] = {}
+        self.given: dict[str, CountChanges] = {}
         """The count changes that each outermost resource caused in this run, by resource id."""
-        self._skipped: list[tuple[int, Given]] = []
+        self._skipped: list[tuple[int, CountChanges]] = []
         self._ranks: dict[str, int] = {}
         self._before: list[int] = []
 
-    def follow(self, others: Iterable[tuple[int, Given]], ranks: dict[str, int]) -> None:
+    def set_skipped(self, others: Iterable[tuple[int, CountChanges]], ranks: dict[str, int]) -> None:
         """Set the count changes of the skipped resources, each with its position in the order of assignment.
 
         `ranks` gives that position for every resource, by id.
