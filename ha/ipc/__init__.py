@@ -13,5 +13,5 @@ listener       a listening socket
 stream         a non-blocking connection, for daemons
 client         a blocking connection, for programs
 journal        log records to logd
-moderation     rate limits for log lines
+log_limits     rate limits for log lines
 """
