@@ -30,21 +30,3 @@ def yes_no(value: bool) -> str:
 def quoteattr(value: str) -> str:
     """Return a value escaped and in double quotes, for use as an XML attribute."""
     return f'"{value.translate(_REFERENCES)}"'
-
-
-def indented(xml: str) -> str | None:
-    """One element a line, as lxml prints it: to import that takes longer than a small tool lives. For XML as the cib
-    writes it: nothing between the tags, no pair of tags where one would do. Else None."""
-    lines: list[str] = []
-    indent = ""
-    for tag in xml.replace("><", ">\n<").split("\n"):
-        if tag[:1] != "<" or tag[-1] != ">" or tag[1] in "!?" or tag.count("<") > 1 or tag.count(">") > 1:
-            return None
-        if tag[1] == "/":
-            indent = indent[2:]
-            if not lines or not lines[-1].startswith(f"{indent} "):
-                return None
-        lines.append(f"{indent}{tag}\n")
-        if tag[1] != "/" and tag[-2] != "/":
-            indent += "  "
-    return "".join(lines)

@@ -19,7 +19,7 @@ from ha import __version__
 from ha.cib.io.users import named_user
 from ha.cib.language.parse import parse, parse_own
 from ha.cib.language.refusal import Refusal
-from ha.cib.language.xml_text import as_xml, indented, quoteattr
+from ha.cib.language.xml_text import as_xml, quoteattr
 from ha.cib.model.document import Document
 from ha.cib.model.query import section, select
 from ha.cib.msg import Operation, Written
@@ -252,6 +252,4 @@ def read_xml(options: argparse.Namespace) -> str | None:
 
 def pretty(xml: str) -> str:
     """Return the XML indented, with one element per line."""
-    if (text := indented(xml)) is not None:
-        return text
     return etree.tostring(parse_own(xml, comments=True), encoding="unicode", pretty_print=True)

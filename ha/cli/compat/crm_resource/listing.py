@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from lxml import etree
 
-from ha.cib.language.element import Element, children
+from ha.cib.language.element import Element, attribute_values, children
 from ha.cib.language.node_names import is_same_node
 from ha.cib.language.values import integer
 from ha.cli.compat.crm_resource.session import Session, print_note
@@ -110,7 +110,7 @@ def definition_text(element: Element) -> str:
     """Return the XML with standard indentation, whatever its layout in the CIB."""
 
     def copy(element: Element) -> etree._Element:
-        copied = etree.Element(element.tag, {str(name): str(value) for name, value in element.items()})
+        copied = etree.Element(element.tag, attribute_values(element))
         copied.extend(map(copy, element))
         return copied
 
