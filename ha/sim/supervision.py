@@ -10,18 +10,20 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ha.ipc import codec
-from ha.machine import Connected, Effect, Event, Instant, Local, Received, Reply, Send, Stopping
+from ha.machine import Connected, Effect, Event, Execute, Instant, Local, Received, Reply, Send, Stopping
+from ha.rmd.core import actions
+from ha.rmd.core.departure import Managers
+from ha.rmd.core.lifecycle import Lifecycle, LifecycleEvent, StopRequested, TimePassed, WorkerGivenUp
+from ha.rmd.model import Escalation, Settings
 from ha.rmd.msg import (
     GetWorkers,
     LeaseKept,
-    LeaveCluster,
     LeftCluster,
     ReleaseLease,
     RenewLease,
     ResetNode,
     ResourcesStopped,
     StartWorker,
-    StopResources,
     StopWorker,
     WatchdogArmed,
     WorkerLine,
@@ -62,13 +64,11 @@ class RmdTwin:
         self.supervisor = supervisor
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
-        if isinstance(event, Connected) and event.peer == CRMD and self.supervisor.leaving:
-            return [Send(CRMD, LeaveCluster())]
-        if isinstance(event, Connected) and event.peer == CRMD and self.supervisor.watchdog is not None:
-            watchdog = self.supervisor.watchdog
-            return [Send(CRMD, WatchdogArmed(timeout_ms=watchdog.timeout_ms, leased=watchdog.leased))]
-        if isinstance(event, Connected) and event.peer == LRMD and self.supervisor.has_given_up:
-            return [Send(LRMD, StopResources())]
+        if isinstance(event, Connected):
+            watchdog, armed = self.supervisor.watchdog, []
+            if event.peer == CRMD and watchdog is not None:
+                armed.append(Send(CRMD, WatchdogArmed(timeout_ms=watchdog.timeout_ms, leased=watchdog.leased)))
+            return [*armed, *self.supervisor.decide(event)]
         if not isinstance(event, Received):
             return []
         message, sender = event.message, event.sender
@@ -76,18 +76,13 @@ class RmdTwin:
             self.supervisor.want(message.worker)
         elif isinstance(message, StopWorker):
             self.supervisor.stop(message.worker)
-        elif isinstance(message, LeftCluster):
-            if not self.supervisor.has_given_up:
-                self.supervisor.left()
-        elif isinstance(message, ResourcesStopped):
-            self.supervisor.stopped(message.failed)
+        elif isinstance(message, LeftCluster | ResourcesStopped | ResetNode):
+            return [*self.supervisor.decide(message, str(sender))]
         elif isinstance(message, RenewLease):
             self.supervisor.lease(message.until)
             return [Send(CRMD, LeaseKept())]
         elif isinstance(message, ReleaseLease):
             self.supervisor.lease(None)
-        elif isinstance(message, ResetNode):
-            self.supervisor.reset(str(sender), message.reason)
         elif isinstance(message, GetWorkers) and not isinstance(sender, Local):
             return [Reply(sender, self._workers())]  # type: ignore[arg-type]
         else:
@@ -117,7 +112,8 @@ class Supervisor:
         self._installation = installation
         self._power_cycle = power_cycle
         self.wanted: list[str] = []
-        self.leaving = False
+        self._lifecycle = Lifecycle(Settings().leave_timeout_ms)
+        self._timeout: Ticket | None = None
         self.has_given_up = False
         self.restarts: dict[str, list[int]] = {}
         self._hang: dict[Process, Ticket] = {}
@@ -128,7 +124,8 @@ class Supervisor:
     def start(self) -> None:
         """Start rmd, and all workers of the stack that start with the node, in its order."""
         self.table.spawn("rmd", RmdTwin(self), self)
-        self.leaving = self.has_given_up = False
+        self._lifecycle = Lifecycle(Settings().leave_timeout_ms)
+        self.has_given_up = False
         delay_us = 0
         for kind in self._installation.kinds.values():
             if kind.on_demand:
@@ -178,9 +175,7 @@ class Supervisor:
 
     def leave(self) -> None:
         """An orderly stop of the node was asked for: the crmd moves the resources off first."""
-        self.leaving = True
-        rmd = self.table.running["rmd"]
-        rmd.send_local("crmd", codec.encode(LeaveCluster()))
+        self._inject(StopRequested())
 
     def give_up(self, process: Process) -> None:
         """It has died too often, and the node cannot leave without it: the lrmd stops everything."""
@@ -188,13 +183,55 @@ class Supervisor:
         self.has_given_up = True
         self.wanted.remove(process.name)
         self.table.kill(process)
-        self.table.running["rmd"].send_local("lrmd", codec.encode(StopResources()))
+        self._inject(WorkerGivenUp(process.name, Escalation.STOP, f"{process.name} was restarted too often"))
 
-    def stopped(self, failed: list[str]) -> None:
-        if failed:
-            self.reset("lrmd", f"{', '.join(failed)} could not be stopped")
-        elif self.wanted:
-            self.left()
+    def decide(self, event: LifecycleEvent, cause: str = "itself") -> list[Send]:
+        """Run rmd's lifecycle core on an event. Carry out its actions, and return the messages to be sent.
+
+        Its log lines are dropped, because the actions are traced. `cause` names the event's sender in that trace.
+        """
+        if not self.wanted and not isinstance(event, ResetNode):
+            return []  # the workers are being ended already, which a test can force with `left`
+        now, due = self.host.clock.instant(self.env.agenda.now_us), self._lifecycle.due
+        has_lrmd = "lrmd" in self._installation.kinds
+        managers = Managers(crmd="crmd" in self.wanted, lrmd="lrmd" in self.wanted if has_lrmd else None)
+        effects = self._lifecycle.step(event, managers, now)
+        if self._lifecycle.due != due or isinstance(event, TimePassed):
+            self._arm_timeout(now)
+        for effect in effects:
+            if isinstance(effect, Execute):
+                self._execute(effect.request, cause)
+        return [effect for effect in effects if isinstance(effect, Send)]
+
+    def _inject(self, event: LifecycleEvent) -> None:
+        """Handle an event that does not arrive as a message to rmd."""
+        for send in self.decide(event):
+            assert isinstance(send.to, Local), send
+            self.table.running["rmd"].send_local(send.to.module, codec.encode(send.message))
+
+    def _execute(self, request: object, cause: str) -> None:
+        match request:
+            case actions.EndWorkers():
+                self.left()
+            case actions.ResetMachine(reason):
+                self.reset(cause, reason)
+            case actions.ReleaseWatchdogLease():
+                self.lease(None)
+            case actions.RecordStopRequest():
+                pass  # the simulated rmd is never replaced
+            case _:
+                raise AssertionError(request)
+
+    def _arm_timeout(self, now: Instant) -> None:
+        if self._timeout is not None:
+            self._timeout.cancel()
+        due, boot = self._lifecycle.due, self.host.boot
+
+        def on_timeout() -> None:
+            if self.host.is_up_since(boot):
+                self._inject(TimePassed())
+
+        self._timeout = None if due is None else self.env.agenda.after(max(1, due - now) * MS, on_timeout)
 
     def left(self) -> None:
         """The crmd has nothing running here any more: end the workers, the latest started first."""
