@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""apphbd: takes a beat from every worker's loop and pets the kernel's watchdog while rmd is well.
+"""apphbd: monitors the heartbeats of workers and applications, and feeds the kernel watchdog while rmd is healthy.
 
-First up and last down. It and rmd watch each other: a frozen apphbd is killed and forked again by rmd; a frozen or dead
-rmd is replaced by apphbd, which becomes the new one (see `io.rmd`).
+It starts first and stops last. apphbd and rmd monitor each other: rmd kills and restarts a frozen apphbd, and apphbd
+takes over as the new rmd if rmd dies or freezes (see `io.rmd`).
 """

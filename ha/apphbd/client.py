@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""For Python programs that want to be watched, of whatever user.
+"""The Python client of apphbd, with which a program of any user has itself monitored.
 
-with Application.register(Root.choose(), "backup", "nightly", interval_ms=60_000) as application:
-    for file in files:
-        copy(file)
-        application.beat()
+    with Application.register(Root.choose(), "backup", "nightly", interval_ms=60_000) as application:
+        for file in files:
+            copy(file)
+            application.beat()
 
-Who leaves the block in good order is watched no more. Who dies in it, or is silent for longer than the interval, has
-failed: rmd, `ha apphb watch` and every subscriber are told. This is the classic protocol: its socket is for everybody.
+Leaving the block normally ends the monitoring. If the program dies in the block, or sends no heartbeat within the
+interval, apphbd reports a failure to rmd, `ha apphb watch` and all other subscribers. The client uses Heartbeat's
+classic protocol, whose socket is open to every user.
 """
 
 from __future__ import annotations
@@ -28,24 +29,24 @@ from ha.root import Root
 
 ANSWER_TIMEOUT_S = 5.0
 AGAIN_TIMEOUT_S = 1.0
-"""A beat that has to register anew waits no longer for each answer."""
+"""The timeout for each answer when a heartbeat has to register the program again."""
 
 PATIENCE_S = 10.0
-"""An apphbd that died is back within a second or two; one that is away for longer is told to the program."""
+"""After this long without an apphbd, `beat` raises NotConnected. A restart of apphbd takes one or two seconds."""
 RETRY_S = 0.02
-"""Between two tries to reach a successor."""
+"""The pause between two attempts to reach a restarting apphbd."""
 
 
 class Refused(Exception):
-    """apphbd does not watch this program as asked; `error` is the errno, the text says what it means."""
+    """apphbd has rejected a request. `error` is the errno."""
 
     def __init__(self, request: AppRequest, error: int) -> None:
         super().__init__(f"apphbd rejected {type(request).__name__}: {os.strerror(error)}")
         self.error = error
 
 
-class _Wishes(Struct, frozen=True):
-    """What has to be said to any apphbd."""
+class _Settings(Struct, frozen=True):
+    """The settings that the program sends each time it registers."""
 
     name: str
     instance: str
@@ -54,23 +55,23 @@ class _Wishes(Struct, frozen=True):
     reset: bool
 
     def requests(self) -> list[AppRequest]:
-        said: list[AppRequest] = [
+        requests: list[AppRequest] = [
             Register(name=self.name, instance=self.instance, pid=os.getpid(), uid=os.geteuid(), gid=os.getegid()),
             AppInterval(interval_ms=self.interval_ms),
         ]
         if self.warntime_ms:
-            said.append(AppWarn(warntime_ms=self.warntime_ms))
+            requests.append(AppWarn(warntime_ms=self.warntime_ms))
         if self.reset:
-            said.append(AppBoot(reset=True))
-        return said
+            requests.append(AppBoot(reset=True))
+        return requests
 
 
 class Application:
-    """Not for threads. When apphbd was replaced it registers anew by itself, with the next beat."""
+    """A program's registration with apphbd. If apphbd restarts, the next heartbeat renews it. Not thread-safe."""
 
-    def __init__(self, root: Root, wishes: _Wishes) -> None:
+    def __init__(self, root: Root, settings: _Settings) -> None:
         self._path = str(root.path(SOCKET))
-        self._wishes = wishes
+        self._settings = settings
         self._link: socket.socket | None = None
         self._lost_at_s: float | None = None
 
@@ -78,46 +79,51 @@ class Application:
     def register(
         cls, root: Root, name: str, instance: str, *, interval_ms: int, warntime_ms: int = 0, reset: bool = False
     ) -> Application:
-        """`interval_ms`: the silence that is a failure; `warntime_ms`: the late one, 0: none is late. `reset`: the node
-        is to be reset when this program fails (root alone may ask for that). Raises NotConnected, Refused.
+        """Register this process with apphbd. Raises NotConnected or Refused.
+
+        The program has failed after `interval_ms` without a heartbeat, and is reported as late after `warntime_ms` (0:
+        never). With `reset`, its failure resets the node; only root may request that.
         """
-        application = cls(root, _Wishes(name, instance, interval_ms, warntime_ms, reset))
+        application = cls(root, _Settings(name, instance, interval_ms, warntime_ms, reset))
         application._open(ANSWER_TIMEOUT_S)
         return application
 
     def beat(self) -> None:
-        """I am well. Costs a message and waits for nothing, unless apphbd was replaced: then up to a second per answer.
+        """Send a heartbeat. This does not wait, unless apphbd has restarted: then each answer may take up to a second.
 
-        Raises NotConnected when there has been no apphbd for PATIENCE_S; a later beat tries again all the same.
+        Raises NotConnected once apphbd has been unreachable for PATIENCE_S. Later calls still try to reconnect.
         """
         if self._link is not None:
             try:
                 self._link.sendall(encode(AppBeat()))
                 return
             except OSError:
-                self._hang_up()
-        self._register_anew()
+                self._disconnect()
+        self._register_again()
 
     def stay_registered(self) -> None:
-        """Is no beat, but registers anew when apphbd was replaced: for who waits for long, or beats for another that
-        may hang. Silence is counted from the new registration. Raises as `beat` does."""
+        """Register again if apphbd has restarted, without sending a heartbeat. Raises like `beat`.
+
+        Call this during long waits, or when relaying the heartbeats of another process. The deadline restarts with a
+        new registration.
+        """
         if self._link is not None:
             poll = select.poll()
             poll.register(self._link, select.POLLIN)
-            if not poll.poll(0):  # apphbd says nothing unasked: what can be read is the end
+            if not poll.poll(0):  # apphbd only sends answers, so a readable socket means EOF
                 return
-            self._hang_up()
-        self._register_anew()
+            self._disconnect()
+        self._register_again()
 
     def unregister(self) -> None:
-        """Watch me no more. Raises NotConnected when for ANSWER_TIMEOUT_S there is no apphbd that could be told."""
+        """End the monitoring. Raises NotConnected if no apphbd can be reached within ANSWER_TIMEOUT_S."""
         try:
             self._ask(AppUnregister())
-        except NotConnected:  # it was replaced, and its successor awaits this program's end
-            self._hang_up()
+        except NotConnected:  # apphbd has restarted, and would report this program's exit as a failure
+            self._disconnect()
             self._await_successor()
             self._ask(AppUnregister())
-        self._hang_up()
+        self._disconnect()
 
     def _await_successor(self) -> None:
         until_s = time.monotonic() + ANSWER_TIMEOUT_S
@@ -129,7 +135,7 @@ class Application:
                     raise
                 time.sleep(RETRY_S)
 
-    def _register_anew(self) -> None:
+    def _register_again(self) -> None:
         now_s = time.monotonic()
         try:
             self._open(AGAIN_TIMEOUT_S)
@@ -145,17 +151,17 @@ class Application:
         self._link = link
         try:
             link.connect(self._path)
-            for request in self._wishes.requests():
+            for request in self._settings.requests():
                 self._ask(request)
         except OSError as error:
-            self._hang_up()
+            self._disconnect()
             raise NotConnected(f"cannot connect to apphbd at {self._path}: {error.strerror or error}") from error
         except BaseException:
-            self._hang_up()
+            self._disconnect()
             raise
         self._lost_at_s = None
 
-    def _hang_up(self) -> None:
+    def _disconnect(self) -> None:
         if self._link is not None:
             self._link.close()
             self._link = None
@@ -192,8 +198,8 @@ class Application:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """An exception is a failure: it hangs up without a word."""
+        """Unregister. After an exception, disconnect instead, which apphbd reports as a failure."""
         if kind is None:
             self.unregister()
         else:
-            self._hang_up()
+            self._disconnect()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The process: reads apphbd.cf, opens the watchdog, runs the core in its own loop."""
+"""apphbd's entry point: reads apphbd.cf, opens the watchdog, and runs the core in apphbd's loop."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ha.apphbd.io import failure_file, in_force, lease_file, stop_notice, sysfs
 from ha.apphbd.io.beats import inherited_line
 from ha.apphbd.io.loop import Loop, boot_time_ms
 from ha.apphbd.io.realtime import PRIORITY, lock_memory, stop_collecting, take_priority
-from ha.apphbd.io.rmd import Rmd, Succession, short_lives
+from ha.apphbd.io.rmd import Rmd, Takeover, short_lives
 from ha.apphbd.io.stderr import to_stderr
 from ha.apphbd.io.watchdog import Watchdog, WatchdogError
 from ha.apphbd.model import PLAYGROUND_MARKER, Settings, driver, read_apphbd_cf, watchdog_of_ha_cf
@@ -25,7 +25,7 @@ from ha.sbd.settings import refuse_shared_watchdog
 from ha.whole_file import config_text
 
 WATCHDOG_VARIABLE = "HA_WATCHDOG"
-"""A watchdog device that goes before the configuration files' ("" for none): for tests and playgrounds."""
+"""The environment variable with which tests and playgrounds override the watchdog device; "" means none."""
 
 EXIT_CONFIG = 78  # sysexits.h: EX_CONFIG
 EXIT_DEVICE = 71  # EX_OSERR
@@ -40,8 +40,8 @@ def main(root: Root) -> int:
         print(error, file=sys.stderr)
         return EXIT_CONFIG
     except ProcessLookupError as error:
-        # rmd died while it started us: what apphbd exists for has happened already.
-        raise Succession("it died while starting apphbd", short_lives() + 1) from error
+        # rmd died while it was starting apphbd, so take over at once.
+        raise Takeover("it died while starting apphbd", short_lives() + 1) from error
     try:
         watchdog = Watchdog(settings, fakes_allowed=allows_fakes(root)) if settings.watchdog_device else None
     except WatchdogError as error:
@@ -52,12 +52,12 @@ def main(root: Root) -> int:
     try:
         lease_until = lease_file.load(root)
     except lease_file.LeaseFileError as error:
-        # There was one, and nobody knows how long it was good for: the crmd renews it, or the watchdog acts.
+        # A lease of unknown length counts as expired: crmd renews it, or the watchdog fires.
         print(error, file=sys.stderr)
         lease_until = boot_time_ms()
     machine = build(
         rmd_pid=rmd.pid if rmd else None,
-        watchdog_interval_ms=driver.pet_interval_ms(settings, watchdog.driver) if watchdog else None,
+        watchdog_interval_ms=driver.feed_interval_ms(settings, watchdog.driver) if watchdog else None,
         watchdog_timeout_ms=watchdog.driver.timeout_ms if watchdog else 0,
         watchdog_stops_on_close=watchdog is not None and watchdog.driver.stops_on_close,
         short_lives=short_lives(),
@@ -107,7 +107,10 @@ def check_watchdog(root: Root) -> None:
 
 
 def former_failure(root: Root) -> ClientEvent | None:
-    """What cannot be read may be of any former boot, and would be found at every start: it resets nothing."""
+    """Return the saved failure for which the node must still be reset, or None.
+
+    An unreadable record is ignored. It may be from an earlier boot, and would then reset the node at every start.
+    """
     try:
         return failure_file.load(root)
     except failure_file.FailureFileError as error:
@@ -116,8 +119,11 @@ def former_failure(root: Root) -> ClientEvent | None:
 
 
 def choose_settings(root: Root, pair: str) -> Settings:
-    """Those of the files, unless a predecessor has died whose watchdog they would leave without pets. Raises
-    ConfigError."""
+    """Return the configured settings. Raises ConfigError.
+
+    If apphbd is restarting and the files are now invalid or name another watchdog, return the previous apphbd's
+    settings, so that the running watchdog is still fed.
+    """
     former = in_force.load(root)
     if former is None or former.pair != pair:
         return _unshared_settings(root)
@@ -136,7 +142,7 @@ def _unshared_settings(root: Root) -> Settings:
 
 
 def check_device(former: Settings, new: Settings) -> None:
-    """A device runs on from one apphbd to the next. Raises ConfigError when that one would not pet it."""
+    """Raise ConfigError if the `new` settings would stop feeding the watchdog that runs under the `former` ones."""
     if former.watchdog_device not in ("", new.watchdog_device):
         raise ConfigError(
             f"watchdog {former.watchdog_device} is running but no longer configured, and would reset the machine: "
@@ -145,7 +151,7 @@ def check_device(former: Settings, new: Settings) -> None:
 
 
 def read_settings(root: Root) -> Settings:
-    """apphbd.cf, then ha.cf's watchdog where that says nothing, then HA_WATCHDOG above both. Raises ConfigError."""
+    """Read apphbd.cf. Its watchdog defaults to that of ha.cf, and HA_WATCHDOG overrides both. Raises ConfigError."""
     path = root.config_dir / "apphbd.cf"
     settings = read_apphbd_cf(config_text(path), str(path))
     if not settings.watchdog_device:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Heartbeats of workers and applications, and what apphbd makes of them."""
+"""apphbd's messages: heartbeats of workers and applications, its link to rmd, and the events that it reports."""
 
 from __future__ import annotations
 
@@ -8,18 +8,20 @@ from typing import Literal, TypeAlias
 import ha.machine
 
 BEATS_VARIABLE = "HA_BEATS"
-"""In the environment of a worker and of apphbd: the descriptor of its end of the socket pair for Beat and Goodbye.
+"""The environment variable with the descriptor on which a worker sends Beat and Goodbye, and apphbd receives them.
 
-rmd makes the pair and hands it down, so that nobody else can fill it. Programs dial the stream socket `apphbd`.
+rmd creates this socket pair, so no other process can flood it. Other programs connect to the stream socket `apphbd`.
 """
 
 PULSE_VARIABLE = "HA_PULSE"
-"""In the environment of a worker: the descriptor of the page for the beats after its first (ha.apphbd.io.pulse)."""
+"""The environment variable with the descriptor of a worker's heartbeat page (`ha.apphbd.io.pulse`)."""
 
 
 LEASE_MS = 3_000
-"""The longest that one renewal of the cluster's lease is good for. A crmd that hangs is killed after 1000 ms, and its
-successor knows its quorum within 500: no lease ends for that, let alone the watchdog's time after it."""
+"""The longest validity of one renewal of the watchdog lease.
+
+It outlasts the restart of a hung crmd, which is killed after 1000 ms and learns its quorum within another 500 ms.
+"""
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"apphbd.{name}"):
@@ -27,11 +29,10 @@ class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"
 
 
 class Beat(Message, frozen=True, kw_only=True):
-    """A worker's loop went round with its queue drained. The first Beat of a pid registers it; later ones may be words
-    in shared memory, of which apphbd makes this (ha.apphbd.io.pulse).
+    """A heartbeat: the worker's loop has completed a turn. The first one of a process registers it.
 
-    `interval_ms` is how often it promises to beat, `deadline_ms` the silence after which it is hung. `at_ms` is the
-    Instant at which it was sent, since beats are read in heaps; 0: when it is read.
+    Later heartbeats are usually written to shared memory, and apphbd converts them to this message
+    (`ha.apphbd.io.pulse`).
     """
 
     module: str
@@ -39,38 +40,43 @@ class Beat(Message, frozen=True, kw_only=True):
     interval_ms: int
     warntime_ms: int
     deadline_ms: int
+    """After this time without a heartbeat the worker is hung; after `warntime_ms` it is late."""
     at_ms: int = 0
+    """The Instant at which it was sent, because heartbeats are read in batches. 0 means the time of reading."""
 
 
 class Goodbye(Message, frozen=True, kw_only=True):
-    """The worker ends on purpose."""
+    """From a worker that is exiting on purpose: stop monitoring it."""
 
     module: str
     pid: int
 
 
 class ClientEvent(Message, frozen=True, kw_only=True):
-    """To rmd and subscribers. Names as in Heartbeat: HBWARN late, NOHB hung, HBAGAIN resumed, HUP connection lost,
-    HBUNREG goodbye. HBREG, the first beat of a client, is our addition: it is what makes a worker ready."""
+    """To rmd and subscribers: the state of a monitored client has changed.
+
+    The event names are Heartbeat's: HBWARN (late), NOHB (hung), HBAGAIN (resumed), HUP (connection lost) and HBUNREG
+    (unregistered). HBREG is an extension: the client's first heartbeat, which makes a worker ready.
+    """
 
     event: Literal["HBREG", "HBWARN", "NOHB", "HBAGAIN", "HUP", "HBUNREG"]
     module: str
     pid: int
     silent_ms: int
     deadline_ms: int = 0
-    """What the client promised, 0 before its first beat."""
+    """The client's heartbeat deadline; 0 before its first heartbeat."""
     reset: bool = False
-    """It asked for a reset of the node when it fails, and this is its failure (NOHB, HUP)."""
+    """The node must be reset: the event is a failure (NOHB or HUP), and the client had requested a reset for that case.
+    """
     name: str = ""
-    """Of an application, as which it registered; with its instance, and whose the kernel said that it was. Of workers
-    and programs: empty."""
+    """The name under which an application registered, like `instance`, `uid` and `gid`. Empty for other clients."""
     instance: str = ""
     uid: int = -1
     gid: int = -1
 
 
 class GetClients(Message, frozen=True, kw_only=True):
-    """From a program: answer with Clients."""
+    """Requests the list of monitored clients. apphbd answers with Clients."""
 
 
 class ClientLine(ha.machine.Message, frozen=True, kw_only=True, tag="apphbd.ClientLine"):
@@ -81,9 +87,9 @@ class ClientLine(ha.machine.Message, frozen=True, kw_only=True, tag="apphbd.Clie
     silent_ms: int
     state: Literal["starting", "well", "late", "hung"]
     kind: Literal["worker", "application", "program"] = "worker"
-    """Who beats: a worker of the cluster; an application that registered; a stanza's program, by NOTIFY_SOCKET."""
+    """A worker of rmd, an application that registered itself, or an external program of a stanza."""
     status: str = ""
-    """What a program says of itself (STATUS=)."""
+    """The text of a program's last STATUS= notification."""
 
 
 class Clients(Message, frozen=True, kw_only=True):
@@ -91,19 +97,20 @@ class Clients(Message, frozen=True, kw_only=True):
 
 
 class Expect(Message, frozen=True, kw_only=True):
-    """From rmd: a worker was forked and owes its first Beat within `deadline_ms`; 0: it runs and never beats.
+    """From rmd: a process was started, and must send its first Beat within `deadline_ms` (0: it sends none).
 
-    All are repeated to a restarted apphbd. `program`: it is no worker, but a program that has no socket to be heard on.
+    rmd repeats this for all processes when apphbd restarts.
     """
 
     module: str
     pid: int
     deadline_ms: int
     program: bool = False
+    """The process is an external program without a NOTIFY_SOCKET."""
 
 
 class Gone(Message, frozen=True, kw_only=True):
-    """From rmd: this process has ended; beats of it that are still under way count no more."""
+    """From rmd: this process has exited. Its heartbeats that are still in flight must be ignored."""
 
     module: str
     pid: int
@@ -113,32 +120,34 @@ class Gone(Message, frozen=True, kw_only=True):
 
 
 class ExpectProgram(Message, frozen=True, kw_only=True):
-    """From rmd: a program was executed as `pid`. The socket on which it is heard comes along as a descriptor.
+    """From rmd: an external program was started as `pid`. The descriptor of its NOTIFY_SOCKET is attached.
 
-    READY=1 or WATCHDOG=1 is due within `start_deadline_ms` (0: it need not, or has said so already), then WATCHDOG=1
-    within `watchdog_ms` (0: never). `access` says who may speak: the main process alone, or all that descend from
-    `pid`. The main process is `main_pid`: `pid`, or what MAINPID said. All are repeated to a restarted apphbd.
+    rmd repeats this for all programs when apphbd restarts.
     """
 
     module: str
     pid: int
     main_pid: int
+    """The program's main process: `pid`, unless it has sent MAINPID."""
     access: Literal["main", "all"]
+    """Who may send notifications: only the main process, or all descendants of `pid`."""
     start_deadline_ms: int
+    """The deadline for READY=1 or the first WATCHDOG=1; 0 if there is none, or if it was already met."""
     watchdog_ms: int
+    """The deadline for each further WATCHDOG=1; 0 if there is none."""
 
 
 class Notice(Message, frozen=True, kw_only=True):
-    """What a program has said in one datagram; None: nothing of that. `pid` is the process that rmd executed.
+    """One parsed sd_notify datagram of the program that rmd started as `pid`. None means that a field was absent.
 
-    Made by apphbd itself from what the socket heard; nobody sends it.
+    apphbd's loop creates this for the core. It is never sent between processes.
     """
 
     module: str
     pid: int
     ready: bool = False
     watchdog: str = ""
-    """"1" for a beat, "trigger" for a hang that the program has found itself."""
+    """The value of WATCHDOG: "1" is a heartbeat, and "trigger" reports that the program is hung."""
     stopping: bool = False
     status: str | None = None
     watchdog_ms: int | None = None
@@ -146,7 +155,7 @@ class Notice(Message, frozen=True, kw_only=True):
 
 
 class Promised(Message, frozen=True, kw_only=True):
-    """To rmd: what holds for a program from now on, by its own word. It belongs into the next ExpectProgram."""
+    """To rmd: a program has changed its main pid or watchdog interval. rmd includes both in the next ExpectProgram."""
 
     module: str
     pid: int
@@ -155,7 +164,7 @@ class Promised(Message, frozen=True, kw_only=True):
 
 
 class Watchdog(Message, frozen=True, kw_only=True):
-    """To rmd: a watchdog is petted that resets the node `timeout_ms` after its last pet."""
+    """To rmd: apphbd is feeding a watchdog that resets the node `timeout_ms` after it was last fed."""
 
     timeout_ms: int
     stops_on_close: bool = False
@@ -163,32 +172,32 @@ class Watchdog(Message, frozen=True, kw_only=True):
 
 
 class Lease(Message, frozen=True, kw_only=True):
-    """From rmd: the watchdog may be petted until then (an Instant, ms); None: always, no lease is in force.
+    """From rmd: the watchdog may be fed until the Instant `until`. None means that it is fed without a lease.
 
-    Repeated to a restarted apphbd.
+    rmd repeats this when apphbd restarts.
     """
 
     until: int | None
 
 
 class LeaseLapsed(Message, frozen=True, kw_only=True):
-    """To rmd: the lease has run out, the watchdog should have reset the node since, and has not."""
+    """To rmd: the lease expired `late_ms` ago, and the watchdog has failed to reset the node."""
 
     late_ms: int
 
 
 class ShuttingDown(Message, frozen=True, kw_only=True):
-    """From rmd: the node is being stopped in good order. Should rmd end now, it is not started again."""
+    """From rmd: the node is shutting down cleanly, so apphbd must not replace rmd when it exits."""
 
 
 # Applications: over the stream socket `apphbd`, or by the classic protocol (ha.apphbd.model.applications) ------------
 
 
 class Register(Message, frozen=True, kw_only=True):
-    """From an application, first: watch me. `pid`, `uid` and `gid` must be what the kernel says of it.
+    """An application's first request: monitor it. `pid`, `uid` and `gid` must match the connection's credentials.
 
-    Answered by AppAnswer, as every request but AppBeat: 0, EEXIST when this connection has registered, EINVAL for a
-    name or identity that cannot be, ENOSPC when too many are watched.
+    The AppAnswer is 0, EEXIST if this connection is already registered, EINVAL for an invalid name or identity, or
+    ENOSPC if too many applications are registered.
     """
 
     name: str
@@ -199,33 +208,33 @@ class Register(Message, frozen=True, kw_only=True):
 
 
 class AppBeat(Message, frozen=True, kw_only=True):
-    """I am well. Not answered."""
+    """An application's heartbeat. This is the only request that gets no AppAnswer."""
 
 
 class AppInterval(Message, frozen=True, kw_only=True):
-    """Silence of so long is a failure (APPHB_NOHB); 0: never."""
+    """Sets the time without a heartbeat after which the application has failed (APPHB_NOHB); 0 means never."""
 
     interval_ms: int
 
 
 class AppWarn(Message, frozen=True, kw_only=True):
-    """Silence of so long is late; 0: never."""
+    """Sets the time without a heartbeat after which the application is late; 0 means never."""
 
     warntime_ms: int
 
 
 class AppBoot(Message, frozen=True, kw_only=True):
-    """Whether the node is to be reset when this client fails or hangs up. EPERM to all but root."""
+    """Sets whether the node is reset when this application fails or disconnects. Users other than root get EPERM."""
 
     reset: bool
 
 
 class AppUnregister(Message, frozen=True, kw_only=True):
-    """Watch me no more."""
+    """Ends the monitoring of the application without a failure."""
 
 
 class AppAnswer(Message, frozen=True, kw_only=True):
-    """An errno, 0 for success. ESRCH to whoever has not registered."""
+    """The answer to an application's request: 0 or an errno, such as ESRCH if it has not registered."""
 
     error: int
 
@@ -234,4 +243,4 @@ AppRequest: TypeAlias = Register | AppBeat | AppInterval | AppWarn | AppBoot | A
 
 
 class Subscribe(Message, frozen=True, kw_only=True):
-    """From a program: from now on every ClientEvent is sent to it."""
+    """Requests that every later ClientEvent is sent to this connection."""

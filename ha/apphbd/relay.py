@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""For shell scripts that want to be watched: a process holds the registration for them, and beats for each line.
+"""Monitoring for shell scripts: a relay process holds the registration, and sends a heartbeat for each input line.
 
-A pipe ends alike when its writer has finished and when it has crashed, so its end proves nothing. A good end is known
-by a last line or, of a script that is this process's child, by its exit status.
+A pipe closes both when its writer finishes and when it crashes. So a clean exit is recognised only by the line `end`
+or, if the script is the relay's child, by its exit status.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ from ha.ipc.client import NotConnected
 LAST_LINE = b"end"
 
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
-"""Who is stopped by one of them has not failed: a `systemctl stop` must not reset the machine."""
+"""These signals end the monitoring without a failure, because `systemctl stop` must not reset the machine."""
 
-LOOK_S = 1.0
-"""A script that hangs writes no line at which a new apphbd would be found: that is looked for so often."""
+CHECK_INTERVAL_S = 1.0
+"""How often the relay checks whether apphbd has restarted. A hung script sends no line that would reveal it."""
 
 READ_BYTES = 64 * 1024
 
@@ -35,9 +35,10 @@ class Outcome(Enum):
 
 
 class Relay:
-    """Makes beats of the lines on `descriptor`. From its making on STOP_SIGNALS end no process, but `follow`.
+    """Turns the lines on `descriptor` into heartbeats. Once it exists, STOP_SIGNALS only make `follow` return.
 
-    `warn` is told once of each time without an apphbd: that is no reason to break the script's pipe.
+    While apphbd is unreachable, the relay calls `warn` once and keeps reading, so that the script's pipe does not
+    break.
     """
 
     def __init__(self, descriptor: int, warn: Callable[[str], None]) -> None:
@@ -50,19 +51,22 @@ class Relay:
         for number in STOP_SIGNALS:
             signal.signal(number, lambda number, frame: None)
         self.stop_signal = 0
-        """The last that has come."""
+        """The number of the last stop signal received; 0 if there was none."""
 
     def follow(self, application: Application, life: int | None = None) -> Outcome:
-        """Until something ends, and may be called again then. `life` is a pidfd."""
+        """Relay heartbeats until the input ends, a stop signal arrives, or the process with the pidfd `life` exits.
+
+        Return which of these happened. The method may be called again afterwards.
+        """
         while True:
             awaited = [self._signals, *self._inputs, *([] if life is None else [life])]
-            ready = select.select(awaited, [], [], LOOK_S)[0]
+            ready = select.select(awaited, [], [], CHECK_INTERVAL_S)[0]
             if self._signals in ready:  # first: the same signal may have ended the script
                 self.stop_signal = os.read(self._signals, READ_BYTES)[-1]
                 return Outcome.STOPPED
             if life in ready:
                 return Outcome.PROCESS_ENDED
-            self._tell(application.stay_registered)
+            self._call_apphbd(application.stay_registered)
             if ready and (outcome := self._read(application)):
                 return outcome
 
@@ -74,12 +78,12 @@ class Relay:
         *lines, rest = (self._line + data).split(b"\n")
         self._line = rest[: len(LAST_LINE) + 1]  # enough to tell it from the last line, however long it gets
         if lines:
-            self._tell(application.beat)
+            self._call_apphbd(application.beat)
         return Outcome.SAID_END if LAST_LINE in lines else None
 
-    def _tell(self, say: Callable[[], None]) -> None:
+    def _call_apphbd(self, call: Callable[[], None]) -> None:
         try:
-            say()
+            call()
         except (NotConnected, Refused) as error:
             if not self._has_warned:
                 self._warn(f"not monitored until apphbd is back: {error}")

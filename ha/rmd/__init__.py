@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""rmd, the root supervisor: forks every worker, restarts the dead at once and the hung after their deadline.
+"""rmd, the root supervisor: forks every worker, and restarts it when it dies or misses its heartbeat deadline.
 
-It embeds `supervisor` (its stanzas, its states, its supervisorctl) and replaces what that does in whole seconds or by
-exec. It has no threads. It and apphbd watch each other.
+rmd embeds the `supervisor` package for its stanzas, process states and supervisorctl. It replaces the parts that count
+in whole seconds or start a process with exec. rmd has no threads. It and apphbd monitor each other.
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The command `rmd`: prepares the node's places, detaches, supervises, and hands over to itself for a reload."""
+"""The `rmd` command: starts, stops, reloads and checks a node."""
 
 from __future__ import annotations
 
@@ -44,10 +44,10 @@ EXIT_FAILED = 1
 EXIT_NOT_RUNNING = 7
 EXIT_CONFIG = 78
 EXIT_GAVE_UP = 75
-"""A worker could not be kept alive, or the node was to be reset: init must not simply start it again."""
+"""A worker could not be kept running, or the node had to be reset. The init system must not just restart rmd."""
 
 READY_TIMEOUT_S = 30
-"""How long the starting command waits for the workers before it leaves them to rmd."""
+"""How long the start command waits for the workers. rmd keeps trying after that."""
 
 
 def main_cli(arguments: Sequence[str] | None = None) -> int:
@@ -136,10 +136,10 @@ def _start(root: Root, *, foreground: bool, takeover: str | None) -> int:
     except DirectoryError as error:
         if takeover is None:
             raise
-        print(f"rmd: {error}", file=sys.stderr)  # each worker does what it can on such a disk
-    tempfile.tempdir = str(root.run_dir)  # supervisor wants one, and on a read-only system nothing else is writable
+        print(f"rmd: {error}", file=sys.stderr)  # the workers still run, as far as the disk allows
+    tempfile.tempdir = str(root.run_dir)  # supervisor needs one; on a read-only system only this is writable
     settings = read_settings(root, takeover=takeover is not None)
-    # A mistake in apphbd.cf is better told here than by a dead apphbd.
+    # Report an error in apphbd.cf here, where the operator sees it, and not only in apphbd's log.
     watchdog = read_apphbd_settings(root).watchdog_device if takeover is None else ""
     configuration = _read_stanzas(root, foreground=foreground, takeover=takeover is not None)
     if takeover is None and former is None:
@@ -179,16 +179,22 @@ def _competing_pacemaker(root: Root) -> int | None:
 
 
 def _is_refused(root: Root, *, has_watchdog: bool) -> bool:
-    """Where a worker that cannot start has the machine reset, a typing error must not do that, boot after boot: without
-    a CRM, and with a watchdog, whose driver may not let it be stopped (nowayout). Elsewhere the workers tell of it, and
-    the start is quicker. A second rmd starts nothing: it must only find the first."""
+    """Check the configuration before a start that could reset the machine. Return True if the check fails.
+
+    A worker that cannot start resets a node without a CRM, or one whose watchdog cannot be stopped (nowayout). A typing
+    error would then do so at every boot. Other nodes skip the check and start faster, because their workers report the
+    error. So does a second rmd, which starts nothing.
+    """
     resets = has_watchdog or haresources_mode(root)
     return resets and pidfile.holder(root.run_dir / "rmd.pid") is None and refused(root)
 
 
 def _read_stanzas(root: Root, *, foreground: bool, takeover: bool) -> Path:
-    """supervisor's configuration. Somebody may be editing a stanza while rmd dies: then those of its start hold. Raises
-    ConfigError."""
+    """Write and validate supervisor's configuration file, and return its path. Raises ConfigError.
+
+    A takeover must succeed even while a stanza is being edited, so it falls back to the copy that the previous rmd
+    saved.
+    """
     try:
         configuration = write_configuration(root, stanzas(root))
         RootOptions(root, foreground=foreground).realize(["-c", str(configuration)], doc="rmd", progname="rmd")
@@ -197,20 +203,23 @@ def _read_stanzas(root: Root, *, foreground: bool, takeover: bool) -> Path:
             raise
         print(f"rmd: using the stanzas of the previous rmd: {error}", file=sys.stderr)
         return write_configuration(root, root.run_dir / KEPT_STANZAS)
-    except OSError as error:  # no room in /run
+    except OSError as error:  # /run is full
         if not takeover:
             raise
         print(f"rmd: using the configuration of the previous rmd: {error.strerror}", file=sys.stderr)
         return root.run_dir / CONFIGURATION
     try:
         keep_stanzas(root)
-    except OSError as error:  # they are for a bad day; this one goes on
+    except OSError as error:  # only a later takeover needs the copy
         print(f"rmd: cannot save the stanzas for a takeover: {error}", file=sys.stderr)
     return configuration
 
 
 def _adopt(systemd: Systemd, error: AlreadyRunning) -> int:
-    """systemd started a second rmd where apphbd had been quicker: it is told which one to watch."""
+    """Point systemd at the rmd that is already running, because apphbd replaced the old one before systemd did.
+
+    Without systemd, raise `error`.
+    """
     if not systemd.present or error.pid is None:
         raise error
     systemd.tell("READY=1", f"MAINPID={error.pid}", "STATUS=taken over by apphbd")
@@ -218,7 +227,7 @@ def _adopt(systemd: Systemd, error: AlreadyRunning) -> int:
 
 
 def _detach(root: Root, node: str, settings: Settings, systemd: Systemd, configuration: Path, lock: PidFile) -> int:
-    """The command waits until the workers are ready, or until rmd says why they are not."""
+    """Run rmd as a daemon. The calling process returns an exit status once the workers are ready or have failed."""
     read, write = os.pipe()
     pid = os.fork()
     if pid != 0:
@@ -241,10 +250,10 @@ def _await_ready(read: int) -> int:
     if not select.select([read], [], [], READY_TIMEOUT_S)[0]:
         print(f"rmd: the workers are not ready after {READY_TIMEOUT_S} s; rmd keeps trying", file=sys.stderr)
         return EXIT_FAILED
-    said = os.read(read, 4096)
-    if said == b"ready":
+    report = os.read(read, 4096)
+    if report == b"ready":
         return 0
-    print(said.decode("utf-8", "replace") or "rmd exited during startup: see its log", file=sys.stderr)
+    print(report.decode("utf-8", "replace") or "rmd exited during startup: see its log", file=sys.stderr)
     return EXIT_FAILED
 
 
@@ -260,11 +269,12 @@ def _serve(
     former: Handover | None,
     ready_pipe: int | None,
 ) -> int:
+    """Run the supervisor until the node stops, and return the exit status. A reload does not return."""
     setproctitle(f"ha-rmd {node}")
     if takeover is None:
         with contextlib.suppress(OSError):  # a full /run: then the host's name must not change
             whole_file.replace(root.run_dir / NAME_IN_USE, f"{node}\n".encode(), mode=0o644, durable=False)
-    # A rmd that took over has the log for its standard error.
+    # After a takeover, standard error already leads to the log.
     options = RootOptions(root, foreground=ready_pipe is None and takeover is None)
     options.realize(["-c", str(configuration)], doc="rmd", progname="rmd")
     options.make_logger()
@@ -275,7 +285,7 @@ def _serve(
     if former is not None:
         supervisor.continue_after_reload(former)
     image.preload()
-    ended = supervisor.run() if ready_pipe is None else supervisor.run(lambda: _say(ready_pipe, "ready"))
+    ended = supervisor.run() if ready_pipe is None else supervisor.run(lambda: _report_start(ready_pipe, "ready"))
     if ended == "stopped":
         for name in (STOP_ASKED, NAME_IN_USE):
             (root.run_dir / name).unlink(missing_ok=True)
@@ -283,25 +293,25 @@ def _serve(
     if notice is not None:
         announce(root, notice, options.logger.critical if notice.is_certain else options.logger.warn)
     if supervisor.failure and ready_pipe is not None:
-        _say(ready_pipe, f"rmd: {supervisor.failure}" + (f"\nrmd: {notice.text}" if notice else ""))
+        _report_start(ready_pipe, f"rmd: {supervisor.failure}" + (f"\nrmd: {notice.text}" if notice else ""))
     options.close_logger()
     if ended == "reload":
-        handover.execute_anew(root, supervisor.hand_over(lock.fileno()))
+        handover.re_execute(root, supervisor.hand_over(lock.fileno()))
     return EXIT_GAVE_UP if supervisor.failure else 0
 
 
-def _say(pipe: int, text: str) -> None:
+def _report_start(pipe: int, text: str) -> None:
     try:
         os.write(pipe, text.encode())
     except BrokenPipeError:
-        return  # the command that started rmd waits no more
+        return  # the start command is no longer waiting
 
 
 # Stop, reload and status ---------------------------------------------------------------------------------------------
 
 
 def _stop(root: Root) -> int:
-    """Waits for the node's end, however long the resources take to stop, and whoever is rmd meanwhile."""
+    """Stop the node and wait until it has stopped, without a timeout and even if rmd is replaced meanwhile."""
     pid = running_rmd(root)
     if pid is None:
         print("rmd: not running", file=sys.stderr)
@@ -320,7 +330,7 @@ def _reload(root: Root) -> int:
     if pid is None:
         print("rmd: not running", file=sys.stderr)
         return EXIT_NOT_RUNNING
-    verify(root)  # rmd does so itself before it goes on, but only its log would say why it does not
+    verify(root)  # rmd repeats this check, but reports a failure only in its log
     os.kill(pid, signal.SIGHUP)
     return 0
 

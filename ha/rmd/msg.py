@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What rmd, the root supervisor, is asked by the crmd and by programs, beside supervisorctl."""
+"""The messages on rmd.sock, between rmd and crmd, lrmd or command-line tools."""
 
 from __future__ import annotations
 
@@ -8,8 +8,7 @@ from typing import Literal
 import ha.machine
 
 PAIR_VARIABLE = "HA_PAIR"
-"""Environment of the workers: an identifier that rmd takes at its start. Whoever replaces an rmd that has ended, or
-goes on after it with a new version, keeps it."""
+"""The environment variable that identifies one start of the node. Takeovers and reloads of rmd keep its value."""
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"rmd.{name}"):
@@ -17,19 +16,19 @@ class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"
 
 
 class StartWorker(Message, frozen=True, kw_only=True):
-    """From the crmd on becoming DC: `pengine` or `tengine` shall run. Repeatable."""
+    """From crmd when it becomes DC: start `pengine` or `tengine`. Idempotent."""
 
     worker: str
 
 
 class StopWorker(Message, frozen=True, kw_only=True):
-    """From the crmd on ceasing to be DC. Repeatable."""
+    """From crmd when it loses the DC role: stop `pengine` or `tengine`. Idempotent."""
 
     worker: str
 
 
 class GetWorkers(Message, frozen=True, kw_only=True):
-    """Answered by Workers."""
+    """Requests the state of all workers. rmd answers with Workers."""
 
 
 class WorkerLine(ha.machine.Message, frozen=True, kw_only=True, tag="rmd.WorkerLine"):
@@ -45,57 +44,61 @@ class Workers(Message, frozen=True, kw_only=True):
 
 
 class WatchdogArmed(Message, frozen=True, kw_only=True):
-    """To the crmd, when it links and when it changes: apphbd pets a watchdog that resets the node `timeout_ms` after
-    its last pet; `leased`: by lease only, as an earlier crmd has had it."""
+    """To crmd, when it connects and on each change: apphbd is feeding a watchdog on this node."""
 
     timeout_ms: int
+    """The watchdog resets the node this long after it was last fed."""
     leased: bool = False
+    """A lease is already in effect, from an earlier crmd."""
     stops_on_close: bool = False
     """Killing apphbd would stop the watchdog, so peers must not rely on it."""
 
 
 class LeaseKept(Message, frozen=True, kw_only=True):
-    """To the crmd, for each RenewLease: it is in force, and whoever comes after this rmd and apphbd will know of it."""
+    """To crmd, in answer to RenewLease: the lease is in effect, and is saved so that it survives a restart of rmd."""
 
 
 class RenewLease(Message, frozen=True, kw_only=True):
-    """From the crmd: this node has quorum, or nothing is active on it, so that its watchdog may be petted until then
-    (an Instant, ms). The first one puts the lease in force: from then on it is petted by leave only."""
+    """From crmd: the watchdog may be fed until the Instant `until`, because the node has quorum or runs no resources.
+
+    After the first such message, the watchdog is fed only while the lease is valid.
+    """
 
     until: int
 
 
 class ReleaseLease(Message, frozen=True, kw_only=True):
-    """From the crmd: the watchdog is petted without it (again), for nothing runs here, or nobody counts on it.
-    Repeatable."""
+    """From crmd: feed the watchdog without a lease again, because no resource is active or no peer relies on it."""
 
 
 class LeaveCluster(Message, frozen=True, kw_only=True):
-    """To the crmd when the node is to stop in good order: stop resources, leave, then answer LeftCluster."""
+    """To crmd, for a clean shutdown: stop the resources, leave the cluster, then answer with LeftCluster."""
 
 
 class LeftCluster(Message, frozen=True, kw_only=True):
-    """From the crmd: it has left. Nothing of the cluster's runs here any more, and the workers may end; unless
-    `nothing_runs` is false: then it could not get that done."""
+    """From crmd: it has left the cluster."""
 
     nothing_runs: bool = True
+    """True if no resource is active here, so that the workers may exit. False if crmd could not ensure that."""
 
 
 class StopResources(Message, frozen=True, kw_only=True):
-    """To the lrmd when the crmd can no longer do it: stop whatever may be active here, then answer ResourcesStopped.
+    """To lrmd, when crmd cannot do it: stop every resource that may be active, then answer with ResourcesStopped.
 
-    From then on the lrmd runs no more orders. Repeatable.
+    lrmd accepts no further operations afterwards. Idempotent.
     """
 
 
 class ResourcesStopped(Message, frozen=True, kw_only=True):
-    """From the lrmd. `failed`: resources that may still be active, because their stop failed or took too long."""
+    """From lrmd: it has finished StopResources. The `failed` resources may still be active: their stop failed or timed
+    out.
+    """
 
     failed: list[str] = []
 
 
 class ResetNode(Message, frozen=True, kw_only=True):
-    """From a worker whose duty cannot be done safely: reset this machine as configured. There is no answer."""
+    """From a worker that cannot continue safely: reset this machine as rmd.cf says. There is no answer."""
 
     reason: str
     how: Literal["watchdog", "sysrq", "reboot"] = "watchdog"

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twins of rmd and apphbd on one node: they start the workers, restart the dead, kill and restart the hung.
+"""The simulated rmd and apphbd of one node: they start the workers, and restart those that die or hang.
 
-rmd's conversation with the crmd (StartWorker, LeaveCluster ...) is a machine like any other, `RmdTwin`, so that it is
-linked, traced and ordered like the workers; the rest of the pair acts on processes directly.
+Decisions on stop and escalation come from the production core, `ha.rmd.core.lifecycle`. Restart times are fixed here,
+and a crash loop fails the run. rmd's messages go through a machine, `SimulatedRmd`, so that they are ordered and traced
+like those of the workers.
 """
 
 from __future__ import annotations
@@ -34,31 +35,31 @@ from ha.sim.environment import Environment
 from ha.sim.host import Host
 from ha.sim.process import Process
 from ha.sim.process_table import ProcessTable
-from ha.sim.watchdog import WatchdogTwin
+from ha.sim.watchdog import SimulatedWatchdog
 from ha.sim.workers import Installation
 
 CRMD, LRMD = Local("crmd"), Local("lrmd")
 
 
 RESTART_US = 12 * MS
-"""From a worker's death to its successor's first event (measured with forked workers: 6.6 ms, under load 20)."""
+"""The time from a worker's death to the first event of its replacement. Measured: 6.6 ms idle, 20 ms under load."""
 
 SPAWN_US = 4 * MS
-"""Between one worker's start and the next's when the node starts."""
+"""The time between the starts of two workers when the node starts."""
 
 STOP_US = 100 * MS
-"""What a worker gets after Stopping before it is killed."""
+"""The time from a worker's Stopping event until it is killed."""
 
 BEAT_US = 100 * MS
-"""A frozen worker may have beaten up to this long before it froze."""
+"""A frozen worker sent its last heartbeat up to this long before it froze."""
 
 INTENSITY = 50
 INTENSITY_PERIOD_US = 60 * SECOND
-"""More restarts of one worker in the period than this are a crash loop: the run stops with a broken invariant."""
+"""More than INTENSITY restarts of one worker in this period are a crash loop, which fails the run."""
 
 
-class RmdTwin:
-    """What rmd answers to the crmd and to programs."""
+class SimulatedRmd:
+    """The simulated rmd.sock: answers crmd, lrmd and command-line tools."""
 
     def __init__(self, supervisor: Supervisor) -> None:
         self.supervisor = supervisor
@@ -100,7 +101,7 @@ class RmdTwin:
 
 
 class Supervisor:
-    """The pair on one node, from power-on to power-off."""
+    """Supervises the simulated workers of one node, from power-on to power-off."""
 
     def __init__(
         self, env: Environment, host: Host, table: ProcessTable, installation: Installation,
@@ -118,12 +119,12 @@ class Supervisor:
         self.restarts: dict[str, list[int]] = {}
         self._hang: dict[Process, Ticket] = {}
         timeout_ms = int(installation.options.get("watchdog", "0"))
-        self.watchdog = WatchdogTwin(env, host, timeout_ms, power_cycle) if host.powered and timeout_ms else None
-        """Its `watchdog` option is the timeout in milliseconds; none without."""
+        self.watchdog = SimulatedWatchdog(env, host, timeout_ms, power_cycle) if host.powered and timeout_ms else None
+        """The node's watchdog. It exists only if the option `watchdog` gives its timeout in milliseconds."""
 
     def start(self) -> None:
         """Start rmd, and all workers of the stack that start with the node, in its order."""
-        self.table.spawn("rmd", RmdTwin(self), self)
+        self.table.spawn("rmd", SimulatedRmd(self), self)
         self._lifecycle = Lifecycle(Settings().leave_timeout_ms)
         self.has_given_up = False
         delay_us = 0
@@ -139,13 +140,13 @@ class Supervisor:
         self.wanted.clear()
 
     def want(self, name: str) -> None:
-        """Not when the workers are being ended."""
+        """Start an on-demand worker, unless the workers are being ended."""
         if self.wanted and name not in self.wanted:
             self.wanted.append(name)
             self._spawn_after(name, RESTART_US)
 
     def restart(self, process: Process) -> None:
-        """`supervisorctl restart`: SIGTERM, SIGKILL when it takes too long, and a successor."""
+        """Simulate `supervisorctl restart`: send SIGTERM, then SIGKILL after a timeout, and start a new process."""
         process.post(Stopping())
 
         def overdue() -> None:
@@ -155,13 +156,13 @@ class Supervisor:
         self.env.agenda.after(STOP_US, overdue)
 
     def exited(self, process: Process) -> None:
-        """Of itself, after its last words."""
+        """Remove a worker that has exited cleanly, and restart it if it is still wanted."""
         self.table.kill(process)
         if process.name in self.wanted:
             self._spawn_after(process.name, RESTART_US)
 
     def stop(self, name: str) -> None:
-        """SIGTERM, and SIGKILL when it takes too long."""
+        """Stop a worker for good: send SIGTERM, then SIGKILL after a timeout."""
         if name in self.wanted:
             self.wanted.remove(name)
         process = self.table.running.get(name)
@@ -174,11 +175,11 @@ class Supervisor:
             self.table.kill(process)
 
     def leave(self) -> None:
-        """An orderly stop of the node was asked for: the crmd moves the resources off first."""
+        """Simulate `rmd --stop`."""
         self._inject(StopRequested())
 
     def give_up(self, process: Process) -> None:
-        """It has died too often, and the node cannot leave without it: the lrmd stops everything."""
+        """Kill a worker and stop restarting it, as if it had exceeded its restart limit with HA_ESCALATION=stop."""
         self.env.log(process.label, "supervision", "died too often: given up")
         self.has_given_up = True
         self.wanted.remove(process.name)
@@ -234,7 +235,7 @@ class Supervisor:
         self._timeout = None if due is None else self.env.agenda.after(max(1, due - now) * MS, on_timeout)
 
     def left(self) -> None:
-        """The crmd has nothing running here any more: end the workers, the latest started first."""
+        """End all workers in reverse start order, whether or not resources are active."""
         self.env.log(f"{self.host.name}/rmd", "notice", "left the cluster, stopping the workers")
         self.wanted.clear()
         delay_us = 0
@@ -249,14 +250,14 @@ class Supervisor:
 
     def lease(self, until: Instant | None) -> None:
         if self.watchdog is not None:
-            self.watchdog.told(until)
+            self.watchdog.on_lease(until)
 
     def reset(self, sender: str, reason: str) -> None:
         self.env.log(f"{self.host.name}/rmd", "critical", f"resets the node for {sender}: {reason}")
         self.env.agenda.after(0, lambda: self._power_cycle("reset by its own rmd"))
 
     def died(self, process: Process) -> None:
-        """A worker is to end without a word; its successor comes at once."""
+        """Kill a worker without warning, and restart it if it is still wanted."""
         self.table.kill(process)
         if process.name not in self.wanted:
             return
@@ -268,7 +269,7 @@ class Supervisor:
         self._spawn_after(process.name, RESTART_US)
 
     def froze(self, process: Process) -> None:
-        """SIGSTOP: apphbd misses its beat at the deadline, rmd kills it and starts a successor."""
+        """Handle SIGSTOP of a worker: kill and restart it when its heartbeat deadline passes."""
         early_us = self.env.chance("supervision").randrange(BEAT_US)
         deadline_us = self._installation.deadline_ms(process.name) * MS
         ticket = self.env.agenda.after(max(deadline_us - early_us, MS), lambda: self._hung(process))

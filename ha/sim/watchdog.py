@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Twin of a node's watchdog and of the part of apphbd that pets it, under the lease that production code decides on.
+"""A node's simulated watchdog device, and the part of apphbd that feeds it. The lease logic is the production code.
 
-The device is hardware: it does not stand still with its machine. apphbd itself never dies here.
+The device keeps running while its machine is paused. apphbd never dies in the simulation.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ from ha.sim.environment import Environment
 from ha.sim.host import Host
 
 INTERVAL_US = SECOND
-"""Between two pets, as apphbd.cf has it by default."""
+"""The interval at which the watchdog is fed: the default of apphbd.cf."""
 
 
-class WatchdogTwin:
-    """From power-on to power-off of one machine."""
+class SimulatedWatchdog:
+    """The watchdog of one machine, from power-on to power-off."""
 
     def __init__(self, env: Environment, host: Host, timeout_ms: int, power_cycle: Callable[[str], None]) -> None:
         self._env = env
@@ -34,13 +34,13 @@ class WatchdogTwin:
         self._reset: Ticket | None = None
         self._turn()
 
-    def told(self, until: Instant | None) -> None:
+    def on_lease(self, until: Instant | None) -> None:
         now = self._now()
         self._outbox.begin(now)
         was_allowed = self._lease.allows(now)
         self._lease.on_lease(Lease(until=until))
         if not was_allowed and self._lease.allows(now):
-            self._pet()
+            self._feed()
         self._write_log()
 
     @property
@@ -58,13 +58,13 @@ class WatchdogTwin:
         if not self._host.paused:
             self._outbox.begin(self._now())
             if self._lease.allows(self._now()):
-                self._pet()
+                self._feed()
             else:
                 self._lease.check_expiry()
             self._write_log()
         self._agenda.after(INTERVAL_US, self._turn)
 
-    def _pet(self) -> None:
+    def _feed(self) -> None:
         if self._reset is not None:
             self._reset.cancel()
         self._reset = self._agenda.after(self.timeout_ms * MS, self._expired)

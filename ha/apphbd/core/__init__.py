@@ -195,10 +195,14 @@ def build(
     short_lives: int = 0, lease_until: Instant | None = None, failure: ClientEvent | None = None,
     watchdog_stops_on_close: bool = False,
 ) -> Machine:  # fmt: skip
-    """`rmd_pid` is None when apphbd runs alone, `watchdog_interval_ms` is None without a watchdog device, whose timeout
-    may be unknown (0: then no lease is ever given); `short_lives` counts the rmds before this one that apphbds had to
-    replace soon after their start; `lease_until` is the lease that a former pair has left, None: none is in force;
-    `failure` is one that a former apphbd has seen, and for which the node has not been reset yet."""
+    """Create apphbd's core.
+
+    * `rmd_pid` is None if apphbd runs without rmd.
+    * `watchdog_interval_ms` is None without a watchdog. If `watchdog_timeout_ms` is unknown (0), no lease is granted.
+    * `short_lives` counts the preceding rmds that had to be replaced soon after their start.
+    * `lease_until` is the saved watchdog lease, or None if none is in effect.
+    * `failure` is a failure that a previous apphbd saved, and for which the node has not been reset yet.
+    """
     return Apphbd(
         rmd_pid=rmd_pid, watchdog_interval_ms=watchdog_interval_ms, watchdog_timeout_ms=watchdog_timeout_ms,
         short_lives=short_lives, lease_until=lease_until, failure=failure,

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Applications that have themselves watched: each is a connection, and its end without a word is a failure too.
+"""Applications that register themselves with apphbd. Closing the connection without unregistering is a failure.
 
-Those of a former apphbd have lost theirs without a fault of their own. Until they register again only the end of their
-process counts as a failure.
+When apphbd restarts, all connections close through no fault of the applications. The new apphbd adopts them: until they
+register again, only the exit of their process is a failure.
 
 Names, defaults and answers are those of Heartbeat's apphbd, so that its clients run unchanged.
 """
@@ -29,16 +29,16 @@ from ha.machine import Client, Execute, Message, Outbox
 
 MAX_APPLICATIONS = 256
 MAX_PER_USER = 64
-"""Of one user who is not root: no single user may take all the places."""
+"""The most applications of one user other than root, so that no user can take all slots."""
 MAX_NAME_LENGTH = 255
 FIRST_INTERVAL_MS = 600_000
-"""Until the application says otherwise. Source: Heartbeat 3.0.6."""
+"""An application's heartbeat deadline until it sets its own. Source: Heartbeat 3.0.6."""
 
 ADOPTED = "apphbd has restarted: only the exit of this application is detected until it registers again"
 
 
 class Applications:
-    """`clients` is apphbd's table of all clients: applications stand in it beside the workers."""
+    """Handles the requests of applications, and enters them in `clients`, apphbd's table of all clients."""
 
     def __init__(self, outbox: Outbox, clients: dict[Key, Watched], reporter: Reporter) -> None:
         self._outbox = outbox
@@ -47,7 +47,7 @@ class Applications:
         self._by_program: dict[Client, Watched] = {}
         self._adopted: dict[Key, Watched] = {}
         self.changed = False
-        """The registrations have, since they were kept."""
+        """The registrations have changed since they were last saved."""
 
     @staticmethod
     def handles(message: Message) -> bool:
@@ -82,13 +82,13 @@ class Applications:
                 self._outbox.reply(program, AppAnswer(error=0 if allowed or not reset else errno.EPERM))
             case AppUnregister():
                 self._forget(program, client)
-                if client.reset:  # it ends when it is answered, and a successor would reset the node for that
+                if client.reset:  # save before answering: a new apphbd would reset the node when the process exits
                     self.save()
                 self._outbox.reply(program, AppAnswer(error=0))
                 self._reporter.report(client, "HBUNREG", self._outbox.now - client.since)
 
     def on_disconnect(self, program: Client) -> None:
-        """Its connection has ended. Whoever had not unregistered has failed."""
+        """Handle a closed connection. If its application was still registered, report a failure (HUP)."""
         self._reporter.unsubscribe(program)
         client = self._by_program.get(program)
         if client is None:
@@ -102,6 +102,7 @@ class Applications:
             self._reporter.report(client, event, silent_ms)
 
     def _register(self, program: Client, request: Register) -> int:
+        """Register an application. Return 0, or the errno for its answer."""
         if program in self._by_program:
             return errno.EEXIST
         names = (request.name, request.instance)
@@ -136,13 +137,14 @@ class Applications:
         del self._by_program[program]
         self._clients.pop((client.module, client.pid), None)
 
-    # Of a former apphbd ----------------------------------------------------------------------------------------------
+    # Across a restart of apphbd --------------------------------------------------------------------------------------
 
     def adopt(self, registrations: tuple[Registration, ...]) -> None:
+        """Monitor the applications that the previous apphbd has saved, for the exit of their processes."""
         for one in registrations[:MAX_APPLICATIONS]:
             key = (f"{one.name}/{one.instance}", one.pid)
             if key in self._clients:
-                continue  # it was quicker
+                continue  # it has already registered again
             client = Watched(
                 *key, "well", self._outbox.now, expected=True, reset=one.reset, kind="application", status=ADOPTED
             )
@@ -158,7 +160,7 @@ class Applications:
             )
 
     def on_process_ended(self, operation: str) -> None:
-        """The process of an application of a former apphbd. One that has registered again hangs up by itself."""
+        """Report the exit of an adopted application as a failure, unless it has registered again meanwhile."""
         _, pid, module = operation.split(" ", 2)
         client = self._adopted.pop((module, int(pid)), None)
         if client is None:
@@ -168,7 +170,7 @@ class Applications:
         self._reporter.report(client, "HUP", self._outbox.now - client.since)
 
     def save(self) -> None:
-        """All there are, for a successor."""
+        """Save all registrations for the next apphbd."""
         self.changed = False
         clients = [*self._by_program.values(), *self._adopted.values()]
         self._outbox.emit(Execute("keep", KeepRegistrations(tuple(_registration(client) for client in clients))))

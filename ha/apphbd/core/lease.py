@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The cluster's word that this node may live: without it the watchdog is petted no more (watchdog self-fencing).
+"""The watchdog lease of self-fencing: once crmd has granted one, the watchdog is fed only while it is valid.
 
-    not in force ──► valid ◄──► ended ──► lapsed
-    (no lease was     until it      the watchdog    the watchdog has not acted: rmd resets the node
-     ever given,      runs out      runs down       by its own means
-     or released)
+    not in effect ──► valid ◄──► expired ──► lapsed
+    (never granted,              the watchdog    the watchdog did not fire,
+     or released)                is not fed      so rmd resets the node
 
-A lease that has ended may still be renewed: then the node has stopped what it ran, or has found its quorum again,
-before the watchdog ran down. docs/internals/timing.md says what peers may conclude, and when.
+An expired lease can still be renewed, if the node stops its resources or regains quorum before the watchdog fires.
+docs/internals/timing.md explains what peers may conclude, and when.
 """
 
 from __future__ import annotations
@@ -18,13 +17,13 @@ from ha.machine import Instant, Outbox
 
 
 class LeaseWatch:
-    """`until` None: not in force. `timeout_ms` is the watchdog's."""
+    """The state of the lease. `until` is None if none is in effect, and `timeout_ms` is the watchdog's timeout."""
 
     def __init__(self, outbox: Outbox, until: Instant | None, timeout_ms: int) -> None:
         self._outbox = outbox
         self.until = until
         self.timeout_ms = timeout_ms
-        self._said_ended = False
+        self._expiry_is_logged = False
         self.lapsed = False
 
     @property
@@ -32,32 +31,32 @@ class LeaseWatch:
         return self.until is not None
 
     def allows(self, now: Instant) -> bool:
-        """Whether the watchdog may be petted."""
+        """Return True if the lease allows feeding the watchdog."""
         return not self.lapsed and (self.until is None or now < self.until)
 
     def on_lease(self, lease: Lease) -> None:
-        """rmd's word. No lease is longer than LEASE_MS, whoever gives it; what has lapsed comes to nothing."""
+        """Apply a renewal or release from rmd. A renewal lasts LEASE_MS at most, and cannot revive a lapsed lease."""
         now = self._outbox.now
         was_ended = not self.allows(now)
         self.until = None if lease.until is None else min(lease.until, now + LEASE_MS)
-        if was_ended and self._said_ended and self.allows(now):
+        if was_ended and self._expiry_is_logged and self.allows(now):
             self._outbox.log("notice", "the watchdog lease is renewed; feeding the watchdog again")
         if self.allows(now):
-            self._said_ended = False
+            self._expiry_is_logged = False
 
     def due(self) -> Instant | None:
-        """When there is something to say or to do if nothing is heard until then."""
+        """Return when `check_expiry` must be called next, or None if no lease can expire."""
         if self.until is None or self.lapsed:
             return None
-        return self.until + self.timeout_ms if self._said_ended else self.until
+        return self.until + self.timeout_ms if self._expiry_is_logged else self.until
 
     def check_expiry(self) -> bool:
-        """True, once: the watchdog should have reset the node by now."""
+        """Log the expiry of the lease. Return True, only once, when the watchdog should have reset the node."""
         now = self._outbox.now
         if self.until is None or self.lapsed or now < self.until:
             return False
-        if not self._said_ended:
-            self._said_ended = True
+        if not self._expiry_is_logged:
+            self._expiry_is_logged = True
             self._outbox.log(
                 "critical",
                 "self-fencing: the watchdog lease has expired, because resources are active without quorum or crmd is "

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Programs of stanzas that speak the notify protocol: what each of their words means for the watch.
+"""Applies the sd_notify messages of external programs to their monitoring state.
 
-A service beats twice within its WatchdogSec (sd_watchdog_enabled(3)). So it is late when three quarters of that have
-passed without a beat, and hung when all of it has: then systemd would kill it too.
+A service sends two heartbeats per WatchdogSec (sd_watchdog_enabled(3)). It counts as late after three quarters of that
+time, and as hung after all of it, when systemd would kill it too.
 """
 
 from __future__ import annotations
@@ -14,14 +14,14 @@ from ha.machine import Outbox
 
 
 class Programs:
-    """`clients` is apphbd's table of all clients: programs stand in it beside workers and applications."""
+    """Keeps the entries of external programs in `clients`, apphbd's table of all clients."""
 
     def __init__(self, outbox: Outbox, clients: dict[Key, Watched], reporter: Reporter) -> None:
         self._outbox = outbox
         self._reporter = reporter
         self._clients = clients
         self._promised: dict[Key, Promised] = {}
-        """What rmd knows of each."""
+        """Each program's main pid and watchdog interval, as last reported to rmd."""
 
     def expect(self, program: ExpectProgram) -> None:
         key = (program.module, program.pid)
@@ -34,18 +34,18 @@ class Programs:
             client.state = "starting"
             client.deadline_ms = program.start_deadline_ms
         else:
-            self._watch(client)
+            self._set_deadlines(client)
 
     def forget(self, key: Key) -> None:
         self._promised.pop(key, None)
 
     def on_notice(self, notice: Notice) -> None:
-        """One that has said STOPPING=1 is shown until it has ended, and what it says then changes nothing."""
+        """Apply one notification. After STOPPING=1 the program stays listed, but its notifications are ignored."""
         key, now = (notice.module, notice.pid), self._outbox.now
         client = self._clients.get(key)
         if client is None or client.kind != "program" or key not in self._promised:
             return
-        self._promise(key, notice)
+        self._update_settings(key, notice)
         if notice.status is not None:
             client.status = notice.status
         if notice.stopping:
@@ -63,11 +63,11 @@ class Programs:
         if notice.watchdog == "1" or (notice.ready if client.state == "starting" else notice.watchdog_ms is not None):
             report = client.beat(now)
         if client.state != "starting":
-            self._watch(client)
+            self._set_deadlines(client)
         if report is not None:
             self._reporter.report(client, report, silent_ms)
 
-    def _promise(self, key: Key, notice: Notice) -> None:
+    def _update_settings(self, key: Key, notice: Notice) -> None:
         former = self._promised[key]
         promised = Promised(
             module=notice.module,
@@ -79,7 +79,7 @@ class Programs:
             self._promised[key] = promised
             self._outbox.send(RMD, promised)
 
-    def _watch(self, client: Watched) -> None:
+    def _set_deadlines(self, client: Watched) -> None:
         watchdog_ms = self._promised[(client.module, client.pid)].watchdog_ms
         client.interval_ms = watchdog_ms // 2
         client.warntime_ms = watchdog_ms * 3 // 4

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One client as apphbd knows it: a worker, rmd, an application, or a program of a stanza."""
+"""The state of one monitored client: a worker, rmd, an application or an external program."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ha.log_events import WorkerFailed
 from ha.machine import Instant, Outbox
 
 FORGET_MS = 60_000
-"""A hung client that rmd does not know (an application) is forgotten after this silence."""
+"""A hung client whose exit will not be reported to apphbd is forgotten after this time."""
 
 Key: TypeAlias = tuple[str, int]
 Kind: TypeAlias = Literal["worker", "application", "program"]
@@ -20,7 +20,7 @@ ClientState: TypeAlias = Literal["starting", "well", "late", "hung"]
 EventName: TypeAlias = Literal["HBREG", "HBWARN", "NOHB", "HBAGAIN", "HUP", "HBUNREG"]
 
 ON_BEAT: dict[ClientState, EventName | None] = {"starting": "HBREG", "well": None, "late": None, "hung": "HBAGAIN"}
-"""What a beat reports, by the state in which it finds the client; it is well afterwards."""
+"""The event that a heartbeat causes in each state. The next state is always "well"."""
 
 
 class Watched(Struct):
@@ -28,22 +28,22 @@ class Watched(Struct):
     pid: int
     state: ClientState
     since: Instant
-    """The last beat, or the last moment at which silence could not be held against it."""
+    """The time from which silence counts: the last heartbeat, or a later extension of the deadline."""
     interval_ms: int = 0
     warntime_ms: int = 0
     deadline_ms: int = 0
     expected: bool = False
-    """Somebody else says when it has ended: rmd of a worker, its connection of an application."""
+    """apphbd will learn of the client's exit: from rmd for a worker, from the connection for an application."""
     reset: bool = False
-    """The node is to be reset when it fails."""
+    """The node must be reset if this client fails."""
     kind: Kind = "worker"
     registered: Register | None = None
-    """Of an application: its request, whose identity the kernel has confirmed."""
+    """An application's registration, with the identity that the kernel has confirmed."""
     status: str = ""
-    """What a program says of itself, for people."""
+    """A status text for operators, such as a program's STATUS=."""
 
     def due(self) -> Instant | None:
-        """When its state has to be judged again if it stays silent; None: never."""
+        """Return when the client's state changes if no heartbeat arrives, or None if it never does."""
         match self.state:
             case "well":
                 limits = [limit for limit in (self.warntime_ms, self.deadline_ms) if limit]
@@ -53,7 +53,7 @@ class Watched(Struct):
         return self.since + self.deadline_ms if self.deadline_ms else None
 
     def beat(self, now: Instant) -> EventName | None:
-        """It is well. Returns what there is to report."""
+        """Record a heartbeat, and return the event to report, if any."""
         report = ON_BEAT[self.state]
         self.state = "well"
         self.since = now

@@ -1,21 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What apphbd touches.
+"""apphbd's I/O adapters. rmd also uses those marked with *.
 
-loop      waits, steps the core, carries out its effects
-beats     datagrams of beats, with the kernel's word on who sent them
-pulse     the later beats of workers, in shared memory
-progress  how far a worker's loop has come, in the same page
-notices   datagrams of programs that speak the notify protocol
-ancestry  which process descends from which
-process_groups  what programs of stanzas have started (rmd uses it too)
-usage     what a process has had of the processors (rmd uses it too)
-applications  the classic apphb socket
-failure_file  the failure for which the node is to be reset, for a successor
-links     a listening stream socket for workers and programs (rmd uses it too)
-stderr    standard error, without ever waiting for it (rmd uses it too)
-rmd       the other half of the root pair: its channel, its life, its replacement
-watchdog  the kernel's watchdog device
-sysfs     facts about a watchdog that need no open device
-stop_notice  the announcement of a reset after apphbd's exit (rmd reads it)
-realtime  scheduling and locked memory
+loop            waits for input, runs the core and carries out its effects
+beats           heartbeat datagrams of workers
+pulse           later heartbeats of workers, in shared memory *
+progress        the current step of a worker's loop, in the same page *
+notices         sd_notify datagrams of external programs
+applications    the classic apphb socket
+links           a listening socket for workers and tools *
+rmd             the channel to rmd, and the first half of a takeover
+watchdog        the kernel's watchdog device
+sysfs           properties of a watchdog that is not open
+ancestry, process_groups, usage, realtime, stderr
+                helpers for processes *
+failure_file, in_force, lease_file, registrations, stop_notice
+                state in the run directory that survives a restart of apphbd
 """

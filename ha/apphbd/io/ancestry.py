@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which process descends from which, as /proc has it at this moment. Source: proc_pid_stat(5)."""
+"""Checks in /proc whether one process descends from another. Source: proc_pid_stat(5)."""
 
 from __future__ import annotations
 
 MAX_GENERATIONS = 64
-"""A longer line of parents is not followed."""
+"""The most parents that are followed."""
 
 
 def descends(pid: int, ancestor: int) -> bool:
-    """Whether `pid` lives and is `ancestor`, or its child, or a child's child. A process whose parent has ended has
-    been given another one: of it that can no more be said."""
+    """Return True if `pid` is `ancestor` or one of its living descendants.
+
+    An orphan has been given a new parent, and no longer counts.
+    """
     for _ in range(MAX_GENERATIONS):
         if pid == ancestor:
             return True
@@ -20,10 +22,10 @@ def descends(pid: int, ancestor: int) -> bool:
 
 
 def _parent(pid: int) -> int:
-    """0 when there is no such process."""
+    """Return the parent's pid, or 0 if the process does not exist."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
-            # The command's name stands in brackets, and may hold some itself.
+            # The command name is in parentheses, and may itself contain some.
             return int(file.read(4096).rpartition(b")")[2].split()[1])
     except (FileNotFoundError, ProcessLookupError, IndexError):
         return 0

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The classic apphb socket: connections of applications that speak Heartbeat's own client protocol."""
+"""The classic apphb socket, for applications that use Heartbeat's client protocol."""
 
 from __future__ import annotations
 
@@ -20,17 +20,17 @@ PROGRAM = "apphb"
 
 MAX_CONNECTIONS = 320
 MAX_CONNECTIONS_PER_USER = 80
-"""At once, in all and of one user who is not root. One more is closed at once."""
+"""The most connections of one user other than root. A connection beyond either limit is closed at once."""
 BACKLOG = 256
 READ_BYTES = 1024
 
 MAX_REQUESTS_PER_PERIOD = 192
 PERIOD_MS = 50
-"""Of one user who is not root. The rest waits in its sockets: an apphbd that is kept busy finds nobody hung."""
+"""The period of the rate limit for each user other than root. A flood must not keep apphbd from detecting hangs."""
 
 
 class Host(Protocol):
-    """What the socket needs of the loop."""
+    """The callbacks that the socket needs from apphbd's loop."""
 
     def now(self) -> Instant: ...
     def watch(self, fd: int, on_readable: Callable[[], None], /) -> None: ...
@@ -48,7 +48,7 @@ class Connection:
         self._requests = Requests()
 
     def readable(self) -> None:
-        if self._owner.puts_off(self):
+        if self._owner.throttle(self):
             return
         try:
             data = self.stream.recv(READ_BYTES)
@@ -69,7 +69,7 @@ class Connection:
             self._owner.close_one(self)
 
     def send(self, data: bytes) -> None:
-        """An application that does not read its answers is hung up on: each is twelve bytes."""
+        """Send an answer. Close the connection if it does not fit, because the application is then not reading."""
         try:
             whole = self.stream.send(data, socket.MSG_NOSIGNAL) == len(data)
         except OSError:
@@ -79,19 +79,21 @@ class Connection:
 
 
 class ApplicationSocket:
-    """Clients of this socket are `Client(PROGRAM, ...)`; their serial numbers are negative, the door's are positive."""
+    """Accepts and serves applications. Their Client addresses have negative serials, unlike those of the `apphbd`
+    socket.
+    """
 
     def __init__(self, root: Root, host: Host) -> None:
         self.host = host
         self._connections: dict[Client, Connection] = {}
         self._serial = 0
         self.served: Counter[int] = Counter()
-        """Requests of each user in this period."""
+        """The number of requests of each uid in the current period."""
         self._period_end: Instant = 0
-        self._resting: list[Connection] = []
+        self._throttled: list[Connection] = []
         self._complaints = Moderation("rejected requests on the apphb socket")
-        # Any user's application may have itself watched; what one user may take is bounded by the core.
-        self._listener = Listener(root.path(SOCKET), host, self._take_in, BACKLOG, MODE_FOR_EVERYBODY)
+        # The socket is open to every user. The core limits the registrations of each.
+        self._listener = Listener(root.path(SOCKET), host, self._accept, BACKLOG, MODE_FOR_EVERYBODY)
 
     def close(self) -> None:
         for connection in self._connections.values():
@@ -100,37 +102,37 @@ class ApplicationSocket:
         self._listener.close()
 
     def send(self, to: Client, message: Message) -> bool:
-        """False when `to` is none of this socket's. Events are not told here: the protocol has no word for them."""
+        """Send an AppAnswer; the protocol has no other messages. Return False if `to` is not connected here."""
         connection = self._connections.get(to)
         if connection is not None and isinstance(message, AppAnswer):
             connection.send(answer(message.error))
         return connection is not None
 
-    def puts_off(self, connection: Connection) -> bool:
-        """Whether its user has had its share: then it rests until `due`."""
+    def throttle(self, connection: Connection) -> bool:
+        """Return True if the connection's user has reached the rate limit, and stop reading from it until `due`."""
         self.resume()
         uid = connection.address.uid
         if not uid or self.served[uid] < MAX_REQUESTS_PER_PERIOD:
             return False
         self.host.unwatch(connection.stream.fileno())
-        self._resting.append(connection)
+        self._throttled.append(connection)
         return True
 
     @property
     def due(self) -> Instant | None:
-        return self._period_end if self._resting else None
+        return self._period_end if self._throttled else None
 
     def resume(self) -> None:
-        """Begins a new period, if it is time."""
+        """Begin a new rate limit period if the current one is over, and read from the throttled connections again."""
         now = self.host.now()
         if now < self._period_end:
             return
         self._period_end = now + PERIOD_MS
         self.served.clear()
-        for connection in self._resting:
+        for connection in self._throttled:
             if connection.address in self._connections:
                 self.host.watch(connection.stream.fileno(), connection.readable)
-        self._resting.clear()
+        self._throttled.clear()
 
     def complain(self, text: str) -> None:
         now = self.host.now()
@@ -139,7 +141,7 @@ class ApplicationSocket:
         if self._complaints.admits(now):
             self.host.note_link(f"apphb.comm: {text}")
 
-    def _take_in(self, stream: socket.socket) -> None:
+    def _accept(self, stream: socket.socket) -> None:
         if len(self._connections) >= MAX_CONNECTIONS:
             self.complain(f"rejecting a connection: the limit of {MAX_CONNECTIONS} is reached")
             stream.close()

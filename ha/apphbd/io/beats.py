@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Datagrams of beats. What the kernel says of the sender must agree with what the beat says.
+"""Receives the workers' heartbeat datagrams, and checks each against the sender's pid as the kernel reports it.
 
-They come over a socket pair whose other end only rmd's workers have. Source: unix(7), SCM_CREDENTIALS.
+Only rmd's workers have the other end of the socket pair. Source: unix(7), SCM_CREDENTIALS.
 """
 
 from __future__ import annotations
@@ -16,18 +16,20 @@ from ha.ipc import codec
 from ha.ipc.credentials import ANCILLARY_BYTES, sender_of
 
 MAX_DATAGRAMS_PER_TURN = 128
-"""Read in one turn of the loop, so that a flood of beats cannot keep apphbd from its deadlines."""
+"""The most datagrams read in one turn of the loop, so that a flood cannot delay apphbd's timers."""
 
 MAX_BEAT_BYTES = 4096
 """A longer datagram is refused."""
 
 MAX_REFUSALS_NOTED = 20
-"""Refused datagrams that are noted; later ones are only counted."""
+"""Only this many rejected datagrams are logged."""
 
 
 def inherited_line() -> socket.socket | None:
-    """This process's end, apphbd's or a worker's; None when rmd did not start it. Taken out of the environment: its
-    children do not have it."""
+    """Return this process's end of the heartbeat socket, or None if rmd did not start the process.
+
+    The environment variable is removed, so that child processes do not see it.
+    """
     descriptor = os.environ.pop(BEATS_VARIABLE, None)
     return None if descriptor is None else socket.socket(fileno=int(descriptor))
 
@@ -48,7 +50,7 @@ class Beats:
         return self._inbox.fileno()
 
     def readable(self) -> None:
-        """Takes what is there: mostly nothing, which is asked for first, as an exception costs more."""
+        """Read the waiting datagrams. Usually there are none, so poll first, which is cheaper than an exception."""
         if not self._poll.poll(0):
             return
         for _ in range(MAX_DATAGRAMS_PER_TURN):
@@ -63,7 +65,7 @@ class Beats:
                     self._note(f"rejecting a heartbeat: {refusal}")
 
     def _take(self, data: memoryview, ancillary: list[tuple[int, int, bytes]], flags: int) -> str:
-        """Returns why the datagram is refused, "" when it was taken."""
+        """Validate a datagram and pass it on. Return the reason for rejecting it, or "" if it was accepted."""
         peer = sender_of(ancillary)
         if peer is None or flags & socket.MSG_TRUNC:
             return "the datagram is too long" if peer else "without credentials"

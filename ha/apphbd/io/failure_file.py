@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The failure for which the node is to be reset, kept for the successors of apphbd and rmd: either may end before rmd
-has heard of it.
+"""Saves a failure that requires a reset of the node, in case apphbd or rmd dies before rmd has acted on it.
 
-It counts for one start of the node in one life of the machine. So nobody has to remove it, which a reset leaves no time
-for, and it cannot reset the machine twice, also where the run directory is on a disk.
+The record is valid only for the current boot and the current start of the node. So it need not be removed before the
+reset, and cannot reset the machine twice, even if the run directory is on a disk.
 """
 
 from __future__ import annotations
@@ -18,14 +17,14 @@ from ha.rmd.msg import PAIR_VARIABLE
 from ha.root import Root, kernel_boot_id
 
 FILE = "reset-due"
-"""Below the run directory."""
+"""The file's name in the run directory."""
 
 MAX_BYTES = 16 * 1024
-"""Names have 255 characters at most. A longer file is none of ours."""
+"""A larger file is invalid, because names have at most 255 characters."""
 
 
 class FailureFileError(ValueError):
-    """It cannot be read; the text says why."""
+    """The saved failure cannot be read."""
 
 
 class Kept(msgspec.Struct, frozen=True):
@@ -34,12 +33,12 @@ class Kept(msgspec.Struct, frozen=True):
 
 
 def keep(root: Root, failure: ClientEvent) -> None:
-    """Raises OSError."""
+    """Save the failure. Raises OSError."""
     whole_file.replace(root.run_dir / FILE, msgspec.json.encode(Kept(_this_start(), failure)), durable=False)
 
 
 def load(root: Root) -> ClientEvent | None:
-    """None when there was none since the node's start. Raises FailureFileError."""
+    """Return the failure saved since the node's start, or None. Raises FailureFileError."""
     path = root.run_dir / FILE
     try:
         with path.open("rb") as file:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The settings of the apphbd that runs, for the one that may have to take its place while somebody edits the files."""
+"""Saves the settings of the running apphbd, so that it can restart even while its configuration is being edited."""
 
 from __future__ import annotations
 
@@ -13,24 +13,24 @@ from ha.apphbd.model.driver import Driver
 from ha.root import Root
 
 FILE = "apphbd.json"
-"""Below the run directory."""
+"""The file's name in the run directory."""
 
 
 class InForce(msgspec.Struct, frozen=True):
-    """`pair` names this start of the node."""
+    """The settings in effect. `pair` identifies the start of the node to which they belong."""
 
     pair: str
     settings: Settings
     driver: Driver | None = None
-    """Of the open watchdog, for `ha config check`."""
+    """The properties of the open watchdog, for `ha config check`."""
 
 
 _decoder = msgspec.json.Decoder(InForce)
 
 
 def keep(root: Root, in_force: InForce | None) -> None:
-    """None: apphbd has ended in good order."""
-    with contextlib.suppress(OSError):  # a full /run must not cost the pets
+    """Save the settings, or remove the file if `in_force` is None because apphbd is exiting cleanly."""
+    with contextlib.suppress(OSError):  # a full /run must not stop the feeding of the watchdog
         if in_force is None:
             (root.run_dir / FILE).unlink()
         else:
@@ -38,7 +38,7 @@ def keep(root: Root, in_force: InForce | None) -> None:
 
 
 def load(root: Root) -> InForce | None:
-    """None also for what cannot be read: then the configuration alone counts."""
+    """Return the saved settings, or None if the file is missing or unreadable."""
     try:
         return _decoder.decode((root.run_dir / FILE).read_bytes())
     except (OSError, msgspec.DecodeError, UnicodeDecodeError):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The lease as it is kept for the successors of rmd and apphbd, in the run directory, which no reboot outlives.
+"""Saves the watchdog lease in the run directory. rmd writes it at every renewal.
 
-A pair of processes that forgot it would pet the watchdog of a node that has to die. Written by rmd at every renewal.
+Without the file, a restarted rmd and apphbd would feed the watchdog of a node that must self-fence.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ MAX_BYTES = 256
 
 
 class LeaseFileError(ValueError):
-    """It cannot be read; the text says why."""
+    """The saved lease cannot be read."""
 
 
 def path(root: Root) -> Path:
@@ -24,7 +24,7 @@ def path(root: Root) -> Path:
 
 
 def keep(root: Root, until: Instant | None) -> None:
-    """None: no lease is in force. Raises OSError."""
+    """Save the lease, or remove the file if `until` is None. Raises OSError."""
     if until is None:
         path(root).unlink(missing_ok=True)
     else:
@@ -32,7 +32,7 @@ def keep(root: Root, until: Instant | None) -> None:
 
 
 def load(root: Root) -> Instant | None:
-    """None when none is in force, or it is of another life of the machine. Raises LeaseFileError."""
+    """Return the end of the saved lease, or None if there is none from this boot. Raises LeaseFileError."""
     try:
         with path(root).open("rb") as file:
             words = file.read(MAX_BYTES).decode("ascii", "replace").split()

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A listening stream socket of the root pair: hello, then messages. Workers dial it (crmd -> rmd), and programs.
+"""A listening stream socket for rmd and apphbd. A worker or tool connects, sends Hello, and then exchanges messages.
 
-The workers' own switchboard lives in ha.shell, above this pair; this one only listens.
+The workers use the richer implementation in `ha.shell`, which is a layer above these two. This one never connects out.
 """
 
 from __future__ import annotations
@@ -21,20 +21,20 @@ from ha.machine import Client, Instant, Local, Message
 from ha.root import Root
 
 MAX_PEERS = 64
-"""Connections at once. One more is closed at once."""
+"""The most simultaneous connections. A further one is closed at once."""
 
-MAX_STRANGERS = 16
-"""Connections that have not said Hello yet. For one more the oldest of them is closed."""
+MAX_UNIDENTIFIED = 16
+"""The most connections that have not sent Hello yet. A further one closes the oldest of them."""
 
 BACKLOG = 256
-"""Connections that wait to be accepted; the kernel tells one more to try again."""
+"""The length of the kernel's queue of connections that are not accepted yet."""
 
 MAX_QUEUED_BYTES = 4 * 1024 * 1024
-"""Unsent bytes for a peer that does not read. Beyond: it is hung up on."""
+"""A peer is disconnected if more than this is queued for it."""
 
 
 class Host(Protocol):
-    """What the door needs of the loop."""
+    """The callbacks that the socket needs from its event loop."""
 
     def now(self) -> Instant: ...
     def watch(self, fd: int, on_readable: Callable[[], None], /) -> None: ...
@@ -47,44 +47,44 @@ class Host(Protocol):
 
 
 class Peer(MessageStream):
-    """One connection. `address` is None until its hello."""
+    """One accepted connection. `address` is None until it has sent Hello."""
 
-    def __init__(self, door: Door, stream: socket.socket) -> None:
-        super().__init__(door.host, stream, limit=MAX_HELLO_BYTES, max_queued=MAX_QUEUED_BYTES)
-        self.door = door
+    def __init__(self, server: MessageSocket, stream: socket.socket) -> None:
+        super().__init__(server.host, stream, limit=MAX_HELLO_BYTES, max_queued=MAX_QUEUED_BYTES)
+        self.server = server
         self.address: Local | Client | None = None
 
     def arrived(self, message: Message) -> None:
-        self.door.arrived(self, message)
+        self.server.arrived(self, message)
 
     def gone(self, reason: str) -> None:
-        self.door.gone(self, reason)
+        self.server.gone(self, reason)
 
     def misspoke(self, text: str) -> None:
-        self.door.complain(f"connection closed: {text}")
+        self.server.complain(f"connection closed: {text}")
 
 
-class Door:
-    """The listening socket `name` of a node and everyone who came through it."""
+class MessageSocket:
+    """The listening socket `name` of a node, with all its connections."""
 
     def __init__(self, name: str, node: str, incarnation: str, root: Root, host: Host) -> None:
         self.name = name
         self.node = node
         self.incarnation = incarnation
         self.host = host
-        self._strangers: dict[Peer, None] = {}
+        self._unidentified: dict[Peer, None] = {}
         self._peers: dict[Local | Client, Peer] = {}
         self._serial = 0
         self._complaints = Moderation("rejected connections and requests")
-        self._listener = Listener(root.socket(name), host, self._take_in, BACKLOG)
+        self._listener = Listener(root.socket(name), host, self._accept, BACKLOG)
 
     def close(self) -> None:
-        for peer in [*self._strangers, *self._peers.values()]:
+        for peer in [*self._unidentified, *self._peers.values()]:
             peer.close()
         self._listener.close()
 
     def send(self, to: Local | Client, message: Message) -> bool:
-        """False when nobody of that address is connected."""
+        """Send a message to a peer. Return False if that peer is not connected."""
         peer = self._peers.get(to)
         if peer is not None:
             peer.send(message)
@@ -93,14 +93,14 @@ class Door:
     def connected(self, address: Local | Client) -> bool:
         return address in self._peers
 
-    def _take_in(self, stream: socket.socket) -> None:
-        if len(self._strangers) + len(self._peers) >= MAX_PEERS:
+    def _accept(self, stream: socket.socket) -> None:
+        if len(self._unidentified) + len(self._peers) >= MAX_PEERS:
             stream.close()
             self.complain(f"rejecting a connection: the limit of {MAX_PEERS} is reached")
             return
-        self._strangers[Peer(self, stream)] = None
-        if len(self._strangers) > MAX_STRANGERS:
-            next(iter(self._strangers)).close("the client did not identify itself")
+        self._unidentified[Peer(self, stream)] = None
+        if len(self._unidentified) > MAX_UNIDENTIFIED:
+            next(iter(self._unidentified)).close("the client did not identify itself")
 
     def arrived(self, peer: Peer, message: Message) -> None:
         if peer.address is not None:
@@ -113,10 +113,10 @@ class Door:
             peer.close()
             return
         assert isinstance(message, Hello)
-        self._let_in(peer, message)
+        self._welcome(peer, message)
 
-    def _let_in(self, peer: Peer, hello: Hello) -> None:
-        self._strangers.pop(peer, None)
+    def _welcome(self, peer: Peer, hello: Hello) -> None:
+        self._unidentified.pop(peer, None)
         peer.reader.limit = MAX_PROGRAM_FRAME_BYTES
         address: Local | Client
         if hello.kind == "worker":
@@ -135,8 +135,8 @@ class Door:
             self.host.linked(address)
 
     def gone(self, peer: Peer, reason: str) -> None:
-        """Called by a peer that has closed."""
-        self._strangers.pop(peer, None)
+        """Forget a connection that has closed, and log the `reason` if there is one."""
+        self._unidentified.pop(peer, None)
         if peer.address is not None and self._peers.get(peer.address) is peer:
             del self._peers[peer.address]
             self.host.unlinked(peer.address)
@@ -144,7 +144,7 @@ class Door:
             self.complain(f"connection closed: {reason}")
 
     def complain(self, text: str) -> None:
-        """A peer's misbehaviour, for the log; of a flood the first few, and then how many there were."""
+        """Log a peer's misbehaviour. In a flood, only the first few lines and a count are logged."""
         now = self.host.now()
         if left_out := self._complaints.summary(now):
             self.host.note_link(f"{self.name}: {left_out}")

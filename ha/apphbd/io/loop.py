@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""apphbd's own small loop: wait, read beats and rmd's words, step the core, carry out its effects.
+"""apphbd's event loop: reads heartbeats and rmd's messages, runs the core, and carries out its effects.
 
-What has arrived is read before timers are judged: a beat that waits in the socket counts.
+All pending input is read before a timer fires, so a heartbeat that is waiting in a socket still counts.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from collections.abc import Callable
 from ha.apphbd.io import failure_file
 from ha.apphbd.io.applications import ApplicationSocket
 from ha.apphbd.io.beats import Beats
-from ha.apphbd.io.links import Door
+from ha.apphbd.io.links import MessageSocket
 from ha.apphbd.io.notices import Notices
 from ha.apphbd.io.process_groups import kill_groups
 from ha.apphbd.io.pulse import TOGETHER_MS, Pulses
 from ha.apphbd.io.registrations import RegistrationFile
-from ha.apphbd.io.rmd import NotReplaced, Rmd, Succession, end_and_await
+from ha.apphbd.io.rmd import NotReplaced, Rmd, Takeover, end_and_await
 from ha.apphbd.io.stderr import to_stderr
 from ha.apphbd.io.usage import usage_of
 from ha.apphbd.io.watchdog import Watchdog
@@ -59,14 +59,13 @@ from ha.machine import (
 from ha.root import Root
 
 GATHER_MS = 500
-"""Beats are read this often, and before anybody is called late: they tell when they were sent, so nothing is gained by
-waking up for each."""
+"""Heartbeat datagrams are read this often, and before any timer fires. They have timestamps, so they can be batched."""
 GATHER_FIRST_MS = 8
-"""While a worker starts its first beat is waited for; after one beat the next is not read for so long."""
+"""The shorter interval that applies while a worker is starting, so that its readiness is seen soon."""
 START_MS = 10_000
-"""A start that has not led to a beat by then is not waited for in particular."""
+"""The shorter interval applies for at most this long after a worker's start."""
 MAX_UNSENT = 2048
-"""Messages that wait for room in rmd's channel; other users than root can fill half of it. One more is lost."""
+"""The most messages queued for rmd; further ones are dropped. Users other than root can fill only half of the queue."""
 
 
 def boot_time_ms() -> Instant:
@@ -97,22 +96,22 @@ class Loop:
         self._gather_until: Instant | None = None
         self._starting: dict[int, Instant] = {}
         if line is not None:
-            self._beats = Beats(line, self._beat_heard, lambda text: self.note("warning", text))
-            self.watch(line.fileno(), self._hear_beats)
-        self._door = Door("apphbd", self.node, incarnation, root, self)
+            self._beats = Beats(line, self._on_beat, lambda text: self.note("warning", text))
+            self.watch(line.fileno(), self._on_beats_readable)
+        self._socket = MessageSocket("apphbd", self.node, incarnation, root, self)
         self._applications = ApplicationSocket(root, self)
         self._registrations = RegistrationFile(root, self)
         self._notices = Notices(self)
-        self._pulses = Pulses(self._beat_heard)
+        self._pulses = Pulses(self._on_beat)
         if rmd is not None:
-            self.watch(rmd.channel.fileno(), self._rmd_speaks)
-            self.watch(rmd.life, self._rmd_ended)
+            self.watch(rmd.channel.fileno(), self._read_from_rmd)
+            self.watch(rmd.life, self._on_rmd_exit)
 
     @staticmethod
     def now() -> Instant:
         return boot_time_ms()
 
-    # For the door ----------------------------------------------------------------------------------------------------
+    # Callbacks of the sockets ----------------------------------------------------------------------------------------
 
     def watch(self, descriptor: int, on_readable: Callable[[], None]) -> None:
         self._readers[descriptor] = on_readable
@@ -131,11 +130,11 @@ class Loop:
         self._reselect(descriptor)
 
     def heard(self, peer: Local | Client, message: Message) -> None:
-        self._pulses.read_all()  # it may ask how long each has been silent
+        self._pulses.read_all()  # the request may be GetClients, which needs current heartbeats
         self._events.append(Received(peer, message))
 
     def linked(self, peer: Local | Client) -> None:
-        """Nothing depends on who is connected."""
+        """Do nothing, because the core does not track connections."""
 
     def unlinked(self, peer: Local | Client) -> None:
         if isinstance(peer, Client):
@@ -152,31 +151,31 @@ class Loop:
         if level not in {"debug", "info"}:
             to_stderr(f"{level}: {text}\n")
 
-    # The life of apphbd ----------------------------------------------------------------------------------------------
+    # Start, turn and exit --------------------------------------------------------------------------------------------
 
     def begin(self) -> None:
-        """The first step: rmd hears of us, and the watchdog is petted."""
+        """Install the signal handlers and start the core, which feeds the watchdog for the first time."""
         read, write = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
-        signal.signal(signal.SIGTERM, self._asked_to_stop)
-        signal.signal(signal.SIGINT, self._asked_to_stop)
+        signal.signal(signal.SIGTERM, self._on_stop_signal)
+        signal.signal(signal.SIGINT, self._on_stop_signal)
         signal.set_wakeup_fd(write, warn_on_full_buffer=False)
         self.watch(read, lambda: self._woken(read))
         self._events.append(Started(self._incarnation, int.from_bytes(os.urandom(7)), {}))
         self._drain()
 
     def run(self) -> int:
-        """After `begin`, until SIGTERM; returns the exit status. Raises Succession when rmd has to be replaced."""
+        """Run until SIGTERM and return the exit status. Call `begin` first. Raises Takeover if rmd must be replaced."""
         while not self._stopping:
             self.turn()
         if self._rmd is not None:
-            self._rmd_speaks()  # its last words: a lease given back lets the watchdog be closed in order
+            self._read_from_rmd()  # a lease released at the last moment allows stopping the watchdog
         self._events.append(Stopping())
         self._drain()
         self.close()
         return 0
 
     def close(self) -> None:
-        self._door.close()
+        self._socket.close()
         self._applications.close()
         if self._watchdog is not None:
             self._watchdog.close()
@@ -184,8 +183,8 @@ class Loop:
         self._selector.close()
 
     def turn(self) -> None:
-        """Wait until something comes or is due, and do what follows."""
-        for key, ready in self._selector.select(self._patience_s()):
+        """Wait for input or a timer, and handle it."""
+        for key, ready in self._selector.select(self._idle_time_s()):
             if ready & selectors.EVENT_READ and (reader := self._readers.get(key.fd)):
                 reader()
             if ready & selectors.EVENT_WRITE and (writer := self._writers.get(key.fd)):
@@ -194,14 +193,14 @@ class Loop:
             self._applications.resume()
         self._send_to_rmd()
         self._drain()
-        now = boot_time_ms()  # who is due by now has been heard until now, however long the rest has taken
+        now = boot_time_ms()  # taken before the reads below, so they cover every deadline that fires
         is_due = any(deadline <= now for deadline in self._timers.values())
         if is_due:
             self._pulses.read(now + TOGETHER_MS)
         if self._gather_until is not None and (is_due or now >= self._gather_until):
-            self._hear_the_rest()
+            self._read_queued_beats()
         if self._notices.due is not None and (is_due or now >= self._notices.due):
-            self._notices.hear_the_rest()
+            self._notices.read_paused()
         self._drain()
         if is_due:
             for _, timer in sorted((deadline, timer) for timer, deadline in self._timers.items() if deadline <= now):
@@ -210,19 +209,19 @@ class Loop:
                 self._drain()
         self._journal.flush()
 
-    def _hear_beats(self) -> None:
+    def _on_beats_readable(self) -> None:
         assert self._beats is not None
         self._beats.readable()
         self.unwatch(self._beats.fileno())
         self._gather_until = boot_time_ms() + (GATHER_FIRST_MS if self._is_one_starting() else GATHER_MS)
 
-    def _hear_the_rest(self) -> None:
-        """What has come meanwhile counts before any timer does."""
+    def _read_queued_beats(self) -> None:
+        """Read the heartbeats that have queued up since the last batch."""
         assert self._beats is not None
         self._beats.readable()
         if self._is_one_starting():
             self._gather_until = None
-            self.watch(self._beats.fileno(), self._hear_beats)
+            self.watch(self._beats.fileno(), self._on_beats_readable)
         else:
             self._gather_until = boot_time_ms() + GATHER_MS
 
@@ -230,7 +229,7 @@ class Loop:
         now = boot_time_ms()
         return any(now < until for until in self._starting.values())
 
-    def _patience_s(self) -> float | None:
+    def _idle_time_s(self) -> float | None:
         moments = list(self._timers.values())
         if self._gather_until is not None:
             moments.append(self._gather_until)
@@ -248,7 +247,7 @@ class Loop:
             of_program = isinstance(event, Received) and isinstance(event.sender, Client)
             for effect in self._machine.step(event, boot_time_ms()):
                 if of_program and isinstance(effect, Note) and effect.level != "critical":
-                    self._door.complain(effect.text)
+                    self._socket.complain(effect.text)
                 else:
                     self._carry_out(effect)
 
@@ -262,16 +261,16 @@ class Loop:
                 self._to_rmd(message)
             case Reply(to, message):
                 if not self._applications.send(to, message):
-                    self._door.send(to, message)
+                    self._socket.send(to, message)
             case Tickle():
-                self._pet()
+                self._feed_watchdog()
             case Note(level, text, event):
                 self.note(level, text, event)
             case Execute(operation, LoadRegistrations()):
                 self.finished(operation, self._registrations.load())
             case Execute(operation, ReadUsage(pid)):
                 usage = usage_of(pid)
-                self._rmd_speaks()  # it may have beaten, and gone back to sleep, just before
+                self._read_from_rmd()  # rmd may have just sent a heartbeat and gone back to sleep
                 self.finished(operation, usage)
             case Execute(request=KeepRegistrations(registrations)):
                 self._registrations.keep(registrations)
@@ -289,12 +288,14 @@ class Loop:
                 raise AssertionError(f"not an effect of apphbd: {effect!r}")
 
     def _to_rmd(self, message: Message) -> None:
-        """A hang is reported once: what rmd does not take now waits for a later turn, at the latest its next beat's."""
+        """Send a message to rmd, or queue it for a later turn. It must not be lost, because a hang is reported only
+        once.
+        """
         is_foreign = isinstance(message, Promised) or (isinstance(message, ClientEvent) and message.uid > 0)
         if len(self._unsent) < (MAX_UNSENT // 2 if is_foreign else MAX_UNSENT):
             self._unsent.append(message)
         else:
-            self._door.complain(f"dropping {type(message).__name__}: rmd is not reading its messages")
+            self._socket.complain(f"dropping {type(message).__name__}: rmd is not reading its messages")
         self._send_to_rmd()
 
     def _send_to_rmd(self) -> None:
@@ -310,12 +311,12 @@ class Loop:
                 f"cannot record that this node must be reset, so a restart of apphbd would cancel the reset: {error}",
             )
 
-    def _pet(self) -> None:
+    def _feed_watchdog(self) -> None:
         assert self._watchdog is not None
         try:
-            self._watchdog.pet()
+            self._watchdog.feed()
         except OSError as error:
-            # Without a pet the kernel resets the node: there is nothing left to do but to say so.
+            # The watchdog will reset the node, and apphbd can only log that.
             self.note(
                 "critical",
                 f"cannot feed watchdog {self._watchdog.device}: {error.strerror}; it will reset this machine",
@@ -328,13 +329,13 @@ class Loop:
             self._has_killed |= isinstance(error, NotReplaced)
             self._events.append(Finished(operation, str(error)))
             return
-        # The watchdog's descriptor is closed without the magic word: the new rmd's apphbd pets it in time, or it acts.
-        raise Succession(request.reason, request.short_lives)
+        # The watchdog keeps running. Unless the new rmd's apphbd feeds it in time, it resets the node.
+        raise Takeover(request.reason, request.short_lives)
 
     # What arrives ----------------------------------------------------------------------------------------------------
 
     def _follow_starts(self, message: Message) -> None:
-        """rmd has started a process, or seen it end."""
+        """Track which workers are starting, from rmd's Expect and Gone messages."""
         if isinstance(message, Gone):
             self._starting.pop(message.pid, None)
             self._pulses.gone(message)
@@ -342,41 +343,41 @@ class Loop:
             now = boot_time_ms()
             self._starting[message.pid] = now + START_MS
             if self._gather_until is not None:
-                self._gather_until = now  # the line is listened to from this turn on
+                self._gather_until = now  # watch the heartbeat socket from this turn on
 
-    def _beat_heard(self, beat: Beat | Goodbye) -> None:
+    def _on_beat(self, beat: Beat | Goodbye) -> None:
         self._starting.pop(beat.pid, None)
         self._events.append(Received(Local(beat.module), beat))
 
     def noticed(self, notice: Notice) -> None:
         self._events.append(Received(Local(notice.module), notice))
 
-    def _rmd_speaks(self) -> None:
+    def _read_from_rmd(self) -> None:
         assert self._rmd is not None
         try:
             while (received := self._rmd.receive()) is not None:
                 message, descriptor = received
                 self._follow_starts(message)
-                if isinstance(message, Beat):  # it puts off the next look at the clients, which have to be heard before
+                if isinstance(message, Beat):  # it postpones the `clients` timer, so read the pages first
                     self._pulses.read(boot_time_ms() + message.interval_ms)
                 self._events.append(Received(Local("rmd"), message))
                 if isinstance(message, Expect) and descriptor is not None:
-                    self._pulses.ordered(message, descriptor)
+                    self._pulses.on_expect(message, descriptor)
                 else:
-                    self._notices.ordered(message, descriptor)
+                    self._notices.on_rmd_message(message, descriptor)
         except EOFError:
-            # Its end follows as the end of its process; until then there is nothing to hear.
+            # rmd is exiting, which its pidfd will report.
             self.unwatch(self._rmd.channel.fileno())
         except CodecError as error:
             self.note("error", f"invalid message from rmd: {error}")
 
-    def _rmd_ended(self) -> None:
+    def _on_rmd_exit(self) -> None:
         assert self._rmd is not None
         self.unwatch(self._rmd.life)
-        self._rmd_speaks()  # its last words, if it had any
+        self._read_from_rmd()  # its last messages, such as ShuttingDown
         self._events.append(Lost(Local("rmd")))
 
-    def _asked_to_stop(self, number: int, frame: object) -> None:
+    def _on_stop_signal(self, number: int, frame: object) -> None:
         self._stopping = True
 
     @staticmethod

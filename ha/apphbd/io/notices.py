@@ -1,21 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""NOTIFY_SOCKET: what programs of stanzas say of themselves, and the kernel's word on who has said it.
+"""Receives the sd_notify datagrams of external programs, and checks who sent them.
 
-Each program has a socket of its own, which rmd makes before it executes the program and hands to apphbd:
+Problem. With one NOTIFY_SOCKET for all programs, as in systemd, any local user could flood it and make healthy programs
+look hung. An unnamed socket pair is no option, because the protocol needs an address.
 
-* Its file belongs to the program's user and to nobody else (mode 0600): the kernel lets no stranger put anything into
-  its queue. One socket for all, as systemd has it, could be filled by any local user until the true beats were kept
-  out, and the healthy looked hung.
-* A program that floods its own socket harms itself alone. It costs apphbd a bounded time: MAX_NOTICES_PER_TURN are
-  read, then this socket rests for PAUSE_MS. Programs that share a user share that risk: give each its own.
-* rmd holds every socket too: what is said while apphbd is replaced waits in the queue. It is a short one
-  (net.unix.max_dgram_qlen, 10 by default); a program that finds it full waits in its sendmsg until apphbd is back.
+Rule. Each program has its own socket, which rmd creates and passes to apphbd.
 
-A socket pair without a name, as workers have for their beats, would shut out programs of the same user too, but the
-protocol wants an address that any process of the service can send to.
+* Only the program's user can write to it (mode 0600). Programs that share a user can still flood each other.
+* A flood costs apphbd limited time: after MAX_NOTICES_PER_TURN datagrams the socket is paused for PAUSE_MS.
+* rmd keeps the socket open too, so datagrams queue up while apphbd restarts. If the queue is full
+  (net.unix.max_dgram_qlen, 10 by default), the sender blocks until apphbd is back.
 
-Who has sent a datagram is judged when it is read. A child that ends at once after it has spoken (systemd-notify does)
-may not be found any more: then it is refused, as systemd does too. Source: sd_notify(3), unix(7), SCM_CREDENTIALS.
+The sender is checked when the datagram is read. A child that exits right after sending, as systemd-notify does, may be
+gone by then. Its datagram is rejected, as in systemd. Source: sd_notify(3), unix(7), SCM_CREDENTIALS.
 """
 
 from __future__ import annotations
@@ -36,7 +33,7 @@ PAUSE_MS = 20
 
 
 class Host(Protocol):
-    """What the sockets need of the loop."""
+    """The callbacks that the sockets need from apphbd's loop."""
 
     def now(self) -> Instant: ...
     def watch(self, fd: int, on_readable: Callable[[], None], /) -> None: ...
@@ -46,7 +43,7 @@ class Host(Protocol):
 
 
 class Line:
-    """One program's socket."""
+    """The NOTIFY_SOCKET of one external program."""
 
     def __init__(self, program: ExpectProgram, inbox: socket.socket, host: Host) -> None:
         self.module = program.module
@@ -58,10 +55,9 @@ class Line:
         self._complaints = Moderation(f"rejected notifications of {program.module}")
 
     def read(self) -> None:
-        """Takes what is there, up to MAX_NOTICES_PER_TURN.
+        """Read up to MAX_NOTICES_PER_TURN waiting datagrams.
 
-        There is no room for descriptors (FDSTORE, BARRIER): the kernel closes them, which is what a program that sent a
-        BARRIER waits for.
+        Attached descriptors (FDSTORE, BARRIER) are not received, so the kernel closes them. That completes a BARRIER.
         """
         for _ in range(MAX_NOTICES_PER_TURN):
             try:
@@ -72,11 +68,11 @@ class Line:
                 self._complain(refusal)
 
     def _take(self, data: bytes, ancillary: list[tuple[int, int, bytes]], flags: int) -> str:
-        """Returns why the datagram is refused, "" when it was taken."""
+        """Validate a datagram and pass it on. Return the reason for rejecting it, or "" if it was accepted."""
         sender = sender_of(ancillary)
         if sender is None:
             return "without credentials"
-        if not self._may_speak(sender.pid):
+        if not self._may_send(sender.pid):
             return f"pid {sender.pid} may not send notifications for it (HA_NOTIFY {self._access})"
         if flags & socket.MSG_TRUNC:
             return f"longer than {MAX_NOTICE_BYTES} bytes"
@@ -93,7 +89,7 @@ class Line:
         self._host.noticed(notice)
         return ""
 
-    def _may_speak(self, pid: int) -> bool:
+    def _may_send(self, pid: int) -> bool:
         return pid == self._main_pid or (self._access == "all" and descends(pid, self.pid))
 
     def _complain(self, text: str) -> None:
@@ -108,18 +104,18 @@ class Notices:
     def __init__(self, host: Host) -> None:
         self._host = host
         self._lines: dict[tuple[str, int], Line] = {}
-        self._resting: dict[Line, None] = {}
+        self._paused: dict[Line, None] = {}
         self.due: Instant | None = None
-        """When those that rest are to be heard again."""
+        """When the paused sockets must be read again; None if none is paused."""
 
-    def ordered(self, message: Message, descriptor: int | None) -> None:
-        """What rmd has said; a descriptor that came along is this object's from now on."""
+    def on_rmd_message(self, message: Message, descriptor: int | None) -> None:
+        """Add or remove a program's socket according to a message from rmd. Takes ownership of `descriptor`."""
         inbox = None if descriptor is None else socket.socket(fileno=descriptor)
         match message:
             case ExpectProgram(module=module, pid=pid) if inbox is not None:
                 self._forget((module, pid))
                 self._lines[(module, pid)] = line = Line(message, inbox, self._host)
-                self._host.watch(inbox.fileno(), lambda: self._hear(line))
+                self._host.watch(inbox.fileno(), lambda: self._on_readable(line))
             case Gone(module=module, pid=pid):
                 self._forget((module, pid))
             case _ if inbox is not None:
@@ -128,21 +124,21 @@ class Notices:
     def _forget(self, key: tuple[str, int]) -> None:
         line = self._lines.pop(key, None)
         if line is not None:
-            self._resting.pop(line, None)
+            self._paused.pop(line, None)
             self._host.unwatch(line.inbox.fileno())
             line.inbox.close()
 
-    def _hear(self, line: Line) -> None:
+    def _on_readable(self, line: Line) -> None:
         line.read()
         self._host.unwatch(line.inbox.fileno())
-        self._resting[line] = None
+        self._paused[line] = None
         if self.due is None:
             self.due = self._host.now() + PAUSE_MS
 
-    def hear_the_rest(self) -> None:
-        """What has come meanwhile counts before any timer does."""
+    def read_paused(self) -> None:
+        """Read the paused sockets and watch them again. The loop calls this before any timer fires."""
         self.due = None
-        resting, self._resting = self._resting, {}
-        for line in resting:
+        paused, self._paused = self._paused, {}
+        for line in paused:
             line.read()
-            self._host.watch(line.inbox.fileno(), lambda line=line: self._hear(line))  # type: ignore[misc]
+            self._host.watch(line.inbox.fileno(), lambda line=line: self._on_readable(line))  # type: ignore[misc]

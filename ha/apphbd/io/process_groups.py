@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What programs of stanzas have started. Each leads a process group, which keeps its number when the leader has ended.
+"""Kills and lists the process groups of external programs. Each program leads its own group.
 
-The parent-death signal is not inherited: without this a wrapper script's child would outlive rmd, and run twice under
-the next one. Workers' groups are left alone: agents and resources are to live on.
+The parent-death signal is not inherited. So the child of a wrapper script would outlive rmd, and run twice under the
+next one. The groups of workers are never killed, because they contain resource agents and resources.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from collections.abc import Collection
 
 def kill_groups(groups: Collection[int]) -> None:
     for group in groups:
-        # Empty, or not made yet; or all that is left is another user's, and this node is not root's.
+        # The group may be empty or not created yet, or contain only processes that this user cannot kill.
         with contextlib.suppress(ProcessLookupError, PermissionError):
             os.killpg(group, signal.SIGKILL)
 
 
 def members_of(groups: Collection[int]) -> list[int]:
-    """Without groups it costs nothing: the node is silent meanwhile."""
+    """Return the pids in these process groups. Without groups /proc is not read, because a takeover is waiting."""
     if not groups:
         return []
     members = []

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How far a worker's loop has come, in the page of its beats: one that hangs cannot be asked, and rmd reads it there.
+"""Records the current step of a worker's loop in its heartbeat page, so that rmd can log where a hung worker is stuck.
 
-The loop writes at every step, so it only copies; the sentence is made by rmd, once. What rmd reads is evidence and
-decides nothing: a worker may have written anything, or be in the middle of writing.
+The loop writes at every step, so it only copies values, and rmd formats them. They are for diagnosis only, because a
+worker may have written anything or be in the middle of a write.
 """
 
 from __future__ import annotations
@@ -15,18 +15,18 @@ from functools import cache
 from ha.machine import Client, Connected, Event, Finished, Fired, Local, Lost, Received, Remote, Wire
 
 STAGE, EVENTS, EFFECTS = range(8, 11)
-"""Words of the page, after those of ha.apphbd.io.pulse."""
+"""The indices of these 8-byte words in the page. They follow those of `ha.apphbd.io.pulse`."""
 
 STEP_OFFSET = 8 * (EFFECTS + 1)
 STEP = struct.Struct("Q48s96s")
-"""The step's number, the type of its event or message, and whose or which it is. Longer names are cut."""
+"""The step's number, the type of its event or message, and its sender, timer or operation. Long names are truncated."""
 
 DECIDING, ACTING, DONE = range(1, 4)
 STAGES = {DECIDING: "in", ACTING: "in the effects of", DONE: "after"}
 
 
 class Progress:
-    """A worker's side. Without a page (rmd did not start it) nobody reads what is written."""
+    """The worker's writer of its progress. If rmd did not start the worker, `page` is None and nothing reads it."""
 
     def __init__(self, page: mmap.mmap | None) -> None:
         self._bytes = memoryview(bytearray(STEP_OFFSET + STEP.size) if page is None else page)
@@ -34,7 +34,7 @@ class Progress:
         self._steps = 0
 
     def deciding(self, event: Event, events: int) -> None:
-        """A step begins, and so many `events` wait behind it."""
+        """Record that the core begins to handle `event`, with `events` more in the queue."""
         kind: type = type(event)
         if type(event) is Received:  # not `match`: that alone would take as long as all the rest
             kind, which = type(event.message), _name(event.sender)
@@ -50,7 +50,9 @@ class Progress:
         self._words[EVENTS] = events
 
     def reached(self, stage: int, effects: int) -> None:
-        """ACTING with so many `effects` to carry out; DONE with so many held back by a Persist."""
+        """Record the stage of the step: ACTING with `effects` to carry out, or DONE with `effects` waiting for a
+        Persist.
+        """
         self._words[STAGE] = stage
         self._words[EFFECTS] = effects
 
@@ -72,7 +74,7 @@ def _type_name(kind: type) -> bytes:
 
 
 def last_step(descriptor: int) -> str:
-    """Of the worker whose page it is, in rmd: "in step 812 (Write: crmd), 3 events and 0 effects waiting"."""
+    """Describe a worker's last step, such as "in step 812 (Write: crmd), 3 events and 0 effects waiting"."""
     page = os.pread(descriptor, mmap.PAGESIZE, 0)
     words = memoryview(page).cast("Q")
     if words[STAGE] not in STAGES:

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The beats of a worker after its first: one word in a page of shared memory, so that nobody has to be woken for them.
+"""After its first heartbeat, a worker writes a timestamp to a page of shared memory, which wakes no other process.
 
-rmd makes a page for each worker that it forks, hands it down, and gives it to apphbd together with its word that the
-worker is expected. So apphbd knows from rmd whose page it is, a worker can speak for nobody else, and a new apphbd
-finds the last beats of all. The page is sealed: nobody can cut it short under the other's feet.
+rmd creates one page for each worker, and passes it to apphbd with the Expect message. So a worker cannot forge
+another's heartbeats, and a restarted apphbd finds the latest ones. The page is sealed, so neither side can truncate it.
 
 Source: memfd_create(2).
 """
@@ -20,15 +19,14 @@ from ha.apphbd.msg import PULSE_VARIABLE, Beat, Expect, Gone
 from ha.machine import Instant
 
 AT, INTERVAL, WARNTIME, DEADLINE = range(4)
-"""The words of a page, each of them of 8 bytes and aligned, so that it is read whole. The last three are written before
-the first beat, and never again. What follows them is ha.apphbd.io.progress's."""
+"""The indices of the page's aligned 8-byte words. Only AT changes after the first heartbeat."""
 
 TOGETHER_MS = 120
-"""Who would be called late so soon after another is looked at together with it: apphbd wakes up once for both."""
+"""Workers that become due within this time of each other are checked in one wake-up of apphbd."""
 
 
 def make_page(name: str) -> int:
-    """The descriptor of a new page, in rmd. Raises OSError."""
+    """Create a sealed heartbeat page for the worker `name`, and return its descriptor. Raises OSError."""
     descriptor = system_calls.memfd_create(
         f"ha-pulse-{name}", system_calls.MFD_CLOEXEC | system_calls.MFD_ALLOW_SEALING
     )
@@ -42,18 +40,18 @@ def make_page(name: str) -> int:
 
 
 def inherited_page() -> int | None:
-    """Taken out of the environment, as `inherited_line` is."""
+    """Return the descriptor of this worker's heartbeat page, or None, and remove it from the environment."""
     descriptor = os.environ.pop(PULSE_VARIABLE, None)
     return None if descriptor is None else int(descriptor)
 
 
 def last_beat(descriptor: int) -> Instant:
-    """Of the worker whose page it is, in rmd; 0 before the first."""
+    """Return the time of the last heartbeat in a worker's page, or 0 if there was none."""
     return memoryview(os.pread(descriptor, mmap.PAGESIZE, 0)).cast("Q")[AT]
 
 
 class Pulse:
-    """A worker's side. The descriptor is this object's."""
+    """The worker's writer of its heartbeat page. It maps the page and closes `descriptor`."""
 
     def __init__(self, descriptor: int, interval_ms: int, warntime_ms: int, deadline_ms: int) -> None:
         self.page = mmap.mmap(descriptor, mmap.PAGESIZE)
@@ -66,25 +64,25 @@ class Pulse:
 
 
 class Page:
-    """apphbd's side of one."""
+    """apphbd's read-only view of one worker's heartbeat page."""
 
     def __init__(self, module: str, pid: int, descriptor: int) -> None:
         self.module = module
         self.pid = pid
         self.words = memoryview(mmap.mmap(descriptor, mmap.PAGESIZE, prot=mmap.PROT_READ)).cast("Q")
-        self.told_at: Instant = 0
-        """The last beat that the core knows of."""
+        self.reported_at: Instant = 0
+        """The time of the last heartbeat that was passed to the core."""
 
-    def news(self, by: Instant) -> Beat | None:
-        """The last beat, if the core would miss one until `by`."""
+    def needed_beat(self, by: Instant) -> Beat | None:
+        """Return the latest heartbeat if it is new and, without it, the worker would be late by the time `by`."""
         words = self.words
         at_ms = words[AT]
-        if at_ms == self.told_at or self.told_at + words[WARNTIME] > by:
+        if at_ms == self.reported_at or self.reported_at + words[WARNTIME] > by:
             return None
-        self.told_at = at_ms
+        self.reported_at = at_ms
         interval_ms, warntime_ms, deadline_ms = words[INTERVAL], words[WARNTIME], words[DEADLINE]
         if not 0 < warntime_ms <= deadline_ms:
-            return None  # what is no promise is no beat either
+            return None  # a heartbeat with invalid deadlines does not count
         return Beat(
             module=self.module, pid=self.pid, at_ms=at_ms,
             interval_ms=interval_ms, warntime_ms=warntime_ms, deadline_ms=deadline_ms,
@@ -96,28 +94,30 @@ class Pulses:
         self._heard = heard
         self._pages: dict[tuple[str, int], Page] = {}
 
-    def ordered(self, expect: Expect, descriptor: int) -> None:
-        """rmd expects a worker. Its page's descriptor is closed here. Who beats already is heard at once."""
+    def on_expect(self, expect: Expect, descriptor: int) -> None:
+        """Map the page of a worker that rmd has announced, close `descriptor`, and pass on a heartbeat that is already
+        there.
+        """
         try:
             page = self._pages[expect.module, expect.pid] = Page(expect.module, expect.pid, descriptor)
         finally:
             os.close(descriptor)
-        self._hear(page, page.words[AT])
+        self._pass_on(page, page.words[AT])
 
     def gone(self, message: Gone) -> None:
         self._pages.pop((message.module, message.pid), None)
 
     def read(self, until: Instant) -> None:
-        """Hear everybody who would be missed until then."""
+        """Pass on the new heartbeats of all workers that would otherwise be late by the time `until`."""
         for page in self._pages.values():
-            self._hear(page, until)
+            self._pass_on(page, until)
 
     def read_all(self) -> None:
-        """For who asks how long each has been silent."""
+        """Pass on every new heartbeat, so that the core's answer to GetClients is current."""
         for page in self._pages.values():
-            self._hear(page, page.told_at + page.words[WARNTIME])
+            self._pass_on(page, page.reported_at + page.words[WARNTIME])
 
-    def _hear(self, page: Page, by: Instant) -> None:
-        beat = page.news(by)
+    def _pass_on(self, page: Page, by: Instant) -> None:
+        beat = page.needed_beat(by)
         if beat is not None:
             self._heard(beat)

@@ -14,15 +14,15 @@ import os
 import resource
 
 PRIORITY = 2
-"""apphbd's, of SCHED_RR: above ccm, which has the lowest, and so above everything that is not real-time."""
+"""apphbd's SCHED_RR priority. It is above that of ccm, which has the lowest real-time priority."""
 
 HURRIED = os.SCHED_FIFO | os.SCHED_RESET_ON_FORK
-"""No process of a node has this policy but while it starts or ends."""
+"""The scheduling policy of `hurry`. A process of the node has it only while it starts or exits."""
 
 MCL_CURRENT = 1
 MCL_FUTURE = 2
 MCL_ONFAULT = 4
-"""Lock pages as they are first used: the image of the process that forked us is not pulled in as a whole."""
+"""Lock pages only when they are first used, so that rmd's whole image is not faulted in."""
 
 CAP_IPC_LOCK = 14
 
@@ -30,13 +30,13 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 def stop_collecting() -> None:
-    """The garbage collector's pauses are the longest."""
+    """Disable the garbage collector, which causes the longest pauses."""
     gc.freeze()
     gc.disable()
 
 
 def take_priority(priority: int) -> list[str]:
-    """Of SCHED_RR, for this thread alone. Returns what could not be had, as sentences."""
+    """Give the calling thread this SCHED_RR priority. Return a list with a warning if that is not permitted."""
     try:
         os.sched_setscheduler(0, os.SCHED_RR | os.SCHED_RESET_ON_FORK, os.sched_param(priority))
     except PermissionError:
@@ -45,9 +45,11 @@ def take_priority(priority: int) -> list[str]:
 
 
 def lock_memory() -> list[str]:
-    """Only where no limit can make a later allocation fail. Returns what could not be had, as sentences.
+    """Lock this process's memory, unless a limit could make later allocations fail. Return warnings if it is not
+    locked.
 
-    It takes 3 ms: a worker that is missed lets the others hear of it first."""
+    This takes 3 ms, so a restarting worker should call it after it has contacted its peers.
+    """
     refused = "no permission to lock memory (RLIMIT_MEMLOCK, CAP_IPC_LOCK): heartbeats may be late if the node swaps"
     with contextlib.suppress(ValueError, OSError):
         resource.setrlimit(resource.RLIMIT_MEMLOCK, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
@@ -64,34 +66,37 @@ def _is_capable(capability: int) -> bool:
 
 
 def become_ordinary() -> None:
-    """Give both up: in an rmd that apphbd has become, say, once its workers run."""
+    """Give up real-time priority and locked memory, as rmd does after a takeover once its workers are started."""
     if os.sched_getscheduler(0) & ~os.SCHED_RESET_ON_FORK != os.SCHED_OTHER:
         _set_ordinary(0)
     _libc.munlockall()
 
 
 def hurry(apphbd_pid: int, pid: int = 0) -> None:
-    """For a worker that is missed, until its first beat: nothing ordinary holds it up. Only below an apphbd that has
-    real-time priority, and so would find it hung. What it forks, and its threads, are ordinary."""
+    """Give a restarting worker real-time priority until its first heartbeat. `pid` 0 means the calling process.
+
+    This happens only if apphbd has a higher priority, so that it can still detect a hang. The worker's threads and
+    children do not inherit the priority.
+    """
     with contextlib.suppress(PermissionError, ProcessLookupError):
         if apphbd_pid and os.sched_getparam(apphbd_pid).sched_priority == PRIORITY:
             os.sched_setscheduler(pid, HURRIED, os.sched_param(PRIORITY - 1))
 
 
 def hurry_to_end(pid: int) -> None:
-    """By apphbd, for a process that it has killed and waits for: each of its threads needs a processor to end."""
+    """Give all threads of a killed process real-time priority, because each needs a CPU in order to exit."""
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
         for thread in os.listdir(f"/proc/{pid}/task"):
             hurry(os.getpid(), int(thread))
 
 
 def slow_down(pid: int = 0) -> None:
-    """Ends `hurry`, unless the process has taken a priority of its own meanwhile."""
+    """Undo `hurry`, unless the process has set its own priority meanwhile."""
     with contextlib.suppress(ProcessLookupError):
         if os.sched_getscheduler(pid) == HURRIED:
             _set_ordinary(pid)
 
 
 def _set_ordinary(pid: int) -> None:
-    """With SCHED_RESET_ON_FORK, which only root could clear."""
+    """Set the normal scheduling policy. SCHED_RESET_ON_FORK stays set, because only root could clear it."""
     os.sched_setscheduler(pid, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The file of applications, and the lives of their processes (pidfd_open(2): no number that is used again deceives)."""
+"""Saves the registrations of applications, and watches adopted processes through pidfds (safe from pid reuse)."""
 
 from __future__ import annotations
 
@@ -24,15 +24,14 @@ from ha.machine import Level
 from ha.root import Root, kernel_boot_id
 
 FILE = "applications"
-"""Below the run directory. Where that is on a disk it outlives a boot, and the processes that it names: then it counts
-no more, or the boot flag of one of them would reset the machine again and again."""
+"""The file's name in the run directory. Entries of an earlier boot are ignored, or they could cause a reset loop."""
 
 _START_TIME = 19
-"""The field of /proc/PID/stat, counted after the name. Source: proc(5), field 22."""
+"""The index of the start time in /proc/PID/stat, counted after the command name. Source: proc(5), field 22."""
 
 
 class Host(Protocol):
-    """What is needed of the loop."""
+    """The callbacks that the file needs from apphbd's loop."""
 
     def watch(self, fd: int, on_readable: Callable[[], None], /) -> None: ...
     def unwatch(self, fd: int, /) -> None: ...
@@ -48,7 +47,7 @@ class RegistrationFile:
         self._boot_id = kernel_boot_id()
 
     def load(self) -> tuple[Registration, ...]:
-        """Of a former apphbd. A file that is no good is told, and is as good as none."""
+        """Return the registrations that a previous apphbd saved in this boot. An invalid file is logged and ignored."""
         try:
             with self.path.open("rb") as file:
                 found = decode(file.read(MAX_FILE_BYTES + 1))
@@ -76,24 +75,24 @@ class RegistrationFile:
 
     def await_end(self, operation: str, request: AwaitEnd) -> None:
         try:
-            life = system_calls.pidfd_open(request.pid)
+            pidfd = system_calls.pidfd_open(request.pid)
         except OSError:
             self._host.finished(operation, Ended())
             return
         if begun(request.pid) != request.begun:
-            os.close(life)
+            os.close(pidfd)
             self._host.finished(operation, Ended())
             return
-        self._host.watch(life, lambda: self._ended(operation, life))
+        self._host.watch(pidfd, lambda: self._ended(operation, pidfd))
 
-    def _ended(self, operation: str, life: int) -> None:
-        self._host.unwatch(life)
-        os.close(life)
+    def _ended(self, operation: str, pidfd: int) -> None:
+        self._host.unwatch(pidfd)
+        os.close(pidfd)
         self._host.finished(operation, Ended())
 
 
 def begun(pid: int) -> int:
-    """0 when there is no such process."""
+    """Return a process's start time in clock ticks since boot, or 0 if it has exited."""
     try:
         fields = Path(f"/proc/{pid}/stat").read_text(encoding="ascii", errors="replace").rpartition(")")[2].split()
     except OSError:

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The other half of the root pair, seen from apphbd: its channel, its life, and how apphbd takes its place.
+"""apphbd's link to rmd, and the first half of a takeover.
 
-rmd forks apphbd and gives it one end of a socket pair (SOCK_SEQPACKET: a message is a packet, and the end of the
-other side is noticed). When rmd must be replaced, apphbd makes sure that it and its workers have ended and then says so
-by raising Succession: rmd's own code, from whose image it was forked, takes it from there (ha.rmd.io.succession).
+rmd forks apphbd and gives it one end of a SOCK_SEQPACKET socket pair. To replace rmd, apphbd kills it and its workers,
+waits for their exit, and raises Takeover. The code that forked apphbd catches that (`ha.rmd.io.takeover`).
 """
 
 from __future__ import annotations
@@ -24,44 +23,44 @@ from ha.ipc.limits import MAX_DATAGRAM_BYTES
 from ha.machine import Message
 
 CHANNEL_VARIABLE = "HA_RMD_CHANNEL"
-"""In apphbd's environment: the descriptor of its end of the channel and rmd's process number, as "5:4711"."""
+"""The environment variable with apphbd's descriptor of the channel and rmd's pid, such as "5:4711"."""
 
 SHORT_LIVES_VARIABLE = "HA_RMD_SHORT_LIVES"
-"""Handed from apphbd through the new rmd to its apphbd: see the core's `short_lives`."""
+"""The environment variable that counts how many rmds in a row have died early. It is inherited across takeovers."""
 
 END_TIMEOUT_MS = 5_000
-"""A killed process that has not ended by then hangs in the kernel: nothing may be started in its place."""
+"""A killed process that has not exited after this time is stuck in the kernel, and must not be replaced."""
 
 
-class Succession(Exception):
-    """rmd and its workers have ended: this process is to become the new rmd. Nobody but rmd's code catches it."""
+class Takeover(Exception):
+    """rmd and its workers have exited, so this process must become rmd. Only `ha.rmd.io.child` catches this."""
 
     def __init__(self, reason: str, short_lives: int) -> None:
         super().__init__(reason)
         self.reason = reason
         self.short_lives = short_lives
-        """To be handed on to the new rmd's apphbd."""
+        """How many rmds in a row have died early. It is passed on to the new rmd's apphbd."""
 
 
 class NotReplaced(Exception):
-    """rmd could not be replaced; the text says why."""
+    """The takeover failed, because rmd or one of its workers did not exit."""
 
 
 class Rmd:
-    """Raises ProcessLookupError when rmd has ended already."""
+    """The channel to the parent rmd, and its pidfd. The constructor raises ProcessLookupError if rmd has exited."""
 
     def __init__(self, channel: socket.socket, pid: int) -> None:
         self.channel = channel
         self.pid = pid
         self.life = system_calls.pidfd_open(pid)
-        """Readable when rmd has ended."""
+        """rmd's pidfd, which becomes readable when rmd exits."""
         if os.getppid() != pid:
             raise ProcessLookupError(pid)
         channel.setblocking(False)
 
     @classmethod
     def from_environment(cls) -> Rmd | None:
-        """None when apphbd was not started by rmd."""
+        """Return the link to the rmd that started apphbd, or None if apphbd runs alone."""
         value = os.environ.get(CHANNEL_VARIABLE)
         if value is None:
             return None
@@ -69,7 +68,7 @@ class Rmd:
         return cls(socket.socket(fileno=int(descriptor)), int(pid))
 
     def send(self, message: Message) -> bool:
-        """False when rmd does not take it: it is frozen, or has ended."""
+        """Send a message to rmd. Return False if its socket is full or closed."""
         try:
             self.channel.send(codec.encode(message), socket.MSG_NOSIGNAL)
         except (BlockingIOError, BrokenPipeError, ConnectionResetError):
@@ -77,9 +76,9 @@ class Rmd:
         return True
 
     def receive(self) -> tuple[Message, int | None] | None:
-        """The next message, with the descriptor that came along; None when there is none now.
+        """Return the next message and its attached descriptor, or None if no message is waiting.
 
-        Raises EOFError when rmd's end is closed, CodecError.
+        Raises EOFError if rmd has closed the channel, or CodecError.
         """
         try:
             data, descriptors, _, _ = socket.recv_fds(self.channel, MAX_DATAGRAM_BYTES, 1, socket.MSG_CMSG_CLOEXEC)
@@ -103,9 +102,9 @@ def short_lives() -> int:
 
 
 def end_and_await(request: ReplaceRmd, *, again: bool = False) -> None:
-    """Kill rmd, its workers and what its programs have started, and wait until they have ended. Raises NotReplaced.
+    """Kill rmd, its workers and the process groups of its programs, and wait for their exit. Raises NotReplaced.
 
-    `again`: they were killed seconds ago, and a number may be a stranger's by now: they are only waited for.
+    A retry passes `again` and only waits, because the pids were killed before and may have been reused.
     """
     watched: dict[int, int] = {}
     try:
@@ -116,15 +115,15 @@ def end_and_await(request: ReplaceRmd, *, again: bool = False) -> None:
 
 
 def _end_and_await(request: ReplaceRmd, watched: dict[int, int], *, again: bool) -> None:
-    """`watched` is filled with descriptors of the processes."""
+    """Do the work of `end_and_await`, adding every pidfd that it opens to `watched`."""
     _watch((request.pid, *request.workers), watched)
     if not again:
         for descriptor, pid in watched.items():  # a program that has changed its user has lost its PR_SET_PDEATHSIG
             _kill(descriptor)
             hurry_to_end(pid)
         kill_groups(request.programs)
-    _watch(members_of(request.programs), watched)  # after the kill: they can fork no more
-    # They are waited for so that there are never two of one.
+    _watch(members_of(request.programs), watched)  # after the kill, so that they cannot fork any more
+    # Wait, so that no worker ever runs twice.
     poll = select.poll()
     for descriptor in watched:
         poll.register(descriptor, select.POLLIN)

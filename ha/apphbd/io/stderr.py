@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Standard error, without ever waiting for it: a terminal or a pipe that is not read must not stop the root pair."""
+"""Non-blocking writes to standard error. A terminal or pipe that is not read must not stall rmd or apphbd."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ import select
 
 
 def to_stderr(line: str) -> None:
-    """What does not fit at once is lost. A writable pipe takes up to 4096 bytes at once (pipe(7), PIPE_BUF)."""
+    """Write up to PIPE_BUF bytes of `line` to standard error, or drop it if the write would block (pipe(7))."""
     try:
         if select.select([], [2], [], 0)[1]:
             os.write(2, line.encode("utf-8", "replace")[: select.PIPE_BUF])
     except OSError:
-        return  # standard error is closed: nobody is there to be told
+        return  # standard error is closed

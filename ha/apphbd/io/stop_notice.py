@@ -26,7 +26,7 @@ def keep(root: Root, notice: StopNotice | None) -> None:
 
 
 def load(root: Root) -> StopNotice | None:
-    """Raises OSError."""
+    """Return the stored notice, or None if there is none. Raises OSError."""
     try:
         return msgspec.json.decode((root.run_dir / FILE).read_bytes(), type=StopNotice)
     except FileNotFoundError:

@@ -19,7 +19,7 @@ FIRST_WATCHDOG = os.makedev(10, 130)
 
 
 def kind_of(status: os.stat_result) -> Kind:
-    """A character device that sysfs does not know counts as a watchdog: a container may have no sysfs."""
+    """Classify a file as a watchdog or not. A character device unknown to sysfs counts as one, as in a container."""
     if stat.S_ISREG(status.st_mode):
         return Kind.FILE
     if not stat.S_ISCHR(status.st_mode):

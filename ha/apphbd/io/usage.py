@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a process has had of the processors. Source: proc(5), stat; Documentation/scheduler/sched-stats.rst."""
+"""Reads the CPU scheduling statistics of a process. Source: proc(5); Documentation/scheduler/sched-stats.rst."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ NS_PER_MS = 1_000_000
 
 
 def usage_of(pid: int) -> Usage | None:
-    """None if it has ended, or the kernel keeps no such account."""
+    """Return a process's statistics, or None if it has exited or the kernel does not provide them."""
     try:
         with open(f"/proc/{pid}/schedstat", "rb") as times, open(f"/proc/{pid}/stat", "rb") as stat:
             ran_ns, waited_ns, _ = map(int, times.read().split())

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The kernel's watchdog device. In tests and playgrounds a plain file serves as a fake.
 
-Opening starts the watchdog and any write pets it. `ha.apphbd.model.driver` has the rules for drivers that differ.
+Opening starts the watchdog and any write feeds it. `ha.apphbd.model.driver` has the rules for drivers that differ.
 Source: Linux Documentation/watchdog/watchdog-api.rst, include/uapi/linux/watchdog.h, and asm/ioctl.h per architecture.
 """
 
@@ -46,7 +46,7 @@ BOOT_REASONS = {
     0x01: "overheated", 0x02: "a fan failed", 0x04: "external relay 1", 0x08: "external relay 2",
     0x10: "power fault", 0x20: "watchdog reset", 0x40: "overvoltage",
 }  # fmt: skip
-"""Bits of the boot status."""
+"""The causes of the last reset, by their bit in WDIOC_GETBOOTSTATUS."""
 KEEPALIVE = b"1"
 MAGIC_CLOSE = b"V"
 
@@ -56,11 +56,11 @@ ONE_OWNER = (
 )
 
 MAX_DESCRIPTORS = 256
-"""Looked at in each process when the holder of a busy device is searched."""
+"""How many descriptors of each process are examined in the search for the holder of a busy device."""
 
 
 class WatchdogError(OSError):
-    """The device cannot be used; the text says why and who holds it."""
+    """The watchdog device cannot be opened. If it is busy, the message names the process that holds it."""
 
 
 class Watchdog:
@@ -104,7 +104,7 @@ class Watchdog:
         return driver
 
     def _set(self, request: int, length_ms: int) -> bool:
-        """Return False if the driver rejects the value."""
+        """Set a timeout by ioctl, rounded up to seconds. Return False if the driver rejects it."""
         try:
             fcntl.ioctl(self._descriptor, request, _INT.pack(_seconds(length_ms)))
         except OSError:
@@ -112,26 +112,26 @@ class Watchdog:
         return True
 
     def _ask(self, request: int, size: int) -> bytes | None:
-        """None when the device does not know."""
+        """Return the result of a reading ioctl, or None if the driver does not support it."""
         try:
             return fcntl.ioctl(self._descriptor, request, bytes(size))
         except OSError:
             return None
 
     def identity(self) -> str:
-        """What it is, and the timeout that it has taken: drivers round it, or have one of their own."""
+        """Describe the device for the log, with its driver's name and the timeout in effect."""
         support, timeout = self._ask(WDIOC_GETSUPPORT, _SUPPORT.size), self._ask(WDIOC_GETTIMEOUT, _INT.size)
         name = _SUPPORT.unpack(support)[2].split(b"\0")[0].decode("ascii", "replace") if support else "a file"
         seconds = f", timeout {_INT.unpack(timeout)[0]} s" if timeout else ""
         return f"watchdog {self.device} ({name}{seconds})"
 
     def boot_reasons(self) -> list[str]:
-        """Why the machine was reset last, as far as the device knows; empty after an ordinary boot."""
+        """Return the causes of the machine's last reset that the device reports; none after a normal boot."""
         status = self._ask(WDIOC_GETBOOTSTATUS, _INT.size)
         bits = _INT.unpack(status)[0] if status else 0
         return [reason for bit, reason in BOOT_REASONS.items() if bits & bit] if bits > 0 else []
 
-    def pet(self) -> None:
+    def feed(self) -> None:
         os.write(self._descriptor, KEEPALIVE)
 
     def close(self) -> None:
@@ -157,7 +157,7 @@ def _fake_driver(settings: Settings) -> Driver:
 
 
 def _holders(device: str) -> str:
-    """Who has the device open, as far as /proc lets us see: " (held by wd_keepalive, pid 212)"."""
+    """Name the visible processes that have the device open, such as " (held by wd_keepalive, pid 212)"."""
     found, wanted = [], sysfs.folder_of(os.stat(device))
     for entry in os.listdir("/proc"):
         if not entry.isdigit():

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""apphbd.cf, the one directive of ha.cf that apphbd obeys, and what apphbd asks of its adapters.
+"""Parses apphbd.cf and the `watchdog` directive of ha.cf, and defines the core's requests to its I/O adapters.
 
-Source: apphbd(8) of Heartbeat 3.0.6; `watchdog_timeout_ms` and `watchdog_pretimeout_ms` are our additions.
+Source: apphbd(8) of Heartbeat 3.0.6. `watchdog_timeout_ms` and `watchdog_pretimeout_ms` are extensions.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from ha.apphbd.msg import ClientEvent
 from ha.directives import ConfigError, absolute_path, boolean, directives, milliseconds
 
 UNUSED_DIRECTIVES = frozenset({"debug_level", "debugfile", "logfile", "notify_plugin"})
-"""Known to Heartbeat, without effect here: logd writes the logs, rmd takes the notifications."""
+"""Heartbeat's directives that are accepted but ignored: logd writes the logs, and rmd gets the notifications."""
 
 PLAYGROUND_MARKER = "/.playground"
 """A file at the top of a node's own root directory: the node belongs to a playground or a test."""
@@ -26,14 +26,14 @@ class Settings(Struct, frozen=True):
     watchdog_device: str = ""
     watchdog_interval_ms: int = 1000
     watchdog_timeout_ms: int = 0
-    """0 leaves the device's own."""
+    """0 keeps the device's own timeout."""
     watchdog_pretimeout_ms: int = 0
-    """The kernel is warned so long before the reset; 0: it is not."""
+    """How long before the reset the watchdog warns the kernel; 0 means no warning."""
     warnings: tuple[str, ...] = ()
 
 
 def read_apphbd_cf(text: str, source: str) -> Settings:
-    """Raises ConfigError for unknown directives and values out of range."""
+    """Parse apphbd.cf. Raises ConfigError for an unknown directive or a value out of range."""
     settings = Settings()
     for line in directives(text, source):
         directive = replace(line, value=re.split(r"[\s,]", line.value)[0])  # Heartbeat ignores further words here
@@ -73,7 +73,7 @@ def _check_times(settings: Settings) -> None:
 
 
 def watchdog_of_ha_cf(text: str, source: str) -> str:
-    """The device of ha.cf's `watchdog DEV`, "" without one. Everything else there is heartbeat's to judge."""
+    """Return the device of ha.cf's `watchdog` directive, or "" if there is none. Other directives are not checked."""
     device = ""
     for directive in directives(text, source):
         if directive.name == "watchdog" and directive.value:
@@ -82,28 +82,28 @@ def watchdog_of_ha_cf(text: str, source: str) -> str:
 
 
 class ReplaceRmd(Struct, frozen=True):
-    """Request of the core: end rmd if it still lives, see its `workers` (process numbers) end, start a new rmd.
+    """The core's request to kill rmd, wait until the pids in `workers` have exited, and take over as the new rmd.
 
-    There is no outcome when it succeeds: apphbd has become the new rmd. Otherwise a text: why it could not be done.
+    On success there is no outcome, because apphbd has become rmd. Otherwise the outcome is an error message.
     """
 
     pid: int
     workers: tuple[int, ...]
     reason: str
     short_lives: int = 0
-    """To be handed on to the new rmd's apphbd."""
+    """How many rmds in a row have died early. It is passed on to the new rmd's apphbd."""
     programs: tuple[int, ...] = ()
-    """Those of `workers` that are programs: their process groups end, too."""
+    """The pids in `workers` that are external programs. Their process groups are killed too."""
 
 
 class KeepFailure(Struct, frozen=True):
-    """Request of the core: a successor has to know that the node is to be reset for this. No outcome."""
+    """The core's request to save a failure that requires a node reset, for the next apphbd. It has no outcome."""
 
     failure: ClientEvent
 
 
 class End(Struct, frozen=True):
-    """Request of the core: apphbd has nothing left to watch. The watchdog is not disarmed: it has the last word."""
+    """The core's request that apphbd exits without stopping the watchdog, which then resets the node."""
 
     programs: tuple[int, ...] = ()
-    """Of an rmd that is not replaced: their process groups are killed, for init may start another."""
+    """The process groups of external programs to kill first, because the init system may start a new rmd."""

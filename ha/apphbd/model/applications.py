@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The classic client protocol of apphbd, as bytes.
+"""The wire format of apphbd's classic client protocol.
 
-Each message is preceded by eight bytes, its length and a magic number; then a type of eight bytes, padded with NUL, and
-a packed C structure, everything in the host's own order. Each answer is an errno, and a beat is not answered.
+Each message begins with its length and a magic number, four bytes each. A request continues with an eight-byte type,
+padded with NUL, and a packed C structure in the host's byte order. An answer is an errno. A heartbeat has no answer.
 
-Source: Heartbeat 3.0.6, its library libapphb spoken to (reference: section 8 of the facts on Heartbeat).
+Source: the observed behaviour of libapphb in Heartbeat 3.0.6.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ SOCKET = "/run/heartbeat/apphb.comm"
 HEADER = struct.Struct("=II")
 MAGIC = 0xABCD
 MAX_REQUEST_BYTES = 4096
-"""The longest request has 796 bytes. A longer one ends the connection."""
+"""A request beyond this size closes the connection. The longest valid one has 796 bytes."""
 
 MAX_NAME_BYTES = 255
 
@@ -28,21 +28,21 @@ _NUMBER = struct.Struct("@L")
 _ANSWER = struct.Struct("=i")
 
 MAX_MS = 7 * 86_400_000
-"""A longer interval is as good as none, and taken for a week."""
+"""Longer intervals are reduced to this: one week."""
 
 
 class ProtocolError(ValueError):
-    """The bytes are no request; the text says why. The connection is of no use any more."""
+    """The bytes are not a valid message, so the connection must be closed."""
 
 
 class Requests:
-    """Cuts a stream into requests."""
+    """Splits a byte stream into requests."""
 
     def __init__(self) -> None:
         self._buffer = bytearray()
 
     def feed(self, data: bytes) -> list[AppRequest]:
-        """Raises ProtocolError."""
+        """Add received bytes, and return the requests that are now complete. Raises ProtocolError."""
         self._buffer += data
         found: list[AppRequest] = []
         while len(self._buffer) >= HEADER.size:
@@ -58,7 +58,7 @@ class Requests:
 
 
 def parse(body: bytes) -> AppRequest:
-    """Raises ProtocolError for an unknown type, a structure of another size, or a name that is no text."""
+    """Decode one request without its header. Raises ProtocolError for an unknown type, a short body or bad UTF-8."""
     kind = _text(body[:_TYPE_BYTES])
     rest = body[_TYPE_BYTES:]
     match kind:
@@ -79,12 +79,12 @@ def parse(body: bytes) -> AppRequest:
 
 
 def answer(error: int) -> bytes:
-    """`error` is an errno, 0 for success."""
+    """Encode an answer. `error` is an errno, or 0 for success."""
     return HEADER.pack(_ANSWER.size, MAGIC) + _ANSWER.pack(error)
 
 
 def encode(request: AppRequest) -> bytes:
-    """As a client says it. Raises ValueError for a name that is too long."""
+    """Encode a client's request. Raises ValueError if a name is too long."""
     match request:
         case Register(name=name, instance=instance, pid=pid, uid=uid, gid=gid):
             names = [text.encode() for text in (name, instance)]
@@ -109,7 +109,7 @@ ANSWER_BYTES = HEADER.size + _ANSWER.size
 
 
 def error_of(data: bytes) -> int:
-    """The errno in an answer of ANSWER_BYTES. Raises ProtocolError."""
+    """Return the errno in an answer of ANSWER_BYTES bytes. Raises ProtocolError."""
     length, magic = HEADER.unpack_from(data)
     if (length, magic) != (_ANSWER.size, MAGIC):
         raise ProtocolError(f"invalid reply header: length {length}, magic {magic:#x}")

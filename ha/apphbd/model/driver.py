@@ -7,7 +7,7 @@ closed, or reject the configured timeout.
 Rules.
 
 * Once the device is open, nothing that the driver rejects ends apphbd: that could reset the machine at every boot.
-  apphbd uses the timeout that the driver reports, and pets often enough for it.
+  apphbd uses the timeout that the driver reports, and feeds it often enough.
 * Peers rely only on a watchdog that keeps running when apphbd is killed.
 * A stop that leaves the watchdog running is announced.
 
@@ -27,11 +27,11 @@ WDIOF_SETTIMEOUT = 0x0080
 WDIOF_MAGICCLOSE = 0x0100
 
 BLIND_INTERVAL_MS = 500
-"""Longest pet interval if the driver rejects the timeout and does not report its own, which is at least 1 s."""
+"""The longest feeding interval if the driver rejects the timeout and hides its own, which is at least 1 s."""
 
 
 class Kind(Enum):
-    """What the configured path leads to."""
+    """The type of file at the configured watchdog path."""
 
     WATCHDOG = "a watchdog"
     FILE = "a plain file"
@@ -40,7 +40,7 @@ class Kind(Enum):
 
 
 class Driver(Struct, frozen=True):
-    """Facts from sysfs, completed by ioctl once the device is open. None or 0 means unknown."""
+    """A watchdog driver's properties from sysfs, completed by ioctl once it is open. None or 0 means unknown."""
 
     nowayout: bool | None = None
     options: int | None = None
@@ -85,7 +85,7 @@ def nearest_timeout_ms(wanted_ms: int, driver: Driver) -> int:
 def pretimeout_to_set_ms(settings: Settings, driver: Driver) -> int:
     """Return the pre-timeout to request, or 0.
 
-    It counts back from the reset, so with a shorter timeout than planned it could fire between two pets.
+    It counts back from the reset, so with a shorter timeout than planned it could fire between two keepalives.
     """
     if driver.timeout_rejected and driver.timeout_ms < settings.watchdog_timeout_ms:
         return 0
@@ -93,8 +93,8 @@ def pretimeout_to_set_ms(settings: Settings, driver: Driver) -> int:
     return settings.watchdog_pretimeout_ms if leaves_a_second else 0
 
 
-def pet_interval_ms(settings: Settings, driver: Driver) -> int:
-    """Return the configured interval, shortened if one late pet would let the timeout or pre-timeout fire."""
+def feed_interval_ms(settings: Settings, driver: Driver) -> int:
+    """Return how often to feed the watchdog: as configured, or more often if one late keepalive would let it fire."""
     if driver.timeout_ms:
         return min(settings.watchdog_interval_ms, max(1000, driver.timeout_ms - driver.pretimeout_ms) // 2)
     if driver.timeout_rejected:
@@ -123,7 +123,7 @@ def concerns(settings: Settings, driver: Driver) -> Iterator[Concern]:
             f"{name} runs without a pre-timeout: {settings.watchdog_pretimeout_ms} ms could not be set",
             "shorten or remove watchdog_pretimeout_ms in apphbd.cf",
         )
-    if driver.is_open and (interval_ms := pet_interval_ms(settings, driver)) < settings.watchdog_interval_ms:
+    if driver.is_open and (interval_ms := feed_interval_ms(settings, driver)) < settings.watchdog_interval_ms:
         yield Concern(
             f"{name} is fed every {interval_ms} ms: {settings.watchdog_interval_ms} ms is too long for its timeout",
             f"set watchdog_interval_ms in apphbd.cf to {interval_ms} or less",

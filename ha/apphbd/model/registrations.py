@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What apphbd keeps of its applications for its successor, in /run: their connections end with it, they do not.
+"""The registrations of applications, saved in /run so that they survive a restart of apphbd.
 
-A classic client does not register again by itself. So that nobody is left who recovers it, the successor watches the
-life of its process until it does.
+The restart closes all connections, and a classic client does not register again by itself. The new apphbd therefore
+watches each saved process for its exit, so that the application is still recovered.
 """
 
 from __future__ import annotations
@@ -10,15 +10,14 @@ from __future__ import annotations
 import msgspec
 
 SAVE_DELAY_MS = 100
-"""Changes gather for so long: an application could make them by the thousand."""
+"""Changes are saved in batches after this delay, because an application could make thousands of them."""
 
 MAX_FILE_BYTES = 1024 * 1024
-"""256 applications with names of 255 characters fit. A longer file is none of ours."""
+"""A larger file is invalid. 256 applications with names of 255 characters fit."""
 
 
 class Registration(msgspec.Struct, frozen=True, kw_only=True):
-    """`begun` is when the process began, in the kernel's ticks since boot: its number may be another's by now.
-    `boot_id` says since which boot; a version that did not keep it has left it empty."""
+    """The saved registration of one application."""
 
     name: str
     instance: str
@@ -29,11 +28,13 @@ class Registration(msgspec.Struct, frozen=True, kw_only=True):
     warntime_ms: int
     reset: bool
     begun: int = 0
+    """The process's start time in clock ticks since boot, which detects a reused pid."""
     boot_id: str = ""
+    """The boot in which the process ran. Empty in the files of older versions."""
 
 
 class RegistrationsError(ValueError):
-    """The bytes are no registrations; the text says why."""
+    """The file of registrations is invalid."""
 
 
 def encode(registrations: tuple[Registration, ...]) -> bytes:
@@ -41,7 +42,7 @@ def encode(registrations: tuple[Registration, ...]) -> bytes:
 
 
 def decode(data: bytes) -> tuple[Registration, ...]:
-    """Raises RegistrationsError."""
+    """Parse the file of registrations. Raises RegistrationsError."""
     if len(data) > MAX_FILE_BYTES:
         raise RegistrationsError(f"more than {MAX_FILE_BYTES} bytes")
     try:
@@ -51,21 +52,23 @@ def decode(data: bytes) -> tuple[Registration, ...]:
 
 
 class LoadRegistrations(msgspec.Struct, frozen=True):
-    """Request of the core; the outcome is a tuple of Registration, of processes that may have ended."""
+    """The core's request to read the saved registrations. The outcome is a tuple of them; some processes may have
+    exited.
+    """
 
 
 class KeepRegistrations(msgspec.Struct, frozen=True):
-    """Request of the core: this is all there are now. No outcome."""
+    """The core's request to replace the saved registrations with these. It has no outcome."""
 
     registrations: tuple[Registration, ...]
 
 
 class AwaitEnd(msgspec.Struct, frozen=True):
-    """Request of the core; the outcome, Ended, comes when this very process has ended, also when it had before."""
+    """The core's request to watch a process. The outcome Ended arrives when it exits, or at once if it already has."""
 
     pid: int
     begun: int
 
 
 class Ended(msgspec.Struct, frozen=True):
-    """Of a process."""
+    """The outcome of AwaitEnd: the process has exited."""

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which workers are started anew with one that died: those that name it in HA_RESTART_WITH, and those that name them.
+"""Finds the workers that restart together with one that died: those that name it in HA_RESTART_WITH, transitively.
 
-As Erlang's strategies one_for_all and rest_for_one, but by name.
+This resembles Erlang's strategies one_for_all and rest_for_one, but works by name.
 """
 
 from __future__ import annotations
@@ -10,7 +10,10 @@ from collections.abc import Mapping
 
 
 def dependants_of(worker: str, restart_with: Mapping[str, frozenset[str]]) -> tuple[str, ...]:
-    """`restart_with`: in start order, who is to be started anew with whom. The latest started comes first."""
+    """Return the workers that must restart together with `worker`, in reverse start order.
+
+    `restart_with` maps every worker, in start order, to the names in its HA_RESTART_WITH.
+    """
     found = {worker}
     grown = True
     while grown:

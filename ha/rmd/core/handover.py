@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What rmd hands to itself over an exec: the workers of the old image run on until the new one is loaded.
+"""The state that rmd passes to its new image in a reload.
 
-An exec keeps rmd's number, its children and the descriptors that it names. So a reload, or an upgrade of the files
-under a running node, costs the node no more than the death of its rmd does: the old workers, which read nothing from
-disk, go on while the new interpreter loads; then they are ended, and the new image forks its own. Should the new image
-be unable to, it ends, and the old apphbd takes its place from the old image.
+Problem. Loading a new interpreter can take longer than deadtime, and the new code may be broken.
+
+Rule. An exec keeps rmd's pid, children and chosen descriptors. So the old workers, which read no code from disk, keep
+running while the new image loads. Only then are they killed and replaced. If the new image cannot load a worker, it
+exits, and the old apphbd takes over as rmd with the old image.
+
+The two images may be different releases, so the text format must stay compatible.
 """
 
 from __future__ import annotations
@@ -17,11 +20,11 @@ from msgspec import Struct
 from ha.rmd.model import APPHBD, HEARTBEAT
 
 MAX_TEXT_BYTES = 128 * 1024
-"""More than 200 stanzas' workers need; execve(2) takes no more than this in one variable."""
+"""The limit of execve(2) for one environment variable. It is enough for the workers of 200 stanzas."""
 
 
 class FormerWorker(Struct, frozen=True):
-    """A worker of the old image. `outputs`: the reading ends of its captured streams."""
+    """A worker that the old image started. `outputs` are the read ends of its captured output pipes."""
 
     name: str
     pid: int
@@ -29,11 +32,13 @@ class FormerWorker(Struct, frozen=True):
 
 
 class Handover(Struct, frozen=True):
-    """`lock`: the descriptor of the pid file; `channel`: of the old apphbd's, None when none runs."""
+    """The processes and descriptors that the new image inherits."""
 
     workers: tuple[FormerWorker, ...]
     lock: int
+    """The descriptor of the locked pid file."""
     channel: int | None
+    """The descriptor of the channel to the old apphbd; None if no apphbd is running."""
 
     @property
     def descriptors(self) -> tuple[int, ...]:
@@ -47,7 +52,7 @@ def to_text(handover: Handover) -> str:
 
 
 def from_text(text: str) -> Handover:
-    """Raises ValueError for anything that `to_text` has not written."""
+    """Parse the output of `to_text`. Raises ValueError for any other text."""
     if len(text) > MAX_TEXT_BYTES:
         raise ValueError(f"more than {MAX_TEXT_BYTES} bytes")
     try:
@@ -75,8 +80,11 @@ def _number(value: object, *, least: int = 3) -> int:
 
 
 def rounds(workers: Sequence[FormerWorker]) -> list[tuple[FormerWorker, ...]]:
-    """Who is ended together. heartbeat is the last, for the peers count the milliseconds of its silence; and apphbd,
-    which replaces an rmd that fails meanwhile."""
+    """Group the old workers into the batches in which they are killed.
+
+    The last batch has heartbeat, whose outage the peers are timing, and apphbd, which takes over if rmd fails
+    meanwhile.
+    """
     last = tuple(worker for worker in workers if worker.name in {APPHBD, HEARTBEAT})
     first = tuple(worker for worker in workers if worker not in last)
     return [together for together in (first, last) if together]

@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Whether apphbd is frozen, judged by someone who may have been held up itself."""
+"""Detects a frozen apphbd, without blaming it for time in which rmd itself was stalled."""
 
 from __future__ import annotations
 
 from ha.machine import Instant
 
 LATENESS_TOLERANCE_MS = 50
-"""rmd that beats later than this was itself held up, and accuses nobody for the time it did not see."""
+"""If rmd sends its own heartbeat later than this, it was stalled, and that time does not count against apphbd."""
 
 
 class PairWatch:
-    """Watches one apphbd process at a time. All times are Instants and milliseconds."""
+    """Tracks the heartbeat deadline of the current apphbd process."""
 
     def __init__(self, start_deadline_ms: int, deadline_ms: int) -> None:
         self._start_deadline_ms = start_deadline_ms
@@ -30,15 +30,17 @@ class PairWatch:
             self._since = now
             self._limit_ms = self._deadline_ms
 
-    def held_up(self, late_ms: int, now: Instant) -> None:
-        """rmd comes to its own beat `late_ms` after that was due. The rest of the silence counts: on a busy machine
-        rmd is a little late again and again."""
+    def on_stall(self, late_ms: int, now: Instant) -> None:
+        """Extend apphbd's deadline by the `late_ms` for which rmd itself was stalled.
+
+        The deadline is not restarted, because on a busy machine rmd is slightly late all the time.
+        """
         if late_ms > LATENESS_TOLERANCE_MS and self._since is not None:
             self._since = min(now, self._since + late_ms)
 
     @property
     def due(self) -> Instant | None:
-        """When apphbd is to be called frozen if it stays silent."""
+        """When apphbd counts as frozen unless a heartbeat arrives; None if it is not running."""
         return None if self._since is None else self._since + self._limit_ms
 
     def frozen(self, now: Instant) -> bool:

@@ -1,14 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""When a recovery script is run for an application that failed, and what has to happen before.
+"""Decides when a recovery script runs for an application that has failed.
 
-Rules of this file
-
-* For one instance of an application one script runs at a time. What happens to it meanwhile is kept, the last event
-  only, and answered afterwards.
-* A process that failed is seen to have ended before its script runs, unless the stanza says `kill = no`: the script may
-  start another one. Where the end is not seen, nothing is started.
-* A hang-up of the process that is being killed is no failure of its own.
-* A run that comes too soon waits; none is left out.
+* One script runs at a time for each instance of an application. The last event that arrives meanwhile is handled
+  afterwards.
+* The failed process is killed and must have exited before its script runs, because the script may start a new one. If
+  it does not exit, the script does not run. `kill = no` in the stanza skips this step.
+* The disconnect (HUP) of a process that is being killed is not a new failure.
+* A run that exceeds the rate limit is delayed, never dropped.
 """
 
 from __future__ import annotations
@@ -25,25 +23,25 @@ from ha.rmd.core.lifecycle import TimePassed
 from ha.rmd.model.recoverymgrd import RecoveryAction
 
 MAX_TRACKED = 256
-"""Instances that are remembered, with their latest runs; whoever is idle for the longest is forgotten."""
+"""How many application instances are remembered. At the limit, the one that has been idle longest is forgotten."""
 
 MAX_RUNNING = 16
-"""Scripts at once, of all instances. One more waits."""
+"""How many scripts may run at once. Further ones wait."""
 
 BUSY_RETRY_MS = 500
 
 KILL_TIMEOUT_MS = 5_000
-"""A killed process that has not ended by then hangs in the kernel."""
+"""A killed process that has not exited after this time is stuck in the kernel."""
 
 FAILURES = frozenset({"NOHB", "HUP"})
-"""After which a process may be left that must not go on."""
+"""The events after which the application's process may still exist and must be killed."""
 
 Key: TypeAlias = tuple[int, str]
-"""The action's place in the file, and the instance's name."""
+"""Identifies an application instance: the index of its block in recoverymgrd.conf, and the instance name."""
 
 
 class KillProcess(Struct, frozen=True):
-    """End the process, if it is still one of this user; then say `ended`."""
+    """Kill the process if it still belongs to `uid`, then report ProcessEnded."""
 
     key: Key
     pid: int
@@ -51,7 +49,7 @@ class KillProcess(Struct, frozen=True):
 
 
 class RunScript(Struct, frozen=True):
-    """Then say `finished`."""
+    """Run the recovery script for `event`, then report ScriptEnded."""
 
     key: Key
     action: RecoveryAction
@@ -59,7 +57,7 @@ class RunScript(Struct, frozen=True):
 
 
 class EndScript(Struct, frozen=True):
-    """It has run for too long: kill its process group."""
+    """Kill the process group of a script that has timed out."""
 
     key: Key
 
@@ -85,15 +83,16 @@ class _Instance(Struct):
     due: Instant | None = None
     next_event: ClientEvent | None = None
     killed_pid: int = 0
-    """Its hang-up is still to come."""
+    """The process that was killed for a missed heartbeat, and whose HUP event is still expected."""
     runs: deque[Instant] = field(default_factory=deque)
-    """The begins of the latest runs within the period."""
+    """The start times of the script's recent runs, for the rate limit."""
 
     @property
     def label(self) -> str:
         return f"{self.event.module} (pid {self.event.pid})"
 
     def allowed_at(self, now: Instant) -> Instant:
+        """Return the earliest time at which the rate limit allows the next run."""
         stanza = self.action.stanza
         while self.runs and self.runs[0] <= now - max(stanza.period_ms, stanza.interval_ms):
             self.runs.popleft()
@@ -113,7 +112,7 @@ class Recoveries:
 
     @property
     def due(self) -> Instant | None:
-        """When `fired` is to be called."""
+        """When the core next needs a TimePassed event; None if it is waiting for nothing."""
         return min((one.due for one in self._instances.values() if one.due is not None), default=None)
 
     def step(self, event: ClientEvent | ProcessEnded | ScriptEnded | TimePassed, now: Instant) -> list[Effect]:
@@ -157,6 +156,7 @@ class Recoveries:
             instance.next_event = event
 
     def _make_room(self) -> bool:
+        """Return True if another instance can be tracked, forgetting an idle one if necessary."""
         if len(self._instances) < MAX_TRACKED:
             return True
         idle = [one for one in self._instances.values() if one.state == "idle"]

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""When a worker that died is started again, and when that happens too often.
+"""Decides when a worker that died is restarted, and when it has died too often.
 
-The first time at once; a worker that dies again before it was well for a while waits a little, then twice as long, up
-to a second. Restart intensity (so many in such a period) as in Erlang's supervisor behaviour.
+The first restart is immediate. If the worker dies again soon, the delay doubles each time, up to one second. The limit
+of so many restarts per period is the restart intensity of Erlang's supervisors.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ FIRST_DELAY_MS = 50
 MAX_DELAY_MS = 1_000
 
 WELL_MS = 2_000
-"""A worker that lived this long did not die of its start: its next restart is immediate again."""
+"""After a worker has run this long, its next restart is immediate again."""
 
 
 MIN_START_DEADLINE_MS = 300
-"""The heartbeat worker of a machine with four busy processes per core needed 64 to 115 ms from fork to first beat."""
+"""The shortest deadline for a first heartbeat. With four busy processes per core, heartbeat needed 64 to 115 ms."""
 
 START_MARGIN = 3
-"""A start may take so many times as long as the slowest one before it was called hung."""
+"""A start may take this many times as long as the slowest earlier one before the worker counts as hung."""
 
 FATAL_EXIT_CODES = frozenset({71, 78})
 """EX_OSERR and EX_CONFIG of sysexits.h. A worker that exits so before it was ever ready would fail again."""
@@ -62,14 +62,14 @@ class Response(Enum):
 
 
 class Verdict(Struct, frozen=True):
-    """`exceeded` is true once, for the death that makes it too many within the period."""
+    """The delay before a restart. `exceeded` is True only for the death that crosses the HA_RESTARTS limit."""
 
     delay_ms: int
     exceeded: bool
 
 
 class Restarts:
-    """One worker's deaths. `restarts` counts all of them."""
+    """The restart history of one worker. `restarts` counts all its deaths."""
 
     def __init__(self, recovery: Recovery) -> None:
         self._recovery = recovery
@@ -82,10 +82,10 @@ class Restarts:
 
     @property
     def start_deadline_ms(self) -> int:
-        """Silence after the fork that counts as hung; 0: it owes no beat.
+        """The time from fork to first heartbeat after which the worker counts as hung; 0 if it sends no heartbeats.
 
-        The stanza's until the worker was ready once. From then on it is missed by somebody, and known to be able to
-        start: it has its own deadline, or as long as its starts take. A deadline that was too short is doubled.
+        The stanza's value applies until the worker has been ready once. After that its absence matters and its start
+        time is known, so a shorter deadline applies. That doubles after every start that misses it.
         """
         configured_ms = self._recovery.start_deadline_ms
         if not self._deadline_ms:
@@ -94,13 +94,13 @@ class Restarts:
         return min(configured_ms, own_ms << min(self._hung_starts, 16))
 
     def became_ready(self, start_ms: int, deadline_ms: int) -> None:
-        """Its first beat has come `start_ms` after the fork; it promises never to be silent for `deadline_ms`."""
+        """Record that the first heartbeat came `start_ms` after the fork, and announced `deadline_ms`."""
         self._deadline_ms = deadline_ms
         self._slowest_start_ms = max(self._slowest_start_ms, start_ms)
         self._hung_starts = 0
 
     def hung_in_start(self) -> None:
-        """It was killed before its first beat."""
+        """Record that the worker was killed before its first heartbeat."""
         self._hung_starts += 1
 
     def on_exit(self, ended: Exit, now: Instant) -> tuple[Response, int]:
@@ -116,6 +116,9 @@ class Restarts:
         return Response.RESTART_OVER_LIMIT if verdict.exceeded else Response.RESTART, delay_ms
 
     def died(self, lived_ms: int, now: Instant) -> Verdict:
+        """Record the death of a process that ran for `lived_ms`. Return the restart delay and whether the limit is
+        exceeded.
+        """
         self.restarts += 1
         if lived_ms >= WELL_MS:
             self._soon = 0
@@ -129,7 +132,7 @@ class Restarts:
             self._in_period.clear()
         return Verdict(delay_ms, exceeded)
 
-    def forgive(self) -> None:
-        """An operator started it: what was does not count against it."""
+    def clear_limit(self) -> None:
+        """Clear the restart limit and the back-off, because the worker is being started on request."""
         self._in_period.clear()
         self._soon = 0

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Vital workers that were stopped by hand: whether that was the first half of a restart, or has to be warned of.
+"""Tracks manual stops of vital workers (HA_VITAL), in order to warn the operator.
 
-Without such a worker the node's resources run on while its peers start second copies, so rmd starts it again as soon as
-it has ended. The stop cannot be refused instead: `supervisorctl restart` is the same stop, and then a start. Nor can
-the start be waited for: the peers count the milliseconds.
+Problem. Without a vital worker, the node's resources keep running while its peers start them too (split brain). rmd
+cannot refuse the stop, because `supervisorctl restart` begins with the same request. It cannot wait for the start
+either, because the peers would declare the node dead.
+
+Rule. rmd restarts the worker as soon as it has exited. If no start request follows, the operator meant the stop to
+last, and gets a warning.
 """
 
 from __future__ import annotations
@@ -11,13 +14,13 @@ from __future__ import annotations
 from ha.machine import Instant
 
 START_AWAITED_MS = 2_000
-"""A stop that no start follows within this was meant to last."""
+"""If no start request follows a stop within this time, the stop was not part of a restart."""
 
 ADVICE = "To stop the node, run rmd --stop; to leave its resources running, see rmd --help"
 
 
-class StopsByHand:
-    """Those that no start has followed yet, by the worker's name."""
+class ManualStops:
+    """The names of the vital workers that were stopped manually, with no start request since."""
 
     def __init__(self) -> None:
         self._warn_at: dict[str, Instant | None] = {}
@@ -32,7 +35,7 @@ class StopsByHand:
         del self._warn_at[worker]
 
     def warnings(self, now: Instant) -> list[str]:
-        """Each is given once."""
+        """Return a warning for each stop that no start request has followed in time. Each is returned once."""
         due = [worker for worker, at in self._warn_at.items() if at is not None and now >= at]
         self._warn_at.update(dict.fromkeys(due))
         return [

@@ -1,25 +1,38 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What rmd touches. Everything that overrides supervisor's inner methods is in options, process, loop and rpc.
+"""rmd's I/O adapters. Only options, process, loop and rpc override methods of supervisor.
 
-options      where supervisor's configuration comes from
-process      one worker or program: forked, reaped, restarted
-child        what happens in the fork until the worker's main is called
-spare        a fork that waits to become the next worker
-loop         the supervisor itself: waits, reaps, restarts, stops in good order
-guard        dealings with apphbd, and what becomes of the hung
-requests     rmd.sock: what the crmd and programs ask
-rpc          what supervisorctl calls
-pair         rmd's end of the channel to apphbd
-evidence     what is known of a worker before it is killed
-reset        resets the machine
-pidfile      one rmd per root
-directories  the node's directories with their owners
-mode         with a CRM or without
-configuration  rmd.cf and recoverymgrd.conf
-respawn      ha.cf's programs of a node without a CRM
-mgmtd        the stanza of mgmtd, where it is enabled
-programs     adds and removes a program from another process
-announcement announces a reset by the watchdog after rmd exits
-stopping     `rmd --stop`, also across a takeover
-systemd      readiness and watchdog notifications
+The running node:
+
+  loop            the main loop, which creates the parts below
+  lifecycle       carries out the core's decisions on stop, reload and escalation
+  workers         the table of all processes
+  process         one worker or program: start, exit and restart
+  worker_events   routes a process's events to the other parts
+  launcher, child, spare, monitoring, notify, head_start
+                  the start of a process
+  guard, pair, lease, evidence
+                  the link to apphbd, and hung processes
+  requests, rmd_socket, rpc
+                  requests on rmd.sock and from supervisorctl
+  recoveries      recovery scripts of applications
+  poller, log, clock, systemd, reset, announcement
+
+Replacing rmd:
+
+  takeover        apphbd becomes the new rmd
+  handover        rmd re-executes itself for a reload
+  config_check    the check before a reload or a start
+
+Configuration and startup:
+
+  options, respawn, mgmtd
+                  supervisor's configuration and the stanzas
+  configuration, accounts, mode
+                  rmd.cf, recoverymgrd.conf, and whether the node has a CRM
+  directories, pidfile, pacemaker, image, loading
+
+For other processes:
+
+  stopping        `rmd --stop`, also across a takeover
+  programs        adds and removes an external program
 """

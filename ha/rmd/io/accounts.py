@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The users and groups that recoverymgrd.conf names. This asks the name service: not for rmd's loop."""
+"""Resolves the users and groups of recoverymgrd.conf. Name lookups can block, so rmd's loop must not call this."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ha.rmd.model.recoverymgrd import Account, RecoveryAction, RecoveryStanza
 
 
 def find_account(stanza: RecoveryStanza) -> RecoveryAction:
-    """Raises ConfigError naming file, line and what is not there, or not allowed."""
+    """Resolve a block's users and groups. Raises ConfigError if one is unknown, or if rmd may not run as that user."""
     try:
         user = pwd.getpwnam(stanza.user)
     except KeyError:

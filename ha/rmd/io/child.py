@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""From the fork to the worker's main: the steps between are few, and their order matters.
+"""The steps between a fork of rmd and the worker's main function. Their order matters.
 
-Signals are blocked around the fork and let in once the handlers are the default ones: a SIGTERM that comes early ends
-the worker instead of being lost in rmd's handler. The garbage collector is frozen before anything else: no object of
-rmd may be collected here and close a descriptor number that is the worker's by then. The parent-death signal is set
-after privileges are dropped, because dropping them clears it. The process is left by os._exit alone.
+1. Signals are blocked around the fork, and unblocked once the default handlers are restored. So an early SIGTERM ends
+   the worker instead of being lost in rmd's handler.
+2. The garbage collector is frozen first. Collecting one of rmd's objects could close a descriptor number that the
+   worker has reused.
+3. The parent-death signal is set after privileges are dropped, because dropping them clears it.
+4. The process exits only through os._exit.
 
 Source: prctl(2) PR_SET_PDEATHSIG, fork(2), close_range(2).
 """
@@ -24,18 +26,18 @@ from typing import NoReturn
 
 from setproctitle import setproctitle
 
-from ha.apphbd.io.rmd import Succession
-from ha.rmd.io import succession
+from ha.apphbd.io.rmd import Takeover
+from ha.rmd.io import takeover
 from ha.root import Root
 from ha.runner.process import share_the_risk
 
 PR_SET_PDEATHSIG = 1
 
 FIRST_HANDED = 3
-"""The number that the first of the descriptors handed to a worker has there."""
+"""The number of the first descriptor that a worker inherits after its standard streams."""
 
 EXIT_CRASHED = 70
-"""sysexits.h EX_SOFTWARE: the worker's main raised; the trace is in its captured output."""
+"""EX_SOFTWARE of sysexits.h: the worker's main function raised an exception. Its log has the traceback."""
 
 HANDLED_BY_RMD = (
     signal.SIGTERM, signal.SIGINT, signal.SIGQUIT, signal.SIGHUP, signal.SIGCHLD, signal.SIGUSR1, signal.SIGUSR2,
@@ -47,9 +49,10 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 def fork() -> int:
-    """The child goes on with `begin`. Raises OSError.
+    """Fork with rmd's signals blocked, and return what os.fork returns. The child must call `begin`. Raises OSError.
 
-    The other signals do the same in both processes, and to name all 64 takes Python a millisecond on each side."""
+    The other signals behave alike in both processes, and blocking all 64 would cost a millisecond on each side.
+    """
     blocked = signal.pthread_sigmask(signal.SIG_BLOCK, HANDLED_BY_RMD)
     pid = -1
     try:
@@ -61,9 +64,9 @@ def fork() -> int:
 
 
 def begin(*, executes: bool) -> None:
-    """First in the fork: nothing of rmd's may act here any more.
+    """In a new fork, disable rmd's signal handlers and protect its objects from garbage collection.
 
-    A program gets the default of SIGPIPE, a worker Python's: a closed pipe is an error there, not an end.
+    If the fork `executes` a program, SIGPIPE gets its default action. A worker ignores SIGPIPE, as Python programs do.
     """
     gc.freeze()
     signal.set_wakeup_fd(-1)
@@ -77,12 +80,12 @@ def begin(*, executes: bool) -> None:
 
 
 def prepare_descriptors(descriptors: Sequence[int]) -> None:
-    """The first three become the standard streams, the others FIRST_HANDED and so on; everything else is closed."""
+    """Renumber `descriptors` as 0, 1, 2, 3 and so on, and close all others. Only the first three survive an exec."""
     streams, handed = descriptors[:FIRST_HANDED], descriptors[FIRST_HANDED:]
     for number, descriptor in enumerate(streams):
         os.dup2(descriptor, number)
     after = FIRST_HANDED + len(handed)
-    # First out of the way of each other's new numbers.
+    # Move them above the target range first, so that none overwrites another.
     aside = [fcntl.fcntl(descriptor, fcntl.F_DUPFD_CLOEXEC, after) for descriptor in handed]
     for number, descriptor in enumerate(aside, FIRST_HANDED):
         os.dup2(descriptor, number, inheritable=False)
@@ -90,28 +93,30 @@ def prepare_descriptors(descriptors: Sequence[int]) -> None:
 
 
 def take_priority(rtprio: int) -> None:
-    """Before privileges are dropped, and for its threads too, unlike `ha.apphbd.io.realtime.take_priority`. Where rmd
-    has no right to it heartbeat has none either, and warns of that."""
+    """Give this process and its future threads real-time priority. Call it before privileges are dropped.
+
+    A missing permission is ignored here, because the heartbeat worker warns about it.
+    """
     with contextlib.suppress(PermissionError):
         os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(rtprio))
 
 
 def bind_to_parent(parent: int) -> None:
-    """From now on this process is killed when rmd ends; if rmd has ended already, at once."""
+    """Have the kernel kill this process when `parent` exits. If it has exited already, exit now."""
     if _libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0) != 0:
         raise OSError(ctypes.get_errno(), "prctl(PR_SET_PDEATHSIG)")
     if os.getppid() != parent:
         os._exit(EXIT_CRASHED)
 
 
-def run(name: str, node: str, main: Callable[[Root], int], root: Root, rmd_main: succession.RmdMain) -> NoReturn:
-    """Call the worker's main and leave with its status."""
+def run(name: str, node: str, main: Callable[[Root], int], root: Root, rmd_main: takeover.RmdMain) -> NoReturn:
+    """Call the worker's main function and exit with its status. If apphbd raises Takeover, become the new rmd."""
     setproctitle(f"ha-{name} {node}")
     status = EXIT_CRASHED
     try:
         status = main(root)
-    except Succession as call:
-        succession.succeed(root, call, rmd_main)
+    except Takeover as call:
+        takeover.take_over(root, call, rmd_main)
     except SystemExit as leaving:
         status = leaving.code if isinstance(leaving.code, int) else EXIT_CRASHED
         if isinstance(leaving.code, str):

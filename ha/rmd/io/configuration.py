@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""rmd.cf and recoverymgrd.conf of a node."""
+"""Reads a node's rmd.cf and recoverymgrd.conf."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from ha.whole_file import config_text
 
 
 def read_node_settings(root: Root) -> Settings:
-    """rmd.cf alone. Raises ConfigError.
+    """Read rmd.cf only. Raises ConfigError.
 
-    Without a CRM a machine is rebooted where the file does not say how it is reset, as with Heartbeat 3.0.6, on
-    which a peer that runs it counts. A node below a root directory is no machine.
+    Without a CRM the default reset method is a reboot, as in Heartbeat 3.0.6, because a peer with that version relies
+    on it. This does not apply to a node with its own root directory.
     """
     path = root.config_dir / "rmd.cf"
     return read_rmd_cf(config_text(path), str(path), _default_reset(root))
@@ -31,9 +31,9 @@ def _default_reset(root: Root) -> Reset:
 
 
 def read_settings(root: Root, *, takeover: bool = False) -> Settings:
-    """rmd.cf and recoverymgrd.conf; an absent file means the defaults. Raises ConfigError.
+    """Read rmd.cf and recoverymgrd.conf. A missing file gives the defaults. Raises ConfigError.
 
-    In a takeover mistakes are only told, and the defaults hold: the node is worth more than its settings.
+    In a takeover, errors are only printed and the defaults apply, so that the node keeps running.
     """
     try:
         settings = read_node_settings(root)

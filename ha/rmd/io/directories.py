@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The node's directories, made with their owners, and the stanzas' place."""
+"""Creates the node's directories with the right owners, and locates its stanzas."""
 
 from __future__ import annotations
 
@@ -17,23 +17,26 @@ from ha.rmd.io.mode import ha_cf_directives, haresources_mode
 from ha.root import Root, shipped
 
 KEPT_STANZAS = "stanzas"
-"""Below the run directory: those with which rmd has begun."""
+"""The folder in the run directory with a copy of the stanzas that rmd started with."""
 STACKS = "stacks"
-"""Below the run directory: where workers dump their stacks when they are late."""
+"""The folder in the run directory into which late workers dump their stack traces."""
 
-_OF_THE_CLUSTER = ("attrd", "ccm", "cib", "crmd", "logd", "pengine", "tengine")
-"""Workers that are not root. What the others keep, secrets among it, stays root's."""
+_UNPRIVILEGED_WORKERS = ("attrd", "ccm", "cib", "crmd", "logd", "pengine", "tengine")
+"""The workers that do not run as root. The state of the other workers includes secrets, and stays owned by root."""
 
 _UNSAFE = frozenset(" \t\n;#%,'\"")
-"""Characters that supervisor's configuration would read as its own."""
+"""Characters that have a special meaning in supervisor's configuration."""
 
 
 class DirectoryError(Exception):
-    """The root cannot be used; the text names the directory and the remedy."""
+    """The node's directories cannot be used. The message names the directory and the remedy."""
 
 
 def cluster_owner(root: Root) -> tuple[int, int] | None:
-    """(uid, gid) of hacluster:haclient for the machine's own node, if we are root and both exist; else all is ours."""
+    """Return the uid and gid of hacluster:haclient, or None if the node runs entirely as the current user.
+
+    That is so if this process is not root, if the node has its own root directory, or if the user or group is missing.
+    """
     if os.geteuid() != 0 or root.prefix:
         return None
     try:
@@ -51,16 +54,19 @@ def check_root_name(root: Root) -> None:
 
 
 def prepare(root: Root, *, takeover: bool = False) -> None:
-    """In a takeover it is the workers' matter whether they can read ha.cf. Raises DirectoryError."""
+    """Create the node's directories and set their owners. Raises DirectoryError.
+
+    Except in a takeover, also check that the workers can read ha.cf.
+    """
     check_root_name(root)
     owner = cluster_owner(root)
     wanted = (
-        (root.run_dir, 0o751),  # programs of any user pass it on their way to apphb.comm
+        (root.run_dir, 0o751),  # every user must be able to reach apphb.comm
         (root.run_dir / STACKS, 0o750),
         (root.state_dir, 0o750),
         (root.cib_dir, 0o750),
         (root.log_dir, 0o750),
-        *((folder, 0o700) for folder in map(root.state, _OF_THE_CLUSTER) if owner and folder.is_dir()),
+        *((folder, 0o700) for folder in map(root.state, _UNPRIVILEGED_WORKERS) if owner and folder.is_dir()),
     )
     for path, mode in wanted:
         try:
@@ -69,7 +75,7 @@ def prepare(root: Root, *, takeover: bool = False) -> None:
             if new:
                 path.chmod(mode)  # whatever the umask was
             if owner and (path.stat().st_uid, path.stat().st_gid) != owner:
-                _give(path, *owner, whole=path not in (root.run_dir, root.state_dir))
+                _change_owner(path, *owner, whole=path not in (root.run_dir, root.state_dir))
         except OSError as error:
             who = pwd.getpwuid(os.geteuid()).pw_name
             raise DirectoryError(
@@ -85,9 +91,11 @@ def prepare(root: Root, *, takeover: bool = False) -> None:
             check_readable(root, *owner)
 
 
-def _give(folder: Path, uid: int, gid: int, *, whole: bool) -> None:
-    """The user was made after the node's first start, or anew with another number: then what is in the folder is not
-    its own either. Nothing is given that has another name elsewhere."""
+def _change_owner(folder: Path, uid: int, gid: int, *, whole: bool) -> None:
+    """Change the owner of `folder`, and with `whole` of its contents too. Files with further hard links are skipped.
+
+    This is needed if the cluster's user was created, or got a new uid, after the node's first start.
+    """
     for _, _, files, here in os.fwalk(folder) if whole else ():
         for name in (".", *files):
             if name == "." or os.stat(name, dir_fd=here, follow_symlinks=False).st_nlink == 1:
@@ -96,12 +104,12 @@ def _give(folder: Path, uid: int, gid: int, *, whole: bool) -> None:
 
 
 def check_readable(root: Root, uid: int, gid: int) -> None:
-    """The workers read ha.cf as this user. Raises DirectoryError: a careful umask has made it root's alone."""
+    """Raise DirectoryError if workers with this uid and gid cannot read ha.cf, as happens with a strict umask."""
     for path, wanted in ((root.config_dir, stat.S_IXOTH), (root.ha_cf, stat.S_IROTH)):
         try:
             found = path.stat()
         except OSError:
-            return  # whoever reads it says so
+            return  # the worker that reads it reports the error
         shift = 6 if found.st_uid == uid else 3 if found.st_gid == gid else 0
         if not found.st_mode & (wanted << shift):
             raise DirectoryError(
@@ -111,7 +119,7 @@ def check_readable(root: Root, uid: int, gid: int) -> None:
 
 
 def _prepare_for_agents(root: Root) -> None:
-    """Where systemd-tmpfiles has not done it: agents of resource-agents cannot start without it."""
+    """Create the temporary directory that resource agents need, unless systemd-tmpfiles has done so."""
     try:
         root.agents_dir.mkdir(parents=True)
         root.agents_dir.chmod(0o1755)
@@ -122,7 +130,7 @@ def _prepare_for_agents(root: Root) -> None:
 
 
 def _prepare_logs(root: Root, uid: int, gid: int) -> None:
-    """logd, which is not root, cannot make a file in /var/log, where ha.cf of Heartbeat 3.0.6 usually has it."""
+    """Create the log files that ha.cf names and give them to logd's user, who cannot create files in /var/log."""
     for line in ha_cf_directives(root):
         path = Path(line.last_word.value) if line.name in ("logfile", "debugfile") else None
         if path is None or not path.is_absolute() or not path.parent.is_dir():
@@ -137,7 +145,7 @@ def _prepare_logs(root: Root, uid: int, gid: int) -> None:
 
 
 def _take_over_log(path: Path, uid: int, gid: int) -> None:
-    """Heartbeat 3.0.6 has written it as root. Nothing but a plain file of root's is touched."""
+    """Change the owner of a log that Heartbeat 3.0.6 wrote. Only a regular file of root with one link is changed."""
     with contextlib.suppress(OSError):
         log = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
         try:
@@ -149,12 +157,12 @@ def _take_over_log(path: Path, uid: int, gid: int) -> None:
 
 
 def stanzas(root: Root) -> Path:
-    """The node's own supervisor.d if it has one, else the one that comes with the program, with a CRM or without.
+    """Return the folder of stanzas: the node's own supervisor.d, or else the shipped one for its mode.
 
-    Raises DirectoryError.
+    Raises DirectoryError if neither exists.
     """
-    ours = shipped("supervisor.d")
-    candidates = (root.supervisor_dir, ours / "haresources" if haresources_mode(root) else ours)
+    default = shipped("supervisor.d")
+    candidates = (root.supervisor_dir, default / "haresources" if haresources_mode(root) else default)
     for folder in candidates:
         if folder.is_dir():
             return folder
@@ -162,8 +170,10 @@ def stanzas(root: Root) -> Path:
 
 
 def keep_stanzas(root: Root) -> None:
-    """For a rmd that has to begin when somebody is editing them. No more than supervisor reads: editors leave links
-    there that lead nowhere. Raises OSError."""
+    """Copy the stanzas into the run directory, for a takeover that happens while they are being edited.
+
+    Only the files that supervisor reads are copied, because editors leave dangling links. Raises OSError.
+    """
     kept = root.run_dir / KEPT_STANZAS
     shutil.rmtree(kept, ignore_errors=True)
     kept.mkdir()

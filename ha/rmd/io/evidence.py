@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What can be known of a worker that is late or hung.
+"""Collects diagnostics about a worker that is late or hung.
 
-Late: it is asked to dump the stacks of its threads (SIGQUIT; faulthandler writes them without the interpreter's help).
-Hung: only what /proc gives at once, and what its loop has left in its page (ha.apphbd.io.progress); then it is
-killed.
+A late worker gets SIGQUIT, on which faulthandler dumps the stacks of its threads even if the interpreter is stuck. A
+hung worker is killed at once, so rmd reads only /proc and the worker's page (`ha.apphbd.io.progress`).
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from ha.root import Root
 SIGNAL = signal.SIGQUIT
 
 MAX_STACKS_BYTES = 256 * 1024
-"""A file of dumps that has grown beyond this is begun anew by the worker's next start."""
+"""A file of stack dumps that is larger than this is truncated at the worker's next start."""
 
 MAX_PROC_BYTES = 400
 
@@ -29,7 +28,7 @@ def stacks_file(root: Root, worker: str) -> Path:
 
 
 def dump_on_signal(root: Root, worker: str) -> None:
-    """In the worker: from now on SIGQUIT appends the stacks of all threads to the worker's file."""
+    """In a worker, arrange for SIGQUIT to append the stacks of all threads to the worker's dump file."""
     path = stacks_file(root, worker)
     flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC
     try:
@@ -45,11 +44,14 @@ def ask_for_stacks(pid: int) -> None:
     try:
         os.kill(pid, SIGNAL)
     except ProcessLookupError:
-        return  # it died meanwhile; its end is noticed in its own way
+        return  # it has died, and will be reaped
 
 
-def of_the_hung(pid: int) -> str:
-    """State, wait channel and, for root, kernel stack: "state D (disk sleep), in nfs_wait_bit_killable"."""
+def describe_process(pid: int) -> str:
+    """Describe where a process is stuck, such as "state D (disk sleep), in nfs_wait_bit_killable".
+
+    For root, the text includes the kernel stack.
+    """
     lines = _proc(pid, "status").splitlines()
     state = next((line.split(":", 1)[1].strip() for line in lines if line.startswith("State:")), "unknown")
     channel = _proc(pid, "wchan").strip()

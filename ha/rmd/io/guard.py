@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""rmd's dealings with apphbd: what it is told, what it reports, and what becomes of the hung, apphbd included."""
+"""rmd's side of the link to apphbd: registers workers, handles apphbd's reports, and kills hung processes."""
 
 from __future__ import annotations
 
@@ -36,14 +36,17 @@ from ha.rmd.model import APPHBD, Escalation, Settings
 from ha.root import Root
 
 APPHBD_START_MS = 10_000
-"""apphbd beats for the first time within this, or is killed and forked again."""
+"""apphbd must send its first heartbeat within this time, or it is killed and restarted."""
 
 UNCONFIRMED_KILL_MS = 5_000
-"""A worker that was killed and has not ended by then hangs in the kernel."""
+"""A killed worker that has not exited after this time is stuck in the kernel."""
 
 
 class Guard:
-    """`reset(reason)` is called when a killed process does not end: nothing may be started in its place."""
+    """Kills workers that apphbd reports as hung, and apphbd itself if it is frozen.
+
+    `reset(reason)` resets the node, for example if a killed worker does not exit and so cannot be replaced.
+    """
 
     def __init__(
         self, root: Root, settings: Settings, *, workers: WorkerTable, channel: Channel, lease: LeaseKeeper,
@@ -62,26 +65,28 @@ class Guard:
         self._watch = PairWatch(APPHBD_START_MS, settings.pair_deadline_ms)
         self._beat_at: Instant = 0
         self.descriptor: int | None = None
-        """Of the channel to apphbd, while that is listened to."""
-        self.has_news = False
-        """More than beats: rmd's loop, which takes that back, has to look at its workers."""
+        """The descriptor of the channel to apphbd, while rmd is reading from it."""
+        self.needs_turn = False
+        """Something other than a heartbeat has happened, so the loop must take a full turn."""
         self._kills: dict[int, tuple[str, Instant]] = {}
         self._starvation = Starvation()
 
-    # Processes come and go -------------------------------------------------------------------------------------------
+    # Starts and exits ------------------------------------------------------------------------------------------------
 
-    def forked(self, worker: Worker) -> None:
+    def on_forked(self, worker: Worker) -> None:
+        """Register a new process with apphbd. If it is apphbd itself, send it the whole current state."""
         if worker.name != APPHBD:
             self._expect(worker)
             return
-        self._channel.forked()
+        self._channel.close_child_end()
         self._watch.started(clock.now())
         self.descriptor = self._channel.descriptor
         assert self.descriptor is not None
         self._poller.watch(self.descriptor, self.listen)
-        self._tell_everything(worker)
+        self._send_state(worker)
 
-    def ended(self, worker: Worker, pid: int) -> None:
+    def on_reaped(self, worker: Worker, pid: int) -> None:
+        """Inform apphbd that a process has exited. If it was apphbd itself, close the channel."""
         self._kills.pop(pid, None)
         self._starvation.forget(pid)
         if worker.name != APPHBD:
@@ -91,9 +96,9 @@ class Guard:
         if worker.state == ProcessStates.STOPPED and not worker.is_wanted and not self._is_shutting_down:
             self._log.warn("apphbd is stopped: hung workers are not detected, and the watchdog is not fed")
 
-    def _tell_everything(self, apphbd: Worker) -> None:
+    def _send_state(self, apphbd: Worker) -> None:
         self._channel.beat()
-        self._lease.tell()
+        self._lease.send_to_apphbd()
         for worker in self._workers.all():
             if worker is not apphbd and worker.pid:
                 self._expect(worker)
@@ -105,7 +110,7 @@ class Guard:
         if notify is None:
             self._channel.send(_expectation(worker), worker.monitoring.pulse)
         else:
-            self._channel.send(notify.expectation(worker.name, worker.pid), notify.heard.fileno())
+            self._channel.send(notify.expectation(worker.name, worker.pid), notify.socket.fileno())
 
     def announce_shutdown(self) -> None:
         """Inform apphbd that the workers are being stopped, so that it does not replace rmd from now on."""
@@ -124,65 +129,67 @@ class Guard:
 
     # Each turn of the loop -------------------------------------------------------------------------------------------
 
-    def clear_news(self) -> None:
-        self.has_news = False
+    def on_turn_taken(self) -> None:
+        self.needs_turn = False
 
     def due(self) -> Instant:
-        """When the loop must turn for the pair's sake."""
+        """Return when `turn` must be called next."""
         return min(due for due in (self._beat_at, self._watch.due, self._starvation.due()) if due is not None)
 
     def turn(self) -> None:
+        """Check the deadlines of apphbd, starved workers and killed processes, and send rmd's heartbeat if due."""
         now = clock.now()
-        self._watch.held_up(now - self._beat_at, now)  # asleep or at work: apphbd beats only in answer
+        self._watch.on_stall(now - self._beat_at, now)  # apphbd only answers rmd's heartbeats
         apphbd = self._workers.find(APPHBD)
         if apphbd is not None and apphbd.pid and not apphbd.killing and self._watch.frozen(now):
             self._kill_hung(apphbd, f"no heartbeat for {self._watch.silent_ms(now)} ms")
             self._watch.ended()
         for pid, silent_ms in self._starvation.overdue(now).items():
             worker = next(worker for worker in self._workers.all() if worker.pid == pid)
-            self._judge_again(worker, silent_ms)
+            self._on_extension_over(worker, silent_ms)
         for pid, (name, deadline) in list(self._kills.items()):
             if now >= deadline:
                 del self._kills[pid]
-                self._does_not_end(name, pid)
+                self._on_kill_timeout(name, pid)
         if now >= self._beat_at:
-            self._beat_at = (now // self._interval_ms + 1) * self._interval_ms  # with the workers
+            self._beat_at = (now // self._interval_ms + 1) * self._interval_ms  # aligned with the workers' wake-ups
             self._channel.beat()
 
-    def _does_not_end(self, name: str, pid: int) -> None:
-        """The cluster cannot do without a worker. A program is missed by those who use it: its stanza says how much."""
-        self.has_news = True
-        text = f"{name} (pid {pid}) was killed but has not exited: {evidence.of_the_hung(pid)}"
+    def _on_kill_timeout(self, name: str, pid: int) -> None:
+        """Handle a killed process that does not exit: reset the node for a worker, or if HA_ESCALATION is reset."""
+        self.needs_turn = True
+        text = f"{name} (pid {pid}) was killed but has not exited: {evidence.describe_process(pid)}"
         worker = self._workers.find(name)
         if worker is None or worker.function is not None or worker.recovery.escalation is Escalation.RESET:
             self._reset(text)
         else:
             self._log.critical(f"{text}; it will be restarted when it exits")
 
-    # What apphbd says ------------------------------------------------------------------------------------------------
+    # Messages from apphbd --------------------------------------------------------------------------------------------
 
     def listen(self) -> None:
+        """Read and handle all pending messages from apphbd."""
         if self.descriptor is None:
             return
         try:
             while (message := self._channel.receive()) is not None:
-                self._heard(message)
+                self._on_message(message)
         except EOFError:
-            self.has_news = True
-            self._unwatch()  # its end follows as the end of its process
+            self.needs_turn = True
+            self._unwatch()  # apphbd is exiting, and will be reaped
         except CodecError as error:
-            self.has_news = True
+            self.needs_turn = True
             self._log.error(f"invalid message from apphbd: {error}")
 
-    def _heard(self, message: Message) -> None:
+    def _on_message(self, message: Message) -> None:
         if isinstance(message, Beat):
             self._watch.beat(clock.now())
             apphbd = self._workers.find(APPHBD)
             if apphbd is not None and apphbd.state == ProcessStates.STARTING:
-                self.has_news = True
+                self.needs_turn = True
                 apphbd.become_running()
             return
-        self.has_news = True
+        self.needs_turn = True
         match message:
             case ClientEvent(reset=True, event=event, module=module, pid=pid, silent_ms=silent_ms):
                 self._reset(
@@ -192,7 +199,7 @@ class Guard:
             case ClientEvent(event=event, module=module, pid=pid, silent_ms=silent_ms):
                 worker = self._workers.find(module)
                 if worker is not None and worker.pid == pid:
-                    self._heard_of(worker, message)
+                    self._on_worker_event(worker, message)
                     return
                 if event in {"HBWARN", "NOHB", "HUP"}:
                     text = f"application {module} (pid {pid}): {event} after {silent_ms} ms"
@@ -206,11 +213,11 @@ class Guard:
             case Promised(module=module, pid=pid):
                 worker = self._workers.find(module)
                 if worker is not None and worker.pid == pid and worker.monitoring.notify is not None:
-                    worker.monitoring.notify.promised(message)
+                    worker.monitoring.notify.on_promised(message)
             case _:
                 self._log.error(f"ignoring unexpected message {type(message).__name__} from apphbd")
 
-    def _heard_of(self, worker: Worker, report: ClientEvent) -> None:
+    def _on_worker_event(self, worker: Worker, report: ClientEvent) -> None:
         label = f"{worker.name} (pid {worker.pid})"
         silent_ms = report.silent_ms
         match report.event:
@@ -226,28 +233,30 @@ class Guard:
             case "NOHB" if worker.function is None and worker.killing:
                 self._log.info(f"{label}: no heartbeat for {silent_ms} ms while stopping; waiting for stopwaitsecs")
             case "NOHB":
-                self._judge(worker, silent_ms)
+                self._on_missed_deadline(worker, silent_ms)
             case "HBAGAIN":
                 self._starvation.forget(worker.pid)
                 self._log.warn(f"{label}: heartbeats resumed after {silent_ms} ms")
             case "HBUNREG" if worker.monitoring.notify is not None:
                 self._log.info(f"{label} reports that it is stopping; no longer monitoring it")
-                worker.monitoring.notify.ended_its_watch()
+                worker.monitoring.notify.on_stopping()
             case "HUP" | "HBUNREG":
                 self._log.file_only.debug(f"{label}: {report.event}")
 
-    def _judge_again(self, worker: Worker, silent_ms: int) -> None:
-        """It was excused. apphbd looks at the page of one that is hung only now and then: it may beat again by now."""
+    def _on_extension_over(self, worker: Worker, silent_ms: int) -> None:
+        """Recheck a worker whose deadline was extended. rmd reads its page, because apphbd may not have seen new
+        heartbeats.
+        """
         if (
             worker.monitoring.pulse is not None
             and clock.now() - last_beat(worker.monitoring.pulse) < worker.deadline_ms
         ):
             self._starvation.forget(worker.pid)
         else:
-            self._judge(worker, silent_ms)
+            self._on_missed_deadline(worker, silent_ms)
 
-    def _judge(self, worker: Worker, silent_ms: int) -> None:
-        """Its deadline has passed."""
+    def _on_missed_deadline(self, worker: Worker, silent_ms: int) -> None:
+        """Kill a worker that has missed its deadline, unless it is only waiting for CPU time."""
         pid, now = worker.pid, clock.now()
         usage = None if worker.function is None else usage_of(pid)  # a program has chosen its deadline itself
         if self._starvation.excuses(pid, usage, worker.deadline_ms or worker.restarts.start_deadline_ms, now):
@@ -259,8 +268,8 @@ class Guard:
             self._kill_hung(worker, f"no heartbeat for {silent_ms} ms")
 
     def _kill_hung(self, worker: Worker, reason: str) -> None:
-        self.has_news = True
-        seen = evidence.of_the_hung(worker.pid)
+        self.needs_turn = True
+        seen = evidence.describe_process(worker.pid)
         if worker.monitoring.pulse is not None:
             seen = f"{last_step(worker.monitoring.pulse)}; {seen}"
         self._log.error(
@@ -272,7 +281,7 @@ class Guard:
 
 
 def _expectation(worker: Worker) -> Expect:
-    """One that has been ready owes its next beat within its own deadline, also to a new apphbd."""
+    """Return the message that registers a worker with apphbd. Once it has been ready, its own deadline applies."""
     deadline_ms = worker.deadline_ms or worker.restarts.start_deadline_ms
     owed_ms = deadline_ms if worker.watched else 0
     return Expect(module=worker.name, pid=worker.pid, deadline_ms=owed_ms, program=worker.function is None)

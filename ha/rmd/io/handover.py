@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A reload: rmd executes itself anew and keeps its workers until the new image is loaded. See ha.rmd.core.handover.
+"""The I/O of a reload: re-executes rmd, and ends the old image's workers. `ha.rmd.core.handover` has the rule.
 
-Source: execve(2) (the process number, the children, blocked signals and descriptors without FD_CLOEXEC are kept; a
-child's parent-death signal is not sent), pidfd_open(2).
+Source: execve(2), which keeps the pid, children, blocked signals and descriptors without FD_CLOEXEC, and does not
+trigger a child's parent-death signal; pidfd_open(2).
 """
 
 from __future__ import annotations
@@ -18,24 +18,23 @@ from typing import NoReturn
 from ha import system_calls
 from ha.directives import ConfigError
 from ha.rmd.core.handover import FormerWorker, Handover, from_text, to_text
-from ha.rmd.io.succession import GENERATIONS_VARIABLE, package_path
+from ha.rmd.io.takeover import GENERATIONS_VARIABLE, package_path
 from ha.root import Root
 
 HANDOVER_VARIABLE = "HA_RMD_HANDOVER"
 
 HELD_SIGNALS = (signal.SIGHUP, signal.SIGTERM, signal.SIGINT, signal.SIGQUIT, signal.SIGUSR2, signal.SIGCHLD)
-"""Wait over the exec for the new image's handlers: by default they would end rmd."""
+"""Signals that stay blocked across the exec until the new image has handlers. Most would otherwise kill rmd."""
 
 STANDARD_STREAMS = (0, 1, 2)
-"""python-daemon leaves them with FD_CLOEXEC. The new image would open sockets of its own in their places, and each
-worker's streams would then take the place of those."""
+"""python-daemon sets FD_CLOEXEC on these. If they were closed, the new image's sockets would get their numbers."""
 
 MAX_LAST_OUTPUT_BYTES = 64 * 1024
-"""Of a worker's captured output that is read after its end: what a pipe holds (pipe(7))."""
+"""How much of an old worker's output is read after its exit: the capacity of a pipe (pipe(7))."""
 
 
-def execute_anew(root: Root, handover: Handover) -> NoReturn:
-    """The same process number, freshly read code and configuration. Raises OSError."""
+def re_execute(root: Root, handover: Handover) -> NoReturn:
+    """Re-execute rmd in this process with the installed code, passing `handover` in the environment. Raises OSError."""
     command = [sys.executable, "-P", "-m", "ha.rmd", "--foreground", *(["--root", root.prefix] if root.prefix else [])]
     os.environ["PYTHONPATH"] = os.pathsep.join(package_path())
     os.environ[HANDOVER_VARIABLE] = to_text(handover)
@@ -47,7 +46,7 @@ def execute_anew(root: Root, handover: Handover) -> NoReturn:
 
 
 def inherited() -> Handover | None:
-    """What this process was given by the image before it. Raises ConfigError when that cannot be used."""
+    """Return what the previous image handed over, or None if this is not a reload. Raises ConfigError."""
     text = os.environ.pop(HANDOVER_VARIABLE, None)
     if text is None:
         return None
@@ -60,49 +59,49 @@ def inherited() -> Handover | None:
     return handover
 
 
-def let_signals_in() -> None:
-    """Once the handlers are there."""
+def unblock_signals() -> None:
+    """Unblock HELD_SIGNALS. Call this once their handlers are installed."""
     signal.pthread_sigmask(signal.SIG_UNBLOCK, HELD_SIGNALS)
 
 
-def end(workers: Sequence[FormerWorker], patience_ms: int) -> tuple[FormerWorker, ...]:
-    """Kills and reaps them, as they die with an rmd that dies. Returns those that have not ended by then."""
-    lives = {life: worker for worker in workers if (life := _kill(worker.pid)) is not None}
+def kill_and_reap(workers: Sequence[FormerWorker], timeout_ms: int) -> tuple[FormerWorker, ...]:
+    """Kill and reap the old image's workers. Return those that have not exited within the timeout."""
+    pidfds = {pidfd: worker for worker in workers if (pidfd := _kill(worker.pid)) is not None}
     poll = select.poll()
-    for life in lives:
-        poll.register(life, select.POLLIN)
-    give_up_at = time.monotonic() + patience_ms / 1000
-    while lives and (left_s := give_up_at - time.monotonic()) > 0:
-        for life, _ in poll.poll(left_s * 1000):
-            os.waitpid(lives.pop(life).pid, 0)
-            poll.unregister(life)
-            os.close(life)
-    for life in lives:
-        os.close(life)
-    return tuple(lives.values())
+    for pidfd in pidfds:
+        poll.register(pidfd, select.POLLIN)
+    give_up_at = time.monotonic() + timeout_ms / 1000
+    while pidfds and (left_s := give_up_at - time.monotonic()) > 0:
+        for pidfd, _ in poll.poll(left_s * 1000):
+            os.waitpid(pidfds.pop(pidfd).pid, 0)
+            poll.unregister(pidfd)
+            os.close(pidfd)
+    for pidfd in pidfds:
+        os.close(pidfd)
+    return tuple(pidfds.values())
 
 
 def _kill(pid: int) -> int | None:
-    """A descriptor that becomes readable with its end; None when that is past, or no child of ours has the number."""
+    """Kill a child and return its pidfd. Return None if it has exited already or is not a child of this process."""
     try:
         if os.waitpid(pid, os.WNOHANG) != (0, 0):
             return None
     except ChildProcessError:
         return None
-    life = system_calls.pidfd_open(pid)
-    system_calls.pidfd_send_signal(life, signal.SIGKILL)
-    return life
+    pidfd = system_calls.pidfd_open(pid)
+    system_calls.pidfd_send_signal(pidfd, signal.SIGKILL)
+    return pidfd
 
 
 def last_output(worker: FormerWorker) -> str:
-    """What it has said since the old image read for the last time; its streams are closed."""
-    said = b""
+    """Return the output of an old worker that the old image had not read yet, and close its pipes."""
+    output = b""
     for descriptor in worker.outputs:
         os.set_blocking(descriptor, False)
         try:
-            said += os.read(descriptor, MAX_LAST_OUTPUT_BYTES)
+            output += os.read(descriptor, MAX_LAST_OUTPUT_BYTES)
         except BlockingIOError:
             pass
         finally:
             os.close(descriptor)
-    return said.decode("utf-8", "replace").strip()
+    return output.decode("utf-8", "replace").strip()

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What every worker finds in memory: it is forked from rmd's image and reads nothing of the program from disk.
+"""Prepares rmd's image: the loaded code that every worker inherits by fork.
 
-A worker may have no right to the program's files (they may lie in somebody's home), and under a node that is being
-upgraded they may be of another version. The standard library imports some of its parts when they are first used;
-those are named here.
+A worker must import nothing from disk. It may have no permission to read the files, and during an upgrade they may be
+of another version. So the parts of the standard library that load on first use are imported here.
 """
 
 from __future__ import annotations
@@ -29,9 +28,9 @@ LATE_MODULES = (
 
 
 def preload() -> None:
-    """To be called by rmd before it loads the workers.
+    """Import the lazily loaded modules, before the workers' code is loaded.
 
-    Until freeze() nobody looks for garbage: nearly all that is made now stays.
+    Garbage collection is off until `freeze`, because nearly all objects created now are permanent.
     """
     gc.disable()
     for encoding in ENCODINGS:
@@ -41,9 +40,9 @@ def preload() -> None:
 
 
 def freeze() -> None:
-    """To be called right before the first fork: no collection, in rmd or a worker, writes into what all of them share.
+    """Exclude the image's objects from garbage collection, right before the first fork, so that its pages stay shared.
 
-    Source: the gc module's documentation of freeze().
+    Source: the documentation of gc.freeze().
     """
     gc.collect()
     gc.freeze()

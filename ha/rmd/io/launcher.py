@@ -14,8 +14,8 @@ from ha.apphbd.io.rmd import CHANNEL_VARIABLE
 from ha.apphbd.msg import BEATS_VARIABLE, PULSE_VARIABLE
 from ha.rmd.io import child, evidence
 from ha.rmd.io.pair import BeatLine, Channel
-from ha.rmd.io.succession import RmdMain
 from ha.rmd.io.systemd import VARIABLES as SYSTEMD_VARIABLES
+from ha.rmd.io.takeover import RmdMain
 from ha.rmd.model import APPHBD
 from ha.root import Root
 

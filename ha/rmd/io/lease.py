@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The crmd's lease on the watchdog, on its way to apphbd, and kept for whoever comes after this rmd."""
+"""Forwards crmd's watchdog lease to apphbd, and saves it so that it survives a restart of rmd."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ha.root import Root
 
 
 class LeaseKeeper:
-    """`watchdog_timeout_ms` 0: apphbd pets none, as far as it has said yet."""
+    """Holds the watchdog lease. `watchdog_timeout_ms` is 0 until apphbd reports that it feeds a watchdog."""
 
     def __init__(self, root: Root, channel: Channel, socket: RmdSocket, log: Log) -> None:
         self._root = root
@@ -26,7 +26,7 @@ class LeaseKeeper:
         self.watchdog_timeout_ms = 0
         self.watchdog_stops_on_close = False
         self.until: Instant | None = None
-        self._complained = False
+        self._save_failed = False
         try:
             self.until = lease_file.load(self._root)
         except lease_file.LeaseFileError as error:
@@ -49,32 +49,33 @@ class LeaseKeeper:
         self._socket.send(Local(CRMD), armed)
 
     def renew(self, until: Instant) -> bool:
-        """Whether it is in force for good: a successor too would find it."""
+        """Extend the lease, by LEASE_MS at most. Return True if it is in effect and has been saved."""
         if not self.watchdog_timeout_ms:
             self._log.warn("ignoring the watchdog lease from crmd: no watchdog device is active on this node")
             return False
         until = min(until, clock.now() + LEASE_MS)
         if self.until is None:
             self._log.info("self-fencing is active: the watchdog is fed only while crmd renews its lease")
-        return self._take(until)
+        return self._set(until)
 
     def release(self) -> None:
         if self.until is not None:
             self._log.info("self-fencing is inactive: crmd released its lease, and the watchdog is fed unconditionally")
-            self._take(None)
+            self._set(None)
 
-    def tell(self) -> None:
-        """To apphbd, which may be a new one."""
+    def send_to_apphbd(self) -> None:
+        """Send the current lease to apphbd."""
         self._channel.send(Lease(until=self.until))
 
-    def _take(self, until: Instant | None) -> bool:
+    def _set(self, until: Instant | None) -> bool:
+        """Set, save and forward the lease. Return False if it could not be saved."""
         self.until = until
         try:
             lease_file.keep(self._root, until)
-            self._complained = False
+            self._save_failed = False
         except OSError as error:
-            if not self._complained:
-                self._complained = True
+            if not self._save_failed:
+                self._save_failed = True
                 self._log.error(f"cannot save the watchdog lease, so it would not survive a restart of rmd: {error}")
-        self.tell()
-        return not self._complained
+        self.send_to_apphbd()
+        return not self._save_failed

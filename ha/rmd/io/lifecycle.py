@@ -35,7 +35,7 @@ from ha.rmd.io.options import RootOptions
 from ha.rmd.io.reset import reset_machine
 from ha.rmd.io.rmd_socket import RmdSocket
 from ha.rmd.io.stopping import STOP_ASKED
-from ha.rmd.io.trial import Trial
+from ha.rmd.io.trial import ConfigCheck
 from ha.rmd.io.workers import WorkerTable
 from ha.rmd.model import Settings
 from ha.rmd.msg import ResetNode
@@ -64,7 +64,7 @@ class LifecycleRunner:
         self._socket = socket
         self._lease = lease
         self._log = log
-        self._check: Trial | None = None
+        self._check: ConfigCheck | None = None
 
     def review(self) -> None:
         """Pass pending requests, the result of the configuration check and the time to the core. Called every turn."""
@@ -124,7 +124,7 @@ class LifecycleRunner:
 
     def _start_check(self) -> None:
         try:
-            self._check = Trial(self._root, self._options.pidhistory)
+            self._check = ConfigCheck(self._root, self._options.pidhistory)
         except OSError as error:  # out of processes or descriptors, or the interpreter was removed
             self.handle(CheckFinished(str(error.strerror)))
 

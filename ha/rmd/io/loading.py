@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Importing a worker's main, as its stanza names it."""
+"""Imports the main function that a worker's stanza names."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from ha.root import Root
 
 
 class LoadError(Exception):
-    """The text names the function, the error and its place."""
+    """A worker's code cannot be imported. The message names the function, the error and its file and line."""
 
 
 def load(function: WorkerFunction) -> Callable[[Root], int]:
-    """Raises LoadError."""
+    """Import and return a worker's main function. Raises LoadError."""
     command = f"{function.module}:{function.function}"
     try:
         main: object = getattr(importlib.import_module(function.module), function.function)
-    except Exception as error:  # whatever a worker's text does when imported: this worker's failure, not the caller's
+    except Exception as error:  # any error during the import must fail only this worker
         frames = traceback.extract_tb(error.__traceback__)
         files = [f" ({frame.filename}:{frame.lineno})" for frame in frames if not frame.filename.startswith("<")]
         place = files[-1] if len(files) > 1 else ""

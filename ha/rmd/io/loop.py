@@ -43,8 +43,8 @@ from ha.rmd.io.requests import Requests
 from ha.rmd.io.rmd_socket import RmdSocket
 from ha.rmd.io.spare import Spare
 from ha.rmd.io.stopping import STOP_ASKED
-from ha.rmd.io.succession import RmdMain
 from ha.rmd.io.systemd import Systemd
+from ha.rmd.io.takeover import RmdMain
 from ha.rmd.io.worker_events import WorkerEvents
 from ha.rmd.io.workers import WorkerTable
 from ha.rmd.model import MGMTD, Settings
@@ -75,7 +75,7 @@ class RootSupervisor(Supervisor):
         self._recoveries = RecoveryRunner(options, settings.recoveries, poller, log)
         self._guard = Guard(
             root, settings, workers=workers, channel=channel, lease=lease, poller=poller, log=log,
-            on_application_event=self._recoveries.heard, reset=lifecycle.reset,
+            on_application_event=self._recoveries.on_client_event, reset=lifecycle.reset,
         )  # fmt: skip
         self._requests = Requests(options, workers, self._socket, lease, lifecycle, poller)
         self._head_start = HeadStart(workers, log)
@@ -120,7 +120,7 @@ class RootSupervisor(Supervisor):
         events.clear()
         self.options.setsignals()
         self._poller.wake_on_signals()
-        handover.let_signals_in()
+        handover.unblock_signals()
         try:
             self._socket.listen(self._requests)
             for config in self.options.process_group_configs:
@@ -193,8 +193,8 @@ class RootSupervisor(Supervisor):
         down_since = None
         for together in rounds(former.workers):
             down_since = clock.now()
-            for worker in handover.end(together, UNCONFIRMED_KILL_MS):
-                seen = evidence.of_the_hung(worker.pid)
+            for worker in handover.kill_and_reap(together, UNCONFIRMED_KILL_MS):
+                seen = evidence.describe_process(worker.pid)
                 self._lifecycle.reset(f"{worker.name} (pid {worker.pid}) was killed but has not exited: {seen}")
             for worker in together:
                 if output := handover.last_output(worker):
@@ -213,7 +213,7 @@ class RootSupervisor(Supervisor):
         self.tick()
         self._check_readiness()
         self._check_root()
-        for warning in self.workers.stops_by_hand.warnings(clock.now()):
+        for warning in self.workers.manual_stops.warnings(clock.now()):
             self._log.critical(warning)
         self._log.flush()
         self._guard.turn()
@@ -232,17 +232,17 @@ class RootSupervisor(Supervisor):
         """
         turn_at = clock.now() + math.ceil(self._idle_time_s() * 1000)
         poll = self._poller.prepare({**self.options.get_socket_map(), **self.get_process_map()})
-        self._guard.clear_news()
+        self._guard.on_turn_taken()
         while True:
             ready = poll.poll(max(0, min(turn_at, self._guard.due()) - clock.now()))
             now = clock.now()
             for descriptor, mask in ready:
                 self._poller.dispatch(descriptor, mask)
             others = any(descriptor != self._guard.descriptor for descriptor, _ in ready)
-            if now >= turn_at or others or self._guard.has_news:
+            if now >= turn_at or others or self._guard.needs_turn:
                 return
             self._guard.turn()
-            if self._guard.has_news:
+            if self._guard.needs_turn:
                 return
 
     def _idle_time_s(self) -> float:

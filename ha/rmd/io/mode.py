@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Whether a node has a CRM. `ha status` asks that too, so nothing dear is imported here."""
+"""Finds out whether a node runs with a CRM or in haresources mode."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from ha.saved_text import MAX_CONFIG_BYTES, ConfigError, decoded_with_raw_bytes
 
 
 def haresources_mode(root: Root) -> bool:
-    """No CRM: there is a haresources file, and ha.cf turns the CRM off or does not name it, as in Heartbeat 3.0.6.
+    """Return True if the node has no CRM: haresources exists, and ha.cf does not enable the CRM, as in Heartbeat 3.0.6.
 
-    A mistake in ha.cf is told by the heartbeat worker. Nothing is read but the one directive.
+    Errors in ha.cf are ignored here, because the heartbeat worker reports them.
     """
     folder = f"{root.prefix}/etc/ha.d"
     if not os.path.isfile(f"{folder}/haresources") or not os.path.isfile(f"{folder}/ha.cf"):

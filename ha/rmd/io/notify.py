@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""rmd's part of NOTIFY_SOCKET: makes a socket for each program before it is executed, and remembers its promises.
+"""Creates a NOTIFY_SOCKET for each external program, and remembers the deadlines that the program has announced.
 
-Why each has one of its own: ha.apphbd.io.notices, where they are heard.
+apphbd reads the sockets. `ha.apphbd.io.notices` explains why each program has its own.
 """
 
 from __future__ import annotations
@@ -22,37 +22,37 @@ from ha.rmd.model.notify import NotifySettings
 from ha.root import Root
 
 PLACE = "/run/ha-notify"
-"""Beside the run directory, not in it: any program's user must be able to pass through. None but rmd's may write."""
+"""The folder of the sockets. It is outside the run directory, because every program's user must be able to reach it."""
 
 MAX_PATH_BYTES = 107
-"""unix(7): sun_path with its NUL."""
+"""The longest socket path: sun_path of unix(7) without its NUL."""
 
 
 class NotifySocket:
-    """One start of one program."""
+    """The sd_notify socket and monitoring state of one run of an external program."""
 
     def __init__(self, root: Root, program: str, settings: NotifySettings, uid: int) -> None:
-        """`uid`: whose processes may send. Raises OSError; its text can be told to an operator."""
+        """Create the socket, writable only by `uid`. Raises OSError with a message for the operator."""
         self._settings = settings
         self.path = _place(root) / program
         if len(os.fsencode(self.path)) > MAX_PATH_BYTES:
             raise OSError(errno.ENAMETOOLONG, f"the socket path {self.path} is too long: choose a shorter name")
-        self.heard = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
+        self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
         try:
             self._bind(uid)
         except BaseException:
-            self.heard.close()
+            self.socket.close()
             raise
         self._watchdog_ms = settings.watchdog_ms
         self._start_deadline_ms = settings.start_deadline_ms
         self._main_pid: int | None = None
 
     def _bind(self, uid: int) -> None:
-        self.heard.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
+        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
         self.path.unlink(missing_ok=True)
         former = os.umask(0o177)
         try:
-            self.heard.bind(str(self.path))
+            self.socket.bind(str(self.path))
         finally:
             os.umask(former)
         if uid != os.geteuid():
@@ -60,22 +60,23 @@ class NotifySocket:
 
     def close(self) -> None:
         self.path.unlink(missing_ok=True)
-        self.heard.close()
+        self.socket.close()
 
-    def tell(self, environment: MutableMapping[str, str]) -> None:
-        """In the fork: what the program is told by its environment."""
+    def set_environment(self, environment: MutableMapping[str, str]) -> None:
+        """In the fork, set NOTIFY_SOCKET and the watchdog variables in the program's environment."""
         environment["NOTIFY_SOCKET"] = str(self.path)
         if self._settings.watchdog_ms:
             environment["WATCHDOG_USEC"] = str(self._settings.watchdog_ms * 1000)
             environment["WATCHDOG_PID"] = str(os.getpid())
 
-    # What it has promised --------------------------------------------------------------------------------------------
+    # Announced deadlines ---------------------------------------------------------------------------------------------
 
     @property
     def owes_ready(self) -> bool:
         return self._start_deadline_ms > 0
 
     def expectation(self, program: str, pid: int) -> ExpectProgram:
+        """Return the message that registers the program with apphbd, with the deadlines now in effect."""
         access = self._settings.access
         assert access != "none"
         return ExpectProgram(
@@ -90,17 +91,17 @@ class NotifySocket:
     def became_ready(self) -> None:
         self._start_deadline_ms = 0
 
-    def promised(self, promised: Promised) -> None:
+    def on_promised(self, promised: Promised) -> None:
         self._watchdog_ms = promised.watchdog_ms
         self._main_pid = promised.main_pid
 
-    def ended_its_watch(self) -> None:
+    def on_stopping(self) -> None:
         self._start_deadline_ms = self._watchdog_ms = 0
 
     def kill(self, pid: int) -> None:
-        """The program, its process group, and the main process that it named: two of it would be one too many.
+        """Kill the program's process group and the process that it named as MAINPID, so that it cannot run twice.
 
-        Raises ProcessLookupError when it has ended.
+        Raises ProcessLookupError if the program has exited.
         """
         if self._main_pid is not None and self._main_pid != pid and descends(self._main_pid, pid):
             os.kill(self._main_pid, signal.SIGKILL)
@@ -123,10 +124,10 @@ def _place(root: Root) -> Path:
 
 
 def owner_of(settings: NotifySettings, program: str, uid: int | None) -> int:
-    """Whose processes may send to the program's socket; `uid`: whom it runs as, None: as rmd. Raises ConfigError.
+    """Return the uid that may send to a program's socket. `uid` is the stanza's user, or None. Raises ConfigError.
 
-    A node that does not run as root can give nothing away: there all is one user's. This asks the name service, so it
-    belongs to reading the configuration.
+    If rmd is not root, this is always rmd's own uid. The name lookup can block, so call this while reading the
+    configuration.
     """
     if os.geteuid() != 0:
         return os.geteuid()

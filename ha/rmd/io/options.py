@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Where supervisor's configuration comes from: a file rmd writes into the run directory, and the stanzas it includes.
+"""Generates supervisor's configuration file in the run directory, and reads the stanzas that it includes.
 
-Defaults of a stanza that differ from supervisor's own, so that stanzas stay short:
+To keep stanzas short, these defaults differ from supervisor's:
 
-    autorestart=unexpected with exitcodes=100   (100 as in Heartbeat: do not start me again)
+    autorestart=unexpected with exitcodes=100   (as in Heartbeat, status 100 means "do not restart")
     startsecs=0  stopwaitsecs=5  redirect_stderr=true
-    stdout_logfile=<log directory>/<name>.log, 1 MB, two kept
-    user=NAME is obeyed where rmd is root and that user exists, and passed over with a warning elsewhere
+    stdout_logfile=<log directory>/<name>.log, 1 MB, two backups
+    user=NAME applies only if rmd is root, has no root directory of its own, and that user exists
 """
 
 from __future__ import annotations
@@ -89,7 +89,10 @@ _DEFAULTS = {
 
 
 def write_configuration(root: Root, stanzas: Path, folder: Path | None = None, log_dir: Path | None = None) -> Path:
-    """Return the server's file. A check gives stand-ins for the run and log directories. Raises OSError."""
+    """Write the configuration files of supervisor and supervisorctl, and return the first one's path. Raises OSError.
+
+    A configuration check passes temporary directories as `folder` and `log_dir`.
+    """
     folder, log_dir = folder or root.run_dir, log_dir or root.log_dir
     names = {
         "run": folder,
@@ -105,8 +108,8 @@ def write_configuration(root: Root, stanzas: Path, folder: Path | None = None, l
     return folder / CONFIGURATION
 
 
-class PatientLog(loggers.RotatingFileHandler):
-    """A full disk costs lines of the log, and never rmd."""
+class FullDiskTolerantLog(loggers.RotatingFileHandler):
+    """A rotating log file that drops lines when the disk is full, instead of crashing rmd."""
 
     def doRollover(self) -> None:
         try:
@@ -120,14 +123,14 @@ class PatientLog(loggers.RotatingFileHandler):
             super().close()
 
 
-loggers.RotatingFileHandler = PatientLog
+loggers.RotatingFileHandler = FullDiskTolerantLog
 
 
 class StanzaParser(UnhosedConfigParser):
     """supervisor's parser, reading stanzas like every other configuration file instead of in the locale's encoding."""
 
     def read(self, filename: str) -> None:
-        """Raises ConfigError."""
+        """Read one file of stanzas. Raises ConfigError."""
         if not os.path.isfile(filename):  # editors leave dangling links
             return
         known = set(self.sections())
@@ -139,15 +142,15 @@ supervisor_options.UnhosedConfigParser = StanzaParser
 
 
 class WorkerConfig(ProcessConfig):
-    """A stanza whose process is a Worker."""
+    """A parsed stanza. Its process is a `ha.rmd.io.process.Worker`."""
 
     stdout_logfile: str | None
     notify = NotifySettings(access="none")
-    """Of a program; with `notify_uid`, whose processes may send to its socket."""
+    """The sd_notify settings of an external program. `notify_uid` is the user who may send to its socket."""
     notify_uid = -1
 
     def read_environment(self) -> None:
-        """Raises ConfigError."""
+        """Validate the stanza's HA_ variables and store its sd_notify settings. Raises ConfigError."""
         environment = self.environment or {}
         recovery(environment, self.name)
         if worker_function(self.command) is not None:
@@ -162,8 +165,10 @@ class WorkerConfig(ProcessConfig):
         return process
 
     def make_dispatchers(self, proc: Subprocess) -> tuple[dict[int, Any], dict[str, int]]:
-        """As supervisor's, but a worker is started also where its log cannot be opened: on a read-only disk the cluster
-        would stand still for want of a log."""
+        """Create the worker's output pipes, without a log file if that cannot be opened.
+
+        A read-only disk must not keep the workers from starting.
+        """
         try:
             return self._make_dispatchers(proc)
         except OSError as error:
@@ -178,7 +183,10 @@ class WorkerConfig(ProcessConfig):
             self.stdout_logfile = log
 
     def _make_dispatchers(self, proc: Subprocess) -> tuple[dict[int, Any], dict[str, int]]:
-        """Pipes that lead nowhere are closed again: it is tried once a second."""
+        """Create the worker's output pipes and notify socket, and close the pipes if a later step fails.
+
+        A failed start is retried every second, so pipes left open would exhaust rmd's file descriptors.
+        """
         pipes: list[dict[str, int]] = []
         make_pipes = self.options.make_pipes
 
@@ -201,7 +209,7 @@ class WorkerConfig(ProcessConfig):
 
 
 class RootOptions(ServerOptions):
-    """supervisor's options. Mistakes raise ConfigError instead of ending the process."""
+    """supervisor's options. Invalid configuration raises ConfigError instead of exiting the process."""
 
     make_worker: Callable[[WorkerConfig], Subprocess]
     _take_spare: Callable[[Subprocess], int]
@@ -245,7 +253,7 @@ class RootOptions(ServerOptions):
                 parser.set(section, option, value)
         if not parser.has_option(section, "stdout_logfile"):
             parser.set(section, "stdout_logfile", str(self.log_dir / f"{name}.log"))
-        self._judge_user(parser, section)
+        self._drop_unusable_user(parser, section)
         configs: list[ProcessConfig] = super()._processes_from_section(
             parser, section, group_name, WorkerConfig if klass in (None, ProcessConfig) else klass
         )
@@ -268,8 +276,10 @@ class RootOptions(ServerOptions):
                 raise ConfigError(f"{config.name}: HA_RESTART_WITH names {min(unknown)}, which no stanza defines")
         return groups
 
-    def _judge_user(self, parser: UnhosedConfigParser, section: str) -> None:
-        """A node in a root of its own runs as whoever started it; hacluster need not exist there."""
+    def _drop_unusable_user(self, parser: UnhosedConfigParser, section: str) -> None:
+        """Remove a stanza's `user` unless rmd can switch to it. A node with its own root directory never switches
+        users.
+        """
         if not parser.has_option(section, "user"):
             return
         user = parser.get(section, "user")
@@ -282,7 +292,7 @@ class RootOptions(ServerOptions):
         parser.remove_option(section, "user")
 
     def fork(self) -> int:
-        """supervisor's call in the middle of a spawn."""
+        """Return the pid of the process for the current spawn: the spare process, or else a new fork."""
         return self._take_spare(self._spawning) or child.fork()
 
     def setsignals(self) -> None:
@@ -290,7 +300,7 @@ class RootOptions(ServerOptions):
         signal.signal(signal.SIGPIPE, signal.SIG_IGN)
 
     def make_logger(self) -> None:
-        """Where there can be no log, rmd goes on without."""
+        """Create the logger. If the log file cannot be opened, rmd continues without it."""
         try:
             super().make_logger()
         except OSError as error:
@@ -303,16 +313,16 @@ class RootOptions(ServerOptions):
             self.logger.addHandler(handler)
 
     def openhttpservers(self, supervisord: Supervisor) -> None:
-        # A socket left by an rmd that was killed: the lock says that nobody listens there, so supervisor need not try.
+        # Remove the socket of an rmd that was killed. Holding the pid file's lock proves that it is stale.
         self.root.socket(SOCKET).unlink(missing_ok=True)
         super().openhttpservers(supervisord)
 
     def write_pidfile(self) -> None:
-        """Held by a lock from before this: see `pidfile`."""
+        """Do nothing, because `ha.rmd.io.pidfile` has already written and locked the file."""
 
 
 def _without_needless_alarm(log: Callable[..., None]) -> Callable[..., None]:
-    """supervisor calls a socket without a password critical; ours is guarded by the kernel (mode 0700)."""
+    """Wrap `log` to drop supervisor's warning about a socket without a password. File mode 0700 protects the socket."""
 
     def critical(text: str, **keywords: Any) -> None:
         if "without any HTTP" not in text:
@@ -322,10 +332,10 @@ def _without_needless_alarm(log: Callable[..., None]) -> Callable[..., None]:
 
 
 class _StderrHandler(loggers.Handler):
-    """To standard error, where it takes the line at once: rmd waits for no terminal and no pipe."""
+    """Logs to standard error, and drops a line if writing it would block."""
 
     def close(self) -> None:
-        """Standard error stays open."""
+        """Leave standard error open."""
 
     def emit(self, record: Any) -> None:
         to_stderr(self.fmt % record.asdict())

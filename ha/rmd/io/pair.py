@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What rmd makes for its workers before it forks them: the channel to apphbd, and the line over which they beat."""
+"""The sockets that rmd creates for apphbd: their private channel, and the socket for the workers' heartbeats."""
 
 from __future__ import annotations
 
@@ -14,36 +14,35 @@ from ha.machine import Message
 from ha.rmd.model import APPHBD, Settings
 
 BUSY_DEADLINE_MS = 8_000
-"""What rmd promises before it does what may take long: reading workers' code from a slow disk, asking the name
-service for a stanza's user."""
+"""The heartbeat deadline that rmd announces before a slow step, such as loading code or looking up a user."""
 
 
 class BeatLine:
-    """The socket pair over which every worker beats and apphbd hears them, for as long as rmd lives.
+    """The socket pair on which all workers send heartbeats to apphbd. It lasts as long as rmd.
 
-    It has no name in the file system: a flood that keeps beats out, and lets the healthy look hung, would have to come
-    from a worker. The kernel says with each datagram which process has sent it (unix(7), SO_PASSCRED).
+    It has no name in the file system, so no other process can flood it and make healthy workers look hung. The kernel
+    attaches the sender's pid to each datagram (unix(7), SO_PASSCRED).
     """
 
     def __init__(self) -> None:
-        self._heard, self._said = socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC)
-        self._heard.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
-        self._heard.setblocking(False)
-        self._said.setblocking(False)
+        self._receiving, self._sending = socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC)
+        self._receiving.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
+        self._receiving.setblocking(False)
+        self._sending.setblocking(False)
 
     def end_of(self, worker: str) -> int:
-        """The descriptor that `worker` inherits."""
-        return (self._heard if worker == APPHBD else self._said).fileno()
+        """Return the descriptor that `worker` inherits: the receiving end for apphbd, else the sending end."""
+        return (self._receiving if worker == APPHBD else self._sending).fileno()
 
     def drain(self) -> None:
-        """Before a new apphbd is forked: what was said to the former one may be of workers that have ended since."""
+        """Discard queued heartbeats before a new apphbd starts, because their senders may have exited since."""
         with contextlib.suppress(BlockingIOError):
             while True:
-                self._heard.recv(MAX_DATAGRAM_BYTES)
+                self._receiving.recv(MAX_DATAGRAM_BYTES)
 
 
 class Channel:
-    """A fresh socket pair for each apphbd that is forked."""
+    """rmd's end of the socket pair to apphbd. Each new apphbd gets a new pair."""
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
@@ -51,24 +50,24 @@ class Channel:
         self._theirs: socket.socket | None = None
 
     def open(self) -> None:
-        """Before the fork."""
+        """Create a new socket pair, before apphbd is close_child_end."""
         self.close()
         self._ours, self._theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET | socket.SOCK_CLOEXEC)
         self._ours.setblocking(False)
 
     def adopt(self, descriptor: int) -> None:
-        """The end that the image before this one had: its apphbd goes on until it is replaced."""
+        """After a reload, use the inherited descriptor to reach the old apphbd until that is replaced."""
         self._ours = socket.socket(fileno=descriptor)
         self._ours.setblocking(False)
 
     def detach(self) -> int | None:
-        """Our end as a descriptor, for the image after this one; None when there is none. This object has none then."""
+        """Give up rmd's end and return its descriptor, for the next image in a reload. Return None if it is closed."""
         descriptor = None if self._ours is None else self._ours.detach()
         self._ours = None
         return descriptor
 
-    def forked(self) -> None:
-        """After the fork, in rmd: apphbd's end is apphbd's alone, so that each notices the other's end."""
+    def close_child_end(self) -> None:
+        """Close apphbd's end in rmd after the fork, so that each side gets EOF when the other exits."""
         if self._theirs is not None:
             self._theirs.close()
             self._theirs = None
@@ -89,7 +88,7 @@ class Channel:
         self._ours = self._theirs = None
 
     def beat(self, *, busy: bool = False) -> None:
-        """Say that rmd is well; `busy`: and that it may be silent for a while now."""
+        """Send rmd's heartbeat. With `busy`, extend the deadline for the next one to BUSY_DEADLINE_MS."""
         self.send(
             Beat(
                 module="rmd",
@@ -101,9 +100,10 @@ class Channel:
         )
 
     def send(self, message: Message, descriptor: int | None = None) -> bool:
-        """False when apphbd is not there or does not read; it is told everything again once it is restarted.
+        """Send a message to apphbd, optionally with a copy of `descriptor`. Return False if apphbd is absent or not
+        reading.
 
-        A `descriptor` goes along as a copy for apphbd.
+        A restarted apphbd is sent the whole state again, so a lost message needs no retry.
         """
         if self._ours is None:
             return False
@@ -117,7 +117,7 @@ class Channel:
         return True
 
     def receive(self) -> Message | None:
-        """The next message, None when there is none. Raises EOFError when apphbd's end is closed, CodecError."""
+        """Return the next message, or None if none is waiting. Raises EOFError if apphbd has closed, or CodecError."""
         assert self._ours is not None
         try:
             data = self._ours.recv(MAX_DATAGRAM_BYTES)

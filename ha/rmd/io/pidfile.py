@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One rmd per root: the pid file is held by flock(2) for as long as rmd lives, so a stale one means nothing."""
+"""The pid file, which allows one rmd per node. rmd holds a flock(2) on it, so a stale file does no harm."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ MAX_PID_DIGITS = 20
 
 
 class AlreadyRunning(Exception):
-    """Another rmd serves this root. `pid` is None when its file does not say."""
+    """Another rmd is running for this node. `pid` is None if the pid file does not contain a number."""
 
     def __init__(self, path: Path, pid: int | None) -> None:
         super().__init__(f"rmd is already running{f' with pid {pid}' if pid else ''} ({path})")
@@ -21,10 +21,10 @@ class AlreadyRunning(Exception):
 
 
 class PidFile:
-    """A context manager, as python-daemon wants it."""
+    """The locked pid file, as the context manager that python-daemon expects."""
 
     def __init__(self, path: Path, wait_ms: int = 0) -> None:
-        """`wait_ms`: how long to wait for another holder to end."""
+        """`wait_ms` is how long `acquire` waits for another rmd to release the lock."""
         self.path = path
         self._wait_ms = wait_ms
         self._descriptor = -1
@@ -39,12 +39,12 @@ class PidFile:
         self.release()
 
     def acquire(self) -> None:
-        """Raises AlreadyRunning, or OSError when the file cannot be made."""
+        """Lock the file and write this process's pid into it. Raises AlreadyRunning, or OSError."""
         while True:
             descriptor = os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
             try:
                 self._lock(descriptor)
-                # A holder that ends removes its file: what was locked must be what the name says now.
+                # An exiting rmd removes the file, so check that the locked file is still the one at this path.
                 if _same_file(descriptor, self.path):
                     break
             except BaseException:
@@ -55,13 +55,13 @@ class PidFile:
         self.write()
 
     def adopt(self, descriptor: int) -> None:
-        """The lock is held already, by a descriptor that this process has inherited."""
+        """Take over a descriptor that already holds the lock, inherited in a reload."""
         self._descriptor = descriptor
         self.write()
 
     def write(self) -> None:
-        """This process holds the lock: say so."""
-        # In this order: what is cut off first may find no room again, and rmd could not take the former one's place.
+        """Write this process's pid into the locked file."""
+        # Write before truncating: on a full disk the freed space might be lost, and a takeover would fail.
         os.ftruncate(self._descriptor, os.pwrite(self._descriptor, f"{os.getpid()}\n".encode(), 0))
 
     def fileno(self) -> int:
@@ -105,7 +105,7 @@ def _same_file(descriptor: int, path: Path) -> bool:
 
 
 def read_pid(path: Path) -> int | None:
-    """The number in a pid file, None when there is none."""
+    """Return the number in a pid file, or None if the file is missing or has no number."""
     try:
         with path.open("rb") as file:
             text = file.read(MAX_PID_DIGITS).strip()
@@ -115,7 +115,7 @@ def read_pid(path: Path) -> int | None:
 
 
 def holder(path: Path) -> int | None:
-    """The pid of the rmd that runs on this root, None when there is none. Raises OSError."""
+    """Return the pid of the rmd that has locked this pid file, or None if it is not locked. Raises OSError."""
     try:
         descriptor = os.open(path, os.O_RDWR | os.O_CLOEXEC)
     except FileNotFoundError:

@@ -78,13 +78,13 @@ class Poller:
                 writer()
         elif (dispatcher := self._served.get(descriptor)) is not None:
             self._serve(dispatcher, mask)
-        # Else an earlier one of this turn has closed it: a stranger's link for which there was no place any more.
+        # Otherwise an earlier handler of this turn has closed the descriptor.
 
     def _serve(self, dispatcher: Any, mask: int) -> None:
         try:
             if mask & ~select.POLLOUT:
                 dispatcher.handle_read_event()
-                self._bound(dispatcher)
+                self._limit_request_size(dispatcher)
             if mask & select.POLLOUT:
                 dispatcher.handle_write_event()
         except asyncore.ExitNow:
@@ -92,18 +92,20 @@ class Poller:
         except Exception:  # supervisor's own contract: the dispatcher logs what happened and closes itself
             dispatcher.handle_error()
 
-    def _bound(self, dispatcher: Any) -> None:
-        """supervisor's HTTP gathers what it is sent without a limit: here is one."""
+    def _limit_request_size(self, dispatcher: Any) -> None:
+        """Close a supervisorctl connection whose request is too large. supervisor's HTTP server has no limit of its
+        own.
+        """
         if not hasattr(dispatcher, "current_request"):
             return
         idle = dispatcher.current_request is None and not dispatcher.in_buffer and not dispatcher.ac_in_buffer
         gathered = 0 if idle else getattr(dispatcher, "gathered", 0) + dispatcher.ac_in_buffer_size
         dispatcher.gathered = gathered
         if gathered > MAX_REQUEST_BYTES:
-            self._complain(f"closing a supervisorctl connection: its request exceeds {MAX_REQUEST_BYTES} bytes")
+            self._log_rejection(f"closing a supervisorctl connection: its request exceeds {MAX_REQUEST_BYTES} bytes")
             dispatcher.close()
 
-    def _complain(self, text: str) -> None:
+    def _log_rejection(self, text: str) -> None:
         now = clock.now()
         if left_out := self._complaints.summary(now):
             self._log.warn(left_out)

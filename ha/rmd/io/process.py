@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One program of a stanza: forked from rmd's image, or executed; reaped; started again.
+"""One supervised process: a worker that is forked from rmd's image, or an external program.
 
-What differs from supervisor's Subprocess: RUNNING comes with a worker's first beat; a death is answered at once and
-repeated deaths after fractions of a second, for ever or until they are too many; what cannot be loaded is FATAL.
+Differences from supervisor's Subprocess:
+
+* A worker becomes RUNNING with its first heartbeat.
+* A process that dies is restarted at once, or within a second, until `ha.rmd.core.restarts` decides otherwise.
+* A worker whose code cannot be imported becomes FATAL.
 """
 
 from __future__ import annotations
@@ -34,7 +37,7 @@ from ha.rmd.io.systemd import VARIABLES as SYSTEMD_VARIABLES
 from ha.rmd.model import APPHBD, HEARTBEAT, Recovery, recovery, worker_function
 from ha.root import Root
 
-MAX_LAST_WORDS_BYTES = 1000
+MAX_LOG_TAIL_BYTES = 1000
 
 
 class WorkerObserver(Protocol):
@@ -54,7 +57,7 @@ class WorkerObserver(Protocol):
 
 
 class Worker(Subprocess):
-    """One supervised process: a worker that is forked from rmd, or an external program."""
+    """Starts, reaps and restarts the process of one stanza, and reports these events to `observer`."""
 
     def __init__(self, config: WorkerConfig, *, launcher: Launcher, observer: WorkerObserver, log: Log) -> None:
         super().__init__(config)
@@ -68,36 +71,36 @@ class Worker(Subprocess):
         self.restart_at: Instant | None = None
         self.start_after_stop = False
         self.start_after: Worker | None = None
-        """It is started once this one runs again, or is given up."""
+        """The next start waits until this other worker is running again, or is no longer restarted."""
         self.forked_at: Instant = 0
         self.ready_ms = 0
         self.deadline_ms = 0
-        """The silence that it promised with its first beat; 0 before."""
+        """The heartbeat deadline that the process announced with its first heartbeat; 0 before that."""
         self.hung = False
         self.was_ready = False
-        """At least once: its configuration was good enough."""
+        """The worker has become ready at least once, so its configuration is usable."""
         self.monitoring = Monitoring(config, log)
         self._unloadable = False
         self._main: Callable[[Root], int] | None = None
 
     @property
     def watched(self) -> bool:
-        """Whether it owes beats to apphbd."""
+        """True if this is a worker that must send heartbeats to apphbd."""
         return self.function is not None and self.recovery.beats and self.name != APPHBD
 
     @property
     def may_start(self) -> bool:
-        """Before a reload programs are stopped, and workers live on."""
+        """True if rmd's mode allows a start. While a reload stops the external programs, only workers are restarted."""
         return bool(self.config.options.accepts_starts or (self.config.options.reloads and self.function is not None))
 
     @property
     def is_loaded(self) -> bool:
-        """It is a worker whose code is in the image."""
+        """True if this is a worker whose code has been imported into rmd's image."""
         return self._main is not None
 
     @property
     def is_unloadable(self) -> bool:
-        """It is a worker whose code could not be imported when last tried."""
+        """True if the last attempt to import this worker's code failed."""
         return self._unloadable
 
     @property
@@ -108,7 +111,7 @@ class Worker(Subprocess):
 
     @property
     def is_wanted(self) -> bool:
-        """It runs, or will run again soon: neither stopped by hand, nor ended for good, nor given up."""
+        """True if the process is running or will be started soon, without a further request."""
         match self.state:
             case ProcessStates.STARTING | ProcessStates.RUNNING | ProcessStates.BACKOFF:
                 return True
@@ -161,7 +164,7 @@ class Worker(Subprocess):
 
     @property
     def hurried_below(self) -> int:
-        """The pid of apphbd if this is a worker that is missed, else 0."""
+        """apphbd's pid if this worker gets real-time priority while it restarts, else 0. See `realtime.hurry`."""
         return self._observer.apphbd_pid() if self.was_ready and self.watched else 0
 
     def _not_started(self) -> None:
@@ -173,7 +176,7 @@ class Worker(Subprocess):
 
     def _spawn_as_parent(self, pid: int) -> int:
         if self.name in (APPHBD, HEARTBEAT):
-            hurry(self._launcher.rmd_pid, pid)  # by an rmd that was apphbd a moment ago: the whole node is missed
+            hurry(self._launcher.rmd_pid, pid)  # takes effect only after a takeover, while the whole node is down
         result: int = super()._spawn_as_parent(pid)
         self.forked_at = clock.now()
         self.ready_ms = 0
@@ -191,12 +194,13 @@ class Worker(Subprocess):
         for variable in SYSTEMD_VARIABLES:
             os.environ.pop(variable, None)
         if self.monitoring.notify is not None:
-            self.monitoring.notify.tell(os.environ)
+            self.monitoring.notify.set_environment(os.environ)
         super()._spawn_as_child(filename, argv)
 
     def descriptors(self) -> list[int]:
-        """What its process begins with: the standard streams; of a worker also the line of beats, and apphbd's channel
-        or another's page."""
+        """Return the descriptors that the new process inherits: its standard streams, then a worker's heartbeat
+        channels.
+        """
         error = self.pipes["child_stdout" if self.config.redirect_stderr else "child_stderr"]
         streams = [self.pipes["child_stdin"], self.pipes["child_stdout"], error]
         if self.function is None:
@@ -204,29 +208,30 @@ class Worker(Subprocess):
         return [*streams, *self._launcher.inherited_descriptors(self.name, self.monitoring.pulse)]
 
     def become(self, descriptors: list[int]) -> NoReturn:
-        """In a fork, which may be older than this start: of the worker's state it knows the `descriptors` alone."""
+        """In a fork or the spare process, turn into this worker and run its main function."""
         assert self._main is not None
         self._launcher.become(self, self._main, self.recovery.rtprio, descriptors)
 
     def _prepare_child_fds(self) -> None:
-        """For programs that are executed."""
+        """Set up the standard streams of an external program before its exec."""
         child.prepare_descriptors(self.descriptors())
 
     def set_uid(self) -> str | None:
-        """In the fork, after descriptors and before main or exec. Returns why it could not be done."""
+        """In the fork, drop privileges and arrange to die with rmd. Return an error message, or None on success."""
         refusal: str | None = super().set_uid()
         if refusal is None and self.name != APPHBD:
             child.bind_to_parent(self._launcher.rmd_pid)
         return refusal
 
     def as_former(self) -> FormerWorker:
-        """Its process, for the image that comes after this one."""
+        """Describe the running process for the next image in a reload."""
         outputs = (self.pipes.get("stdout"), self.pipes.get("stderr"))
         return FormerWorker(self.name, self.pid, tuple(output for output in outputs if output is not None))
 
     # Ending ----------------------------------------------------------------------------------------------------------
 
     def finish(self, pid: int, sts: int) -> None:
+        """Handle the exit of the process, which supervisor has reaped: schedule a restart, or escalate."""
         super().finish(pid, sts)
         self._observer.on_reaped(self, pid)
         self.monitoring.close()
@@ -245,7 +250,7 @@ class Worker(Subprocess):
         too_often = f"{self.name} was restarted more than {limit}"
         match response:
             case Response.CANNOT_START:
-                self._give_up(f"{self.name} cannot start: {self._last_words()}")
+                self._give_up(f"{self.name} cannot start: {self._last_log_line()}")
             case Response.GIVE_UP:
                 self._give_up(too_often)
             case Response.RESTART_OVER_LIMIT:
@@ -276,18 +281,18 @@ class Worker(Subprocess):
         self.spawnerr = text
         self._observer.on_given_up(self, text)
 
-    def _last_words(self) -> str:
-        """The last line of its captured output: there a worker says which file and line it cannot obey."""
+    def _last_log_line(self) -> str:
+        """Return the last line of the worker's log, which names the configuration error that made it exit."""
         try:
             with open(self.config.stdout_logfile, "rb") as log:
-                log.seek(max(0, os.fstat(log.fileno()).st_size - MAX_LAST_WORDS_BYTES))
-                lines = log.read(MAX_LAST_WORDS_BYTES).decode("utf-8", "replace").splitlines()
+                log.seek(max(0, os.fstat(log.fileno()).st_size - MAX_LOG_TAIL_BYTES))
+                lines = log.read(MAX_LOG_TAIL_BYTES).decode("utf-8", "replace").splitlines()
         except (OSError, TypeError):
             return "see its log"
         return lines[-1] if lines else "see its log"
 
     def kill_hung(self) -> None:
-        """SIGKILL without supervisor's notion of a wished stop: its death is answered by a restart."""
+        """Send SIGKILL without telling supervisor to stop the process, so that its death causes a restart."""
         self.hung = True
         try:
             if self.monitoring.notify is not None:
@@ -301,7 +306,7 @@ class Worker(Subprocess):
     # States ----------------------------------------------------------------------------------------------------------
 
     def become_running(self, deadline_ms: int = 0) -> None:
-        """Its first beat has come."""
+        """Mark a starting process as RUNNING, because its first heartbeat has arrived and announced `deadline_ms`."""
         self.deadline_ms = deadline_ms
         if self.state != ProcessStates.STARTING:
             return
@@ -310,7 +315,7 @@ class Worker(Subprocess):
             self.monitoring.notify.became_ready()
         self.ready_ms = clock.now() - self.forked_at
         if self.function is not None:
-            slow_down(self.pid)  # one that runs in `ha.shell` has not waited for that
+            slow_down(self.pid)  # a worker that uses `ha.shell` has already done so itself
         if self.watched:
             self.restarts.became_ready(self.ready_ms, self.deadline_ms)
         self.delay = 0
@@ -346,7 +351,7 @@ class Worker(Subprocess):
     def change_state(self, new_state: int, expected: bool = True) -> None:
         super().change_state(new_state, expected)
         if new_state == ProcessStates.BACKOFF:
-            self.delay = 0  # supervisor's own, in whole seconds; ours is restart_at
+            self.delay = 0  # supervisor's delay counts whole seconds; `restart_at` replaces it
 
     def stop(self) -> str | None:
         self.start_after_stop = False
@@ -356,26 +361,28 @@ class Worker(Subprocess):
         return result
 
     def ensure_started(self) -> None:
-        """Repeatable. Raises nothing: what fails is in the log and in the state."""
+        """Start the process unless it is running. If it is stopping, start it afterwards. A failure is logged, not
+        raised.
+        """
         if self.state == ProcessStates.STOPPING:
             self.start_after_stop = True
         elif self.state not in RUNNING_STATES:
-            self.restarts.forgive()
+            self.restarts.clear_limit()
             self.spawn()
 
     def ensure_stopped(self, *, then_start: bool = False) -> None:
-        """Repeatable."""
+        """Stop the process if it is running. With `then_start`, start it again once it has exited."""
         if self.state in RUNNING_STATES:
             self.stop()
         self.start_after_stop = then_start
 
     @property
     def is_starting(self) -> bool:
-        """It will run soon."""
+        """True if the process is not RUNNING yet, but will be soon."""
         return self.state != ProcessStates.RUNNING and self.is_wanted
 
     def restart_after(self, other: Worker) -> bool:
-        """Stop it, and start it again when `other` runs. False when it does not run, or is stopping already."""
+        """Stop the process, and start it again once `other` is running. Return False if it is not running."""
         if self.state not in RUNNING_STATES or not self.pid:
             return False
         self.stop()
@@ -383,7 +390,7 @@ class Worker(Subprocess):
         return True
 
     def due(self) -> float | None:
-        """In how many seconds this process wants to be looked at, None: not before something happens."""
+        """Return the seconds until `transition` must be called, or None if the process waits for no timeout."""
         match self.state:
             case ProcessStates.BACKOFF:
                 if self.restart_at is None or not self.may_start:

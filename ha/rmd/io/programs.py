@@ -30,10 +30,10 @@ class ControlError(Exception):
 
 
 class Program(Struct, frozen=True):
-    """What rmd knows of a program."""
+    """The state of an external program, as rmd reports it."""
 
     state: str
-    """As supervisorctl prints it."""
+    """The state's name as supervisorctl prints it, such as RUNNING."""
     pid: int
     log: str
 

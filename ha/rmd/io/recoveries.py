@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Carries out recoverymgrd.conf: ends what is left of an application, and runs its script.
+"""Carries out recoverymgrd.conf: kills a failed application's process, and runs its recovery script.
 
-A script has a clean environment, no descriptor but the standard ones, a session of its own, and no right but its
-user's. It outlives rmd: half a restart would be worse than one of which the next rmd knows nothing. Its output goes to
-recovery.log, and not through a pipe of rmd's: an application that the script leaves behind may write there for ever.
+A script gets a clean environment, only the standard streams, its own session and only its user's privileges. It
+outlives rmd, because an interrupted recovery is worse than an untracked one. It writes directly to recovery.log and not
+to a pipe, because the application that it starts may keep the stream open forever.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from ha.rmd.model.recoverymgrd import Account, RecoveryAction
 
 LOG = "recovery.log"
 MAX_LOG_BYTES = 1024 * 1024
-"""A log that has grown beyond this is begun anew by the next script."""
+"""A log that is larger than this is truncated before the next script runs."""
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -39,18 +39,20 @@ EXIT_NOT_RUN = 127
 
 
 class Script:
-    """One that runs; supervisor's table of children holds it until it is reaped."""
+    """A running recovery script, as an entry in supervisor's table of child processes."""
 
     def __init__(self, pid: int, on_end: Callable[[str], None]) -> None:
         self._on_end = on_end
         self.pid = pid
 
     def finish(self, pid: int, status: int) -> None:
-        """supervisor's call when it has reaped the process."""
+        """Report the script's exit. supervisor calls this after reaping the process."""
         self._on_end("" if status == 0 else decode_wait_status(status)[1])
 
 
 class RecoveryRunner:
+    """The I/O adapter of `ha.rmd.core.recoveries`."""
+
     def __init__(self, options: RootOptions, actions: Sequence[RecoveryAction], poller: Poller, log: Log) -> None:
         self._options = options
         self._poller = poller
@@ -58,14 +60,14 @@ class RecoveryRunner:
         self._core = Recoveries(actions)
         self._scripts: dict[Key, Script] = {}
         self._dying: dict[Key, int] = {}
-        """Descriptors of processes whose end is awaited."""
+        """The pidfds of killed processes that have not exited yet."""
 
     @property
     def due(self) -> Instant | None:
-        """When `turn` has something to do. While the node stops nothing is begun any more: never."""
+        """When `turn` must be called next. None while rmd is exiting or reloading, because no recovery starts then."""
         return self._core.due if self._options.accepts_starts else None
 
-    def heard(self, event: ClientEvent) -> None:
+    def on_client_event(self, event: ClientEvent) -> None:
         self._step(event)
 
     def turn(self) -> None:
@@ -100,33 +102,33 @@ class RecoveryRunner:
     def _kill(self, key: Key, pid: int, uid: int) -> None:
         self._forget_dying(key)
         try:
-            life = system_calls.pidfd_open(pid)
+            pidfd = system_calls.pidfd_open(pid)
         except ProcessLookupError:
             self._step(ProcessEnded(key))
             return
         uids = _uids_of(pid)
         if uid not in uids:
-            os.close(life)
+            os.close(pidfd)
             if uids:
                 self._log.warn(f"not killing pid {pid}: it no longer belongs to uid {uid}")
             self._step(ProcessEnded(key))
             return
-        self._dying[key] = life
-        self._poller.watch(life, lambda: self._died(key))
+        self._dying[key] = pidfd
+        self._poller.watch(pidfd, lambda: self._on_process_exit(key))
         try:
-            system_calls.pidfd_send_signal(life, signal.SIGKILL)
+            system_calls.pidfd_send_signal(pidfd, signal.SIGKILL)
         except ProcessLookupError:
-            return  # it has ended meanwhile, and its descriptor says so
+            return  # it has exited meanwhile, so its pidfd is readable
 
-    def _died(self, key: Key) -> None:
+    def _on_process_exit(self, key: Key) -> None:
         self._forget_dying(key)
         self._step(ProcessEnded(key))
 
     def _forget_dying(self, key: Key) -> None:
-        life = self._dying.pop(key, None)
-        if life is not None:
-            self._poller.unwatch(life)
-            os.close(life)
+        pidfd = self._dying.pop(key, None)
+        if pidfd is not None:
+            self._poller.unwatch(pidfd)
+            os.close(pidfd)
 
     # The script ------------------------------------------------------------------------------------------------------
 
@@ -156,7 +158,7 @@ class RecoveryRunner:
 
     @staticmethod
     def _end(script: Script) -> None:
-        """Not reaped yet, so its number is still its own."""
+        """Kill a script's process group. The script is not reaped yet, so its pid cannot have been reused."""
         try:
             os.killpg(script.pid, signal.SIGKILL)
         except ProcessLookupError:
@@ -194,7 +196,7 @@ class RecoveryRunner:
 
 
 def environment_of(account: Account, event: ClientEvent) -> dict[str, str]:
-    """All that a script finds in its environment."""
+    """Return the complete environment of a recovery script."""
     return {
         "PATH": PATH,
         "HOME": account.home,
@@ -211,7 +213,7 @@ def environment_of(account: Account, event: ClientEvent) -> dict[str, str]:
 
 
 def _why_not(path: str, account: Account) -> str:
-    """Why the script is not run: somebody else could have written what runs with this user's rights. "" when it is."""
+    """Return why the script must not be run, or "" if it may be. It must not be writable by other users."""
     try:
         found = os.stat(path)
     except OSError as error:
@@ -226,7 +228,7 @@ def _why_not(path: str, account: Account) -> str:
 
 
 def _uids_of(pid: int) -> set[int]:
-    """Real, effective, saved and file system's; empty for a process that has ended."""
+    """Return the real, effective, saved and file system uids of a process; the set is empty if it has exited."""
     try:
         with open(f"/proc/{pid}/status", encoding="utf-8", errors="replace") as file:
             line = next((line for line in file if line.startswith("Uid:")), "")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""rmd.sock: what the crmd and programs ask of rmd."""
+"""Handles the requests that workers and command-line tools send on rmd.sock."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from ha.rmd.msg import (
 CRMD = Local("crmd")
 LRMD = Local("lrmd")
 HARESOURCES = Local("haresources")
-"""Without a CRM: it leaves and stops resources, as crmd and lrmd do."""
+"""On a node without a CRM, this worker takes the roles of crmd and lrmd."""
 
 
 class Requests:
@@ -54,7 +54,7 @@ class Requests:
     def now(self) -> Instant:
         return clock.now()
 
-    # The door's host -------------------------------------------------------------------------------------------------
+    # Callbacks of the socket -----------------------------------------------------------------------------------------
 
     def watch(self, descriptor: int, on_readable: Callable[[], None]) -> None:
         self._poller.watch(descriptor, on_readable)
@@ -75,7 +75,7 @@ class Requests:
             self._lifecycle.handle(Connected(peer))
 
     def unlinked(self, peer: Local | Client) -> None:
-        """A worker's end is noticed by its process."""
+        """Do nothing, because rmd learns of a worker's exit by reaping it."""
 
     def heard(self, peer: Local | Client, message: Message) -> None:
         if isinstance(message, GetWorkers):
@@ -86,7 +86,7 @@ class Requests:
             return
         match message:
             case StartWorker(worker=name) | StopWorker(worker=name):
-                self._order(name, start=isinstance(message, StartWorker), sender=peer)
+                self._start_or_stop(name, start=isinstance(message, StartWorker), sender=peer)
             case LeftCluster() if peer in (CRMD, HARESOURCES):
                 self._lifecycle.handle(message)
             case ResourcesStopped() if peer in (LRMD, HARESOURCES):
@@ -101,14 +101,14 @@ class Requests:
             case _:
                 self._socket.complain(f"ignoring unexpected message {type(message).__name__} from {peer}")
 
-    def _order(self, name: str, *, start: bool, sender: Local | Client) -> None:
+    def _start_or_stop(self, name: str, *, start: bool, sender: Local | Client) -> None:
         worker = self._workers.find(name)
         if worker is None:
             self._socket.complain(f"ignoring a request from {sender} for {name}, which no stanza defines")
         elif start and self._options.accepts_starts:
             worker.ensure_started()
         elif not start and isinstance(sender, Client):
-            self._workers.stop_by_hand(worker)
+            self._workers.stop_manually(worker)
         elif not start:
             worker.ensure_stopped()
 

@@ -16,7 +16,10 @@ RB_AUTOBOOT = 0x01234567
 
 
 def reset_machine(how: Reset, root: Root) -> str:
-    """Does not return where it succeeds for SYSRQ and REBOOT; else returns what is left to happen, as a sentence."""
+    """Reset the machine. If the call returns, its result is a sentence for the log about the outcome.
+
+    SYSRQ and REBOOT do not return when they succeed.
+    """
     match how:
         case Reset.SYSRQ:
             try:

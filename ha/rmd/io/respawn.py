@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The programs that ha.cf has a node without a CRM run beside its services (respawn, failfast), as stanzas.
+"""Converts the `respawn` and `failfast` lines of ha.cf into stanzas, for a node without a CRM.
 
-A program that exits with 100 is not started again, as in Heartbeat 3.0.6. One of failfast is started again once a day:
-the next time the machine is reset.
+A program that exits with status 100 is not restarted, as in Heartbeat 3.0.6. A `failfast` program is restarted once;
+its second failure within a day resets the machine.
 """
 
 from __future__ import annotations
@@ -29,7 +29,9 @@ _ENVIRONMENT = {"respawn": 'HA_ESCALATION="keep"', "failfast": 'HA_ESCALATION="r
 
 
 def respawn_stanzas(root: Root) -> str:
-    """Empty with a CRM, where these directives are not acted on. A program of nobody is left out, and told of."""
+    """Return the stanzas as text; empty on a node with a CRM. A program whose user is unknown is skipped with a
+    warning.
+    """
     if not haresources_mode(root):
         return ""
     taken, found = set(WITHOUT_CRM), []
@@ -68,7 +70,7 @@ def _for_supervisor(command: str) -> str:
 
 
 def _exists(user: str) -> bool:
-    """Else supervisor's `user` would be passed over, and the program be root's."""
+    """Return True if the user exists. rmd would run the program of an unknown user as root."""
     try:
         return pwd.getpwnam(user).pw_name == user
     except KeyError:

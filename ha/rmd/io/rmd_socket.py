@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import os
 
-from ha.apphbd.io.links import Door, Host
+from ha.apphbd.io.links import Host, MessageSocket
 from ha.machine import Client, Local, Message
 from ha.rmd.io import clock
 from ha.root import Root
@@ -17,22 +17,22 @@ class RmdSocket:
     def __init__(self, root: Root, node: str) -> None:
         self._root = root
         self._node = node
-        self._door: Door | None = None
+        self._socket: MessageSocket | None = None
 
     def listen(self, host: Host) -> None:
         incarnation = f"{self._node}-{os.getpid()}-{clock.now():x}"
-        self._door = Door("rmd", self._node, incarnation, self._root, host)
+        self._socket = MessageSocket("rmd", self._node, incarnation, self._root, host)
 
     def send(self, to: Local | Client, message: Message) -> None:
         """Send a message, or drop it if the peer is not connected."""
-        if self._door is not None:
-            self._door.send(to, message)
+        if self._socket is not None:
+            self._socket.send(to, message)
 
     def complain(self, text: str) -> None:
         """Log a peer's invalid request, with a rate limit."""
-        assert self._door is not None
-        self._door.complain(text)
+        assert self._socket is not None
+        self._socket.complain(text)
 
     def close(self) -> None:
-        if self._door is not None:
-            self._door.close()
+        if self._socket is not None:
+            self._socket.close()

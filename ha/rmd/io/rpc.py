@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What supervisorctl calls: supervisor's own interface, but a vital worker does not stay stopped (ha.rmd.core.vital).
+"""The XML-RPC interface that supervisorctl calls. It restarts a vital worker after a stop (`ha.rmd.core.vital`).
 
-Every method whose name begins without an underscore can be called from outside. One that returns a function is asked
-again until that returns something other than NOT_DONE_YET.
+Every method without a leading underscore can be called remotely. If a method returns a function, supervisor polls that
+until it returns something other than NOT_DONE_YET.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from ha.rmd.io.loop import RootSupervisor
 from ha.rmd.io.process import Worker
 
 ASK_AGAIN_S = 0.05
-"""As supervisor's own calls."""
+"""The polling interval of an unfinished call, the same as in supervisor."""
 
 
 class RootInterface(SupervisorNamespaceRPCInterface):
@@ -30,7 +30,7 @@ class RootInterface(SupervisorNamespaceRPCInterface):
         self._channel = supervisord.channel
 
     def reloadConfig(self) -> Any:
-        """`reread` and `update`. A name service that is slow to find a stanza's user makes no frozen rmd."""
+        """Reread the stanzas. rmd extends its heartbeat deadline meanwhile, because looking up a user can be slow."""
         self._channel.beat(busy=True)
         try:
             return super().reloadConfig()
@@ -43,12 +43,12 @@ class RootInterface(SupervisorNamespaceRPCInterface):
         if worker is None or not worker.recovery.vital or worker.state not in RUNNING_STATES:
             return super().stopProcess(name, wait)
         former = worker.pid
-        self._workers.stop_by_hand(worker)
-        # By its number: it is never seen in the state STOPPED.
+        self._workers.stop_manually(worker)
+        # Compare pids, because the worker is restarted before its state STOPPED can be seen.
         return self._deferred(lambda: NOT_DONE_YET if wait and former and worker.pid == former else True)
 
     def stopProcessGroup(self, name: str, wait: bool = True) -> Any:
-        """`update` begins with this, and would go on to remove a group that runs again."""
+        """Stop a group, but refuse if it is vital and `supervisorctl update` is about to remove or replace it."""
         _, changed, removed = self.supervisord.diff_to_active()
         if any(config.name == name for config in (*changed, *removed)):
             workers = self.supervisord.process_groups[name].processes.values()
@@ -58,12 +58,12 @@ class RootInterface(SupervisorNamespaceRPCInterface):
         return super().stopProcessGroup(name, wait)
 
     def startProcess(self, name: str, wait: bool = True) -> Any:
-        """The second half of a restart succeeds, although rmd has been quicker."""
+        """Start a process. This also succeeds for a vital worker that rmd has already restarted after a manual stop."""
         self._update("startProcess")
         _, worker = self._getGroupAndProcess(name)
-        if worker is None or worker.name not in self._workers.stops_by_hand:
+        if worker is None or worker.name not in self._workers.manual_stops:
             return super().startProcess(name, wait)
-        self._workers.stops_by_hand.started(worker.name)
+        self._workers.manual_stops.started(worker.name)
         if not worker.is_wanted:
             return super().startProcess(name, wait)
 
@@ -86,14 +86,14 @@ class RootInterface(SupervisorNamespaceRPCInterface):
 
     def _start_all(self, processes: list[tuple[Any, Worker]], wait: bool) -> Any:
         def is_to_start(worker: Worker) -> bool:
-            return bool(isNotRunning(worker)) or worker.name in self._workers.stops_by_hand
+            return bool(isNotRunning(worker)) or worker.name in self._workers.manual_stops
 
         return self._deferred(make_allfunc(processes, is_to_start, self.startProcess, wait=wait))
 
     def _interpretProcessInfo(self, info: dict[str, Any]) -> str:
-        """supervisorctl prints nothing but "stopped" for a stop that succeeds: `status` is where it can be told."""
+        """Return a process's description for `supervisorctl status`, with a note if a manual stop was undone."""
         description: str = super()._interpretProcessInfo(info)
-        if info["name"] in self._workers.stops_by_hand:
+        if info["name"] in self._workers.manual_stops:
             return f"{description}; vital, so restarted after a manual stop. {ADVICE}"
         return description
 

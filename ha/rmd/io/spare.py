@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A fork of rmd that waits to become the next worker: forking is a quarter of the time in which a worker is missed.
+"""A spare fork of rmd that waits to become the next worker. Forking would take a quarter of a restart's time.
 
-    rmd ── the worker's name, its descriptors ──► spare
+    rmd ── the worker's name and descriptors ──► spare
 
-It only saves time. Where there is none, or it is older than the worker's stanza, the worker is forked as ever. It ends
-when it reads the end of its socket, and so with rmd.
+This is only an optimisation. If there is no spare, or it is older than the worker's stanza, the worker is forked
+normally. The spare exits when its socket closes, and so together with rmd.
 """
 
 from __future__ import annotations
@@ -27,27 +27,27 @@ from ha.rmd.io.process import Worker
 from ha.rmd.io.workers import WorkerTable
 from ha.runner.process import keep_only
 
-REST_MS = 300
-"""Between one spare's end and the next one's fork: the recovery that it was needed for has the processors."""
+FORK_DELAY_MS = 300
+"""The pause before the next spare is forked, which leaves the CPUs to the worker that is restarting."""
 MAX_NAME_BYTES = 4096
 MAX_DESCRIPTORS = 8
 
 
 class Spare:
-    """rmd's side. `pid` is 0 while there is none."""
+    """Creates the spare process and turns it into a worker. `pid` is 0 while there is none."""
 
     def __init__(self, options: RootOptions, node: str, workers: WorkerTable) -> None:
         self._options = options
         self._node = node
         self._workers = workers
         self.pid = 0
-        self._order: socket.socket | None = None
+        self._socket: socket.socket | None = None
         self._known: list[Worker] = []
         self._fork_at: Instant = 0
 
     @property
     def due(self) -> Instant | None:
-        """When the next one is to be forked. Never while a worker starts: its first beat brings another turn."""
+        """When the next spare must be forked; None if none is needed, or while a worker is starting."""
         if self.pid or not self._options.accepts_starts:
             return None
         workers = [worker for worker in self._workers.all() if worker.is_loaded]
@@ -57,62 +57,62 @@ class Spare:
 
     def turn(self) -> None:
         if (due := self.due) is not None and clock.now() >= due:
-            self._rest()
-            with contextlib.suppress(OSError):  # no process to be had: a worker's own fork will tell of that
+            self._forget()
+            with contextlib.suppress(OSError):  # the next fork of a worker will report the same error
                 self._fork()
 
     def take(self, worker: Worker) -> int:
-        """The pid of the spare, which is `worker`'s process from now on; 0: it has to be forked."""
-        if self._order is None or not any(worker is known for known in self._known):
+        """Turn the spare into `worker` and return its pid. Return 0 if the worker must be forked instead."""
+        if self._socket is None or not any(worker is known for known in self._known):
             return 0
         pid = self.pid
-        os.kill(pid, signal.SIGCONT)  # nobody has watched whether it was stopped
+        os.kill(pid, signal.SIGCONT)  # the spare is not monitored, and may have been stopped
         hurry(worker.hurried_below, pid)
         try:
-            socket.send_fds(self._order, [worker.name.encode()], worker.descriptors(), socket.MSG_NOSIGNAL)
-        except OSError:  # it has just died, or the kernel has no room for descriptors under way
+            socket.send_fds(self._socket, [worker.name.encode()], worker.descriptors(), socket.MSG_NOSIGNAL)
+        except OSError:  # it has just died, or too many descriptors are in flight
             self.dismiss()
             return 0
-        self._rest()
+        self._forget()
         return pid
 
     def dismiss(self) -> None:
-        """It is reaped like any child."""
+        """Kill the spare process, if there is one."""
         if self.pid:
             os.kill(self.pid, signal.SIGKILL)
-        self._rest()
+        self._forget()
 
     def finish(self, pid: int, status: int) -> None:
-        """supervisor's call when it has reaped one that never became a worker."""
+        """Forget a spare that exited unused. supervisor calls this after reaping the process."""
         if pid == self.pid:
-            self._rest()
+            self._forget()
 
-    def _rest(self) -> None:
-        if self._order is not None:
-            self._order.close()
-        self.pid, self._order, self._fork_at = 0, None, clock.now() + REST_MS
+    def _forget(self) -> None:
+        if self._socket is not None:
+            self._socket.close()
+        self.pid, self._socket, self._fork_at = 0, None, clock.now() + FORK_DELAY_MS
 
     def _fork(self) -> None:
-        """Raises OSError."""
+        """Fork a new spare process. Raises OSError."""
         self._known = [worker for worker in self._workers.all() if worker.is_loaded]
-        self._order, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET | socket.SOCK_CLOEXEC)
+        self._socket, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET | socket.SOCK_CLOEXEC)
         with theirs:
             try:
                 self.pid = child.fork()
             except OSError:
-                self._rest()
+                self._forget()
                 raise
             if self.pid == 0:
                 self._wait(theirs.detach())
         self._options.pidhistory[self.pid] = self
 
     def _wait(self, descriptor: int) -> NoReturn:
-        """In the fork."""
+        """In the spare process, wait for a worker's name and descriptors, then become that worker."""
         try:
             child.begin(executes=False)
-            with socket.socket(fileno=keep_only(descriptor)) as order:
+            with socket.socket(fileno=keep_only(descriptor)) as link:
                 setproctitle(f"ha-spare {self._node}")
-                name, descriptors, _, _ = socket.recv_fds(order, MAX_NAME_BYTES, MAX_DESCRIPTORS)
+                name, descriptors, _, _ = socket.recv_fds(link, MAX_NAME_BYTES, MAX_DESCRIPTORS)
             if name:
                 next(worker for worker in self._known if worker.name == name.decode()).become(descriptors)
         except BaseException:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What systemd is told. Source: sd_notify(3), sd_watchdog_enabled(3): datagrams to $NOTIFY_SOCKET."""
+"""Sends readiness and watchdog notifications to systemd. Source: sd_notify(3), sd_watchdog_enabled(3)."""
 
 from __future__ import annotations
 
@@ -8,18 +8,19 @@ import socket
 from collections.abc import Mapping
 
 VARIABLES = ("NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID")
-"""Kept from the workers: only the root pair speaks to systemd."""
+"""systemd's environment variables. Only rmd and apphbd keep them."""
 
 
 class Systemd:
-    """Without NOTIFY_SOCKET in the environment every call is without effect."""
+    """A client of systemd's NOTIFY_SOCKET. If that variable is not set, every call does nothing."""
 
     def __init__(self, environment: Mapping[str, str]) -> None:
         address = environment.get("NOTIFY_SOCKET", "")
         self._address = "\0" + address[1:] if address.startswith("@") else address
         usec = environment.get("WATCHDOG_USEC", "")
         self.watchdog_interval_ms = int(usec) // 2000 if self._address and usec.isdigit() else 0
-        """Half of WatchdogSec; 0 when systemd does not watch. WATCHDOG_PID is another's after a takeover."""
+        """Half of WatchdogSec, or 0 if it is not set. WATCHDOG_PID is ignored, because the pid changes in a takeover.
+        """
 
     @property
     def present(self) -> bool:
@@ -32,7 +33,7 @@ class Systemd:
             try:
                 out.sendto("\n".join(lines).encode(), self._address)
             except OSError:
-                return  # systemd is behind or gone: it will judge by its own watchdog
+                return  # systemd is busy or gone; its own timeouts cover a lost notification
 
     def ready(self, status: str) -> None:
         self.tell("READY=1", f"MAINPID={os.getpid()}", f"STATUS={status}")

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Whether a node could begin with the code and the configuration that are there now, tried beside it.
+"""The configuration check: finds out whether the installed code and configuration could start a node.
 
-A mistake is told where the node runs on. A rmd that finds it when it has executed itself anew, or a worker that cannot
-start, costs the node its workers, and at worst the services their only copy.
+It runs beside the running node, which is unaffected by a failure. Finding the same error after a reload would cost the
+node its workers, and could interrupt its services.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from ha.rmd.io.directories import DirectoryError, check_root_name, prepare, stan
 from ha.rmd.io.loading import LoadError, load
 from ha.rmd.io.options import RootOptions, write_configuration
 from ha.rmd.io.pidfile import holder
-from ha.rmd.io.succession import package_path
+from ha.rmd.io.takeover import package_path
 from ha.rmd.model import WorkerFunction, worker_function
 from ha.root import Root
 
@@ -36,7 +36,7 @@ _PLACE = re.compile(r".+?:\d+: ")
 
 
 def verify(root: Root, *, is_starting: bool = False) -> None:
-    """Prepare the node's directories, and raise ConfigError with all its `problems`. Raises DirectoryError too."""
+    """Prepare the node's directories and check it. Raises ConfigError with all `problems`, or DirectoryError."""
     prepare(root)
     if found := problems(root, is_starting=is_starting):
         raise ConfigError("\n".join(found))
@@ -121,7 +121,7 @@ def _scratch_directory(root: Root) -> Iterator[str]:
 
 
 def refused(root: Root) -> bool:
-    """`verify` in a fork, for a process that must not load anything yet; the reason goes to standard error."""
+    """Run `verify` in a fork, so that this process loads no code. If it fails, print the reason and return True."""
     pid = os.fork()
     if pid == 0:
         status = 1
@@ -135,26 +135,26 @@ def refused(root: Root) -> bool:
     return os.waitpid(pid, 0)[1] != 0
 
 
-class Trial:
-    """`rmd --check` by the interpreter that would be executed, as a child of rmd's. `reason`: None while it is at work,
-    "" when nothing is wrong."""
+class ConfigCheck:
+    """A running `rmd --check` in a fresh interpreter, which rmd starts before a reload."""
 
     def __init__(self, root: Root, children: MutableMapping[int, object]) -> None:
-        """`children` is supervisor's table of those that it reaps."""
+        """Start the check, and add it to `children`, supervisor's table of child processes. Raises OSError."""
         self.reason: str | None = None
-        self._said = system_calls.memfd_create("trial", system_calls.MFD_CLOEXEC)
+        """None while the check runs, "" if it has passed, otherwise its error output."""
+        self._output = system_calls.memfd_create("trial", system_calls.MFD_CLOEXEC)
         command = [sys.executable, "-P", "-m", "ha.rmd", "--check", *(["--root", root.prefix] if root.prefix else [])]
         self.pid = os.posix_spawn(
             command[0], command, {**os.environ, "PYTHONPATH": os.pathsep.join(package_path())},
-            file_actions=[(os.POSIX_SPAWN_DUP2, self._said, number) for number in (1, 2)], setsigmask=(),
+            file_actions=[(os.POSIX_SPAWN_DUP2, self._output, number) for number in (1, 2)], setsigmask=(),
         )  # fmt: skip
         children[self.pid] = self
 
     def finish(self, pid: int, status: int) -> None:
-        """supervisor's call when it has reaped the process."""
-        said = os.pread(self._said, MAX_REASON_BYTES, 0).decode("utf-8", "replace").strip()
-        os.close(self._said)
-        self.reason = (said or f"the configuration check ended with wait status {status}") if status else ""
+        """Store the check's result. supervisor calls this after reaping the process."""
+        output = os.pread(self._output, MAX_REASON_BYTES, 0).decode("utf-8", "replace").strip()
+        os.close(self._output)
+        self.reason = (output or f"the configuration check ended with wait status {status}") if status else ""
 
     def end(self) -> None:
         os.kill(self.pid, signal.SIGKILL)

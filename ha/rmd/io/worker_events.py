@@ -34,13 +34,13 @@ class WorkerEvents:
         return 0 if apphbd is None else apphbd.pid
 
     def on_forked(self, worker: Worker) -> None:
-        self._guard.forked(worker)
+        self._guard.on_forked(worker)
 
     def on_ready(self, worker: Worker) -> None:
         self._head_start.on_ready(worker)
 
     def on_reaped(self, worker: Worker, pid: int) -> None:
-        self._guard.ended(worker, pid)
+        self._guard.on_reaped(worker, pid)
 
     def on_restarting(self, worker: Worker) -> None:
         restart_with = {other.name: other.recovery.restart_with for other in self._workers.all()}

@@ -12,7 +12,7 @@ from supervisor.states import ProcessStates
 
 from ha.apphbd.io.process_groups import kill_groups
 from ha.rmd.core.departure import Managers
-from ha.rmd.core.vital import StopsByHand
+from ha.rmd.core.vital import ManualStops
 from ha.rmd.io import clock
 from ha.rmd.io.process import Worker
 from ha.rmd.model import CRMD, HARESOURCES, LRMD, MGMTD
@@ -25,7 +25,7 @@ class WorkerTable:
         self._process_groups = process_groups
         self._groups: list[Any] | None = None
         self._workers: list[Worker] | None = None
-        self.stops_by_hand = StopsByHand()
+        self.manual_stops = ManualStops()
 
     def invalidate(self) -> None:
         """Drop the cached order, because a group is being added or removed."""
@@ -65,12 +65,12 @@ class WorkerTable:
             haresources=without_crm is not None,
         )
 
-    def stop_by_hand(self, worker: Worker) -> None:
+    def stop_manually(self, worker: Worker) -> None:
         """Stop a worker for an operator. A vital worker is restarted as soon as it has exited."""
         comes_back = worker.recovery.vital and worker.is_wanted
         worker.ensure_stopped(then_start=comes_back)
         if comes_back:
-            self.stops_by_hand.stopped(worker.name, clock.now())
+            self.manual_stops.stopped(worker.name, clock.now())
 
     def stop_programs(self) -> bool:
         """Ask all external programs to stop, and return True if none is running any more."""

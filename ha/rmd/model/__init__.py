@@ -1,18 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What rmd is configured with: rmd.cf, and what a worker's stanza says beyond supervisor's own keys.
+"""rmd's configuration: rmd.cf, and the HA_ variables of a stanza.
 
-A stanza stays in supervisor's stock syntax. Its `command` is either a program's path, or `package.module:function`: a
-worker that is forked from rmd's own image. What supervisor has no key for stands in `environment=`:
+A stanza uses supervisor's normal syntax. Its `command` is either the path of an external program, or
+`package.module:function` for a worker that is forked from rmd's image. Settings that supervisor lacks go into
+`environment=`:
 
-    HA_START_DEADLINE_MS  silence after the first fork that counts as hung; 0: this worker does not beat   (10000)
-    HA_RESTARTS           restarts in a number of seconds that are too many                                (30/60)
-    HA_ESCALATION         what happens then: keep, leave, stop or reset                                    (leave)
-    HA_RESTART_WITH       other stanzas, separated by commas: when one of them dies, this one is started anew too,
-                          after it                                                                         (none)
+    HA_START_DEADLINE_MS  deadline for the first heartbeat; 0: the worker sends no heartbeats              (10000)
+    HA_RESTARTS           the restart limit, as restarts/seconds                                           (30/60)
+    HA_ESCALATION         what happens beyond that limit: keep, leave, stop or reset                       (leave)
+    HA_RESTART_WITH       comma-separated stanzas: when one of them dies, this one restarts after it       (none)
     HA_RTPRIO             real-time priority of a worker and its threads, where permitted; 0: none         (0)
-    HA_VITAL              yes: the node is not safe without it; stopped by hand, it is started again       (no)
+    HA_VITAL              yes: the node is not safe without it, so it is restarted after a manual stop     (no)
 
-What a program's stanza may say beyond that is in ha.rmd.model.notify.
+`ha.rmd.model.notify` lists further variables for external programs.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ CRMD = "crmd"
 LRMD = "lrmd"
 HARESOURCES = "haresources"  # instead of both, on a node without a CRM
 HEARTBEAT = "heartbeat"
-"""While it is silent the other nodes count the milliseconds."""
+"""The worker whose outage the other nodes are timing: after deadtime they declare this node dead."""
 MGMTD = "mgmtd"
 """This program counts for neither readiness nor health, and no shutdown waits for it."""
 
@@ -40,34 +40,33 @@ _FUNCTION = re.compile(r"(?P<module>[A-Za-z_]\w*(?:\.[A-Za-z_]\w*)*):(?P<functio
 
 
 class WorkerFunction(Struct, frozen=True):
-    """`function(root) -> int` of a module: a worker's main, called in a fork of rmd."""
+    """Names a worker's main function, `function(root) -> int`, which is called in a fork of rmd."""
 
     module: str
     function: str
 
 
 def worker_function(command: str) -> WorkerFunction | None:
-    """None when the command is a program to be executed."""
+    """Parse a stanza's command as `module:function`. Return None if it is an external program instead."""
     match = _FUNCTION.fullmatch(command.strip())
     return WorkerFunction(match["module"], match["function"]) if match else None
 
 
 class Escalation(Enum):
-    """What follows when a worker has to be restarted too often."""
+    """What rmd does when a worker exceeds its restart limit."""
 
     KEEP = "keep"
-    """Go on restarting it, once a second."""
+    """Keep restarting the worker, once a second."""
     LEAVE = "leave"
-    """Give it up; the node leaves the cluster in good order and rmd ends. Where the crmd cannot do that without this
-    worker, as STOP."""
+    """Stop restarting it, leave the cluster cleanly and exit. If crmd needs this worker to leave, act as for STOP."""
     STOP = "stop"
-    """Give it up; the lrmd stops every resource at once, then the node leaves and rmd ends."""
+    """Stop restarting it, have lrmd stop all resources at once, then leave the cluster and exit."""
     RESET = "reset"
     """Reset the node, as rmd.cf says."""
 
 
 class Recovery(Struct, frozen=True):
-    """How a worker is started, and brought back."""
+    """The HA_ variables of one stanza: how its process is started and restarted."""
 
     start_deadline_ms: int = 10_000
     max_restarts: int = 30
@@ -83,7 +82,7 @@ class Recovery(Struct, frozen=True):
 
 
 def recovery(environment: Mapping[str, str], worker: str) -> Recovery:
-    """From a stanza's environment. Raises ConfigError naming worker and variable."""
+    """Parse the HA_ variables of a stanza's environment. Raises ConfigError, naming the worker and the variable."""
     result = Recovery()
     deadline = environment.get("HA_START_DEADLINE_MS")
     if deadline is not None:
@@ -124,29 +123,28 @@ def is_number(text: str, low: int, high: int) -> bool:
 
 
 class Reset(Enum):
-    """How this machine is reset when a worker says that it must be."""
+    """How rmd resets the machine when the node cannot continue safely."""
 
     NONE = "none"
-    """Not at all: say so and kill every worker, so that the node is gone for its peers."""
+    """Do not reset. Log the reason and kill every worker, so that the peers see the node as dead."""
     WATCHDOG = "watchdog"
-    """Kill everything and let the watchdog, petted no more, do it."""
+    """Kill every worker, so that the watchdog is no longer fed and fires."""
     SYSRQ = "sysrq"
     REBOOT = "reboot"
 
 
 class Settings(Struct, frozen=True):
-    """rmd.cf."""
+    """The contents of rmd.cf and recoverymgrd.conf."""
 
     reset: Reset = Reset.NONE
     leave_timeout_ms: int = 20 * 60_000
-    """How long the crmd may take to move the resources off before the lrmd stops them, and how long that may take
-    before the node is reset."""
+    """The time for crmd to leave before lrmd stops the resources, and again for lrmd before the node is reset."""
     pair_interval_ms: int = 165
-    """rmd and apphbd beat to each other this often."""
+    """The interval of the heartbeats between rmd and apphbd."""
     pair_deadline_ms: int = 1_000
-    """After this silence the one kills the other and starts it again."""
+    """After this time without a heartbeat, rmd or apphbd kills and replaces the other."""
     recoveries: tuple[RecoveryAction, ...] = ()
-    """recoverymgrd.conf."""
+    """The recovery scripts of recoverymgrd.conf."""
 
     def __post_init__(self) -> None:
         if self.pair_deadline_ms < 2 * self.pair_interval_ms:
@@ -157,12 +155,12 @@ class Settings(Struct, frozen=True):
 
     @property
     def pair_warntime_ms(self) -> int:
-        """After this silence an rmd that does not wake up when it is spoken to is replaced, before its deadline."""
+        """After this time without a heartbeat, apphbd tries to wake rmd, and replaces it if it keeps sleeping."""
         return max(self.pair_deadline_ms // 3, 2 * self.pair_interval_ms)
 
 
 def read_rmd_cf(text: str, source: str, reset: Reset = Reset.NONE) -> Settings:
-    """`reset` holds where the text does not say. Raises ConfigError with file, line and mistake."""
+    """Parse rmd.cf, with `reset` as the default for that directive. Raises ConfigError with the file and line."""
     values: dict[str, int | Reset] = {"reset": reset}
     for directive in directives(text, source):
         match directive.name:

@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How a stanza's program is watched by the notify protocol; in the stanza's `environment=`:
+"""The variables in a stanza's `environment=` that configure monitoring of an external program through sd_notify.
 
-HA_NOTIFY             who may speak: main (its main process), all (every process that descends from it), or none:
-                      it is given no NOTIFY_SOCKET                                                   (main)
-HA_WATCHDOG_MS        it is told to say WATCHDOG=1 in time, and is killed and started again when it does not: as
-                      WatchdogSec of a systemd unit; 0: it need not                                  (0)
-HA_START_DEADLINE_MS  it has to say READY=1, or WATCHDOG=1, within this time after its start; 0: it need not
-                                                                                (10000 with HA_WATCHDOG_MS, else 0)
-HA_NOTIFY_USER        whose processes may send to its socket, when it gives up its start user's rights by itself
-                                                                                   (the stanza's user)
+HA_NOTIFY             who may send notifications: main (the main process), all (its descendants too), or
+                      none (the program gets no NOTIFY_SOCKET)                                         (main)
+HA_WATCHDOG_MS        the program is killed and restarted if it sends no WATCHDOG=1 for this long, as with
+                      systemd's WatchdogSec; 0: no deadline                                            (0)
+HA_START_DEADLINE_MS  deadline for the first READY=1 or WATCHDOG=1; 0: none   (10000 with HA_WATCHDOG_MS, else 0)
+HA_NOTIFY_USER        the user who may send to the socket, for a program that changes its user itself
+                                                                                          (the stanza's user)
 """
 
 from __future__ import annotations
@@ -44,7 +43,7 @@ class NotifySettings(Struct, frozen=True):
 
 
 def notify_settings(environment: Mapping[str, str], program: str) -> NotifySettings:
-    """Raises ConfigError naming program and variable."""
+    """Parse the sd_notify variables of a stanza. Raises ConfigError, naming the program and the variable."""
     access = _access(environment.get("HA_NOTIFY", "main"), program)
     watchdog_ms = _number(environment, "HA_WATCHDOG_MS", 0, MAX_WATCHDOG_MS, program)
     if 0 < watchdog_ms < MIN_WATCHDOG_MS:
@@ -61,7 +60,7 @@ def notify_settings(environment: Mapping[str, str], program: str) -> NotifySetti
 
 
 def refuse_for_worker(environment: Mapping[str, str], worker: str) -> None:
-    """A worker beats by itself. Raises ConfigError for what only programs obey."""
+    """Raise ConfigError if a worker's stanza has sd_notify variables. Workers send their own heartbeats instead."""
     for variable in ("HA_NOTIFY", "HA_WATCHDOG_MS", "HA_NOTIFY_USER"):
         if variable in environment:
             raise ConfigError(

@@ -1,20 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""recoverymgrd.conf: which script is run, and as whom, when an application that apphbd watches has failed.
+"""Parses recoverymgrd.conf: which script runs, and as which user, when an application monitored by apphbd fails.
 
     nobody:nogroup /usr/lib/player/restart/player {
-        APPHB_NOHB = "restart"       # events, each with the script's argument, or without
-        APPHB_HUP
-        runs = 5/60                  # ours: so many runs in so many seconds; the next one waits
+        APPHB_NOHB = "restart"       # an event, with the script's argument
+        APPHB_HUP                    # an event without an argument
+        runs = 5/60                  # at most 5 runs in 60 seconds; further runs are delayed
     }
 
-The script is for the application of its base name. Source: Heartbeat 2.1's recoverymgrd. Words in lower case are our
-additions:
+A script applies to the application that is named like its base name. Source: Heartbeat 2.1's recoverymgrd. The
+lower-case settings are extensions:
 
-    instance = NAME     this instance alone                                                           (all)
-    uid = USER          whose applications these are, by name or number                               (USER, and root)
-    gid = GROUP         and of which group                                                            (any)
-    kill = yes|no       after NOHB and HUP, end what is left of the application's process first       (yes)
-    interval_ms = N     from the begin of one run to the begin of the next                            (1000)
+    instance = NAME     only this instance of the application                                         (all)
+    uid = USER          the user that the application runs as, by name or number                      (USER, and root)
+    gid = GROUP         the group that the application runs as                                        (any)
+    kill = yes|no       after NOHB and HUP, kill the application's process first                      (yes)
+    interval_ms = N     the minimum time between the starts of two runs                               (1000)
     runs = N/SECONDS    see above                                                                     (5/60)
     timeout_ms = N      a script that runs longer is killed, with its process group                   (60000)
 """
@@ -32,14 +32,14 @@ MAX_ACTIONS = 64
 MAX_ARGUMENT_LENGTH = 1000
 
 EVENTS = ("HUP", "NOHB", "HBAGAIN", "HBWARN", "HBUNREG")
-"""As apphbd reports them; in the file with APPHB_ before."""
+"""The event names that apphbd reports. In the file they have the prefix APPHB_."""
 
 _TOKEN = re.compile(r'(?P<blank>[ \t\r]+|#[^\n]*)|(?P<newline>\n)|"(?P<quoted>[^"\n]*)"|(?P<sign>[{}=])|[^\s{}="#]+')
 _NUMBER = re.compile(r"[0-9]{1,9}")
 
 
 class RecoveryStanza(Struct, frozen=True):
-    """One block of the file; users and groups by the names that stand there."""
+    """One block of recoverymgrd.conf. Its user and group names are not resolved yet."""
 
     where: str
     """file:line, for messages"""
@@ -47,7 +47,7 @@ class RecoveryStanza(Struct, frozen=True):
     group: str
     script: str
     arguments: dict[str, str | None] = {}
-    """By event. None: the script is run without an argument."""
+    """The script's argument for each event that it handles; None means no argument."""
     instance: str | None = None
     uid: str | None = None
     gid: str | None = None
@@ -59,7 +59,7 @@ class RecoveryStanza(Struct, frozen=True):
 
 
 class Account(Struct, frozen=True):
-    """As whom a script is run: what the user database says of USER."""
+    """The user that a recovery script runs as, from the user database."""
 
     user: str
     uid: int
@@ -70,12 +70,12 @@ class Account(Struct, frozen=True):
 
 
 class RecoveryAction(Struct, frozen=True):
-    """A stanza whose users and groups have been found."""
+    """A block of recoverymgrd.conf with its users and groups resolved."""
 
     stanza: RecoveryStanza
     account: Account
     uids: frozenset[int]
-    """Whose applications these are."""
+    """The script applies only to applications that run as one of these users."""
     gid: int | None
 
     @property
@@ -83,7 +83,7 @@ class RecoveryAction(Struct, frozen=True):
         return self.stanza.script.rpartition("/")[2]
 
     def concerns(self, name: str, instance: str, uid: int, gid: int) -> bool:
-        """Whether it is for the application that registered so."""
+        """Return True if this script applies to the application that registered with these values."""
         return (
             name == self.application
             and self.stanza.instance in {None, instance}
@@ -99,7 +99,7 @@ class _Token(Struct, frozen=True):
 
 
 def read_recoverymgrd_conf(text: str, source: str) -> tuple[RecoveryStanza, ...]:
-    """Raises ConfigError with file, line and mistake."""
+    """Parse the file into its blocks. Raises ConfigError with the file and line."""
     refuse_large(text, source)
     tokens = _Tokens(text, source)
     stanzas: list[RecoveryStanza] = []
@@ -121,7 +121,7 @@ class _Tokens:
         while at < len(text):
             found = _TOKEN.match(text, at)
             if found is None:
-                # The only thing that matches nothing is a quotation mark without its fellow, or an exotic blank.
+                # Only an unclosed quotation mark or an unusual whitespace character fails to match.
                 what = (
                     "a quotation mark is not closed on its line"
                     if text[at] == '"'
@@ -139,7 +139,7 @@ class _Tokens:
                 yield _Token(word, line, quoted)
 
     def take(self) -> _Token | None:
-        """None at the end."""
+        """Return the next token, or None at the end of the file."""
         if self._next == len(self._tokens):
             return None
         self._next += 1
@@ -158,7 +158,7 @@ class _Tokens:
             raise self.error(token, f"expected {sign!r}, found {token.text!r}")
 
     def value(self) -> str | None:
-        """What follows a `=`; None without one."""
+        """Consume `= VALUE` and return the value. Return None if the next token is not `=`."""
         if self._next < len(self._tokens) and self._tokens[self._next].text == "=":
             self.sign("=")
             token = self.expect("a value")

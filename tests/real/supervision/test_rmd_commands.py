@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from ha.apphbd.io.links import MAX_STRANGERS
+from ha.apphbd.io.links import MAX_UNIDENTIFIED
 from ha.ipc import codec
 from ha.ipc.client import Connection, NotConnected
 from ha.ipc.frames import frame
@@ -403,7 +403,7 @@ def test_a_link_that_is_closed_in_the_turn_in_which_it_speaks_ends_nobody() -> N
             link.connect(str(node.root.socket("rmd")))
             return link
 
-        silent = [stranger() for _ in range(MAX_STRANGERS)]
+        silent = [stranger() for _ in range(MAX_UNIDENTIFIED)]
         node.infos()  # a turn later rmd has taken them in
         os.kill(pid, signal.SIGSTOP)
         wait_for(lambda: stat_of(pid)[0] == "T", "rmd sleeps")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Applications that have themselves watched: the classic protocol's bytes, and what becomes of each client."""
+"""Applications that register with apphbd: the classic wire format, and each client's state."""
 
 from __future__ import annotations
 

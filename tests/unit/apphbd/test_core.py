@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""apphbd's table of clients: who is late, hung, back; and what that means for rmd and the watchdog."""
+"""Which clients are late, hung or resumed, and the consequences for rmd and the watchdog."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ha.apphbd.core.rmd_monitor import MAX_SHORT_LIVES, RMD_START_MS, SHORT_LIFE
 from ha.apphbd.core.watched import FORGET_MS
 from ha.apphbd.model import End, ReplaceRmd
 from ha.apphbd.model.registrations import KeepRegistrations, LoadRegistrations, Registration
-from ha.apphbd.model.starvation import MOST, ReadUsage, Usage
+from ha.apphbd.model.starvation import MAX_DEADLINES, ReadUsage, Usage
 from ha.apphbd.msg import Beat, ClientEvent, Clients, Expect, GetClients, Gone, Goodbye, ShuttingDown
 from ha.machine import (
     Arm,
@@ -232,7 +232,7 @@ def test_a_silent_rmd_is_replaced_once_with_its_workers_named() -> None:
 
 @pytest.mark.parametrize(
     ("share_of_time_run", "is_runnable", "replaced_after_ms"),
-    [(0, False, 1_000), (1, True, 1_500), (0, True, MOST * 1_000)],
+    [(0, False, 1_000), (1, True, 1_500), (0, True, MAX_DEADLINES * 1_000)],
     ids=["frozen", "spinning", "starved"],
 )
 def test_only_an_rmd_that_waits_for_a_processor_is_waited_for(

@@ -11,8 +11,8 @@ from ha.apphbd.model.driver import (
     Driver,
     Kind,
     concerns,
+    feed_interval_ms,
     nearest_timeout_ms,
-    pet_interval_ms,
     pretimeout_to_set_ms,
     refusal,
     stop_notice,
@@ -71,7 +71,7 @@ def test_the_nearest_timeout(least, most, nearest):
     ],
 )
 def test_pets_come_often_enough_for_the_times_in_effect(changes, interval_ms):
-    assert pet_interval_ms(SETTINGS, replace(OPEN, **changes)) == interval_ms
+    assert feed_interval_ms(SETTINGS, replace(OPEN, **changes)) == interval_ms
 
 
 @pytest.mark.parametrize(

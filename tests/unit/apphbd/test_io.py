@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""apphbd's adapters: beats as the kernel and strangers deliver them."""
+"""apphbd's I/O adapters, with valid and invalid heartbeat datagrams."""
 
 from __future__ import annotations
 
@@ -93,11 +93,11 @@ def test_connections_of_one_user_leave_room_for_others(tmp_path: Path, monkeypat
     monkeypatch.setattr(credentials, "peer_of", lambda stream: Peer(1, 1000, 1000))
     pairs = [socket.socketpair() for _ in range(MAX_CONNECTIONS_PER_USER + 1)]
     for ours, _ in pairs:
-        door._take_in(ours)
+        door._accept(ours)
     assert pairs[-1][0].fileno() == -1 and pairs[-2][0].fileno() != -1
     monkeypatch.setattr(credentials, "peer_of", lambda stream: Peer(1, 1001, 1001))
     other, theirs = socket.socketpair()
-    door._take_in(other)
+    door._accept(other)
     assert other.fileno() != -1
     door.close()
     for _, end in [*pairs, (other, theirs)]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The cluster's lease on the watchdog: no pet without it, and no reset of a node that still has it."""
+"""The watchdog is not fed after its lease expires, and a node with a valid lease is not reset."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""apphbd's loop: nobody is judged whose beat waits in the socket, whatever else there is to do."""
+"""apphbd's loop counts a heartbeat that is waiting in the socket, however busy it is."""
 
 from __future__ import annotations
 

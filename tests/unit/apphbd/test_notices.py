@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The notify protocol: what its datagrams say, what follows for the watch, and who may speak."""
+"""The sd_notify protocol: parsing, its effect on monitoring, and who may send."""
 
 from __future__ import annotations
 
@@ -252,14 +252,14 @@ class Program:
         heard.setblocking(False)
         self.said.setblocking(False)
         self.pid = pid or os.getpid()
-        self.notices.ordered(expectation(pid=self.pid, access=access), heard.detach())
+        self.notices.on_rmd_message(expectation(pid=self.pid, access=access), heard.detach())
 
     def turn(self) -> None:
         for reader in list(self.host.readers.values()):
             reader()
 
     def close(self) -> None:
-        self.notices.ordered(Gone(module="player", pid=self.pid), None)
+        self.notices.on_rmd_message(Gone(module="player", pid=self.pid), None)
         self.said.close()
 
 
@@ -369,7 +369,7 @@ def test_a_flood_is_read_in_bounded_portions_with_pauses(program: Program) -> No
         assert program.host.readers == {}, "it rests"
         assert program.notices.due == program.host.time + PAUSE_MS
         program.host.time += PAUSE_MS
-        program.notices.hear_the_rest()
+        program.notices.read_paused()
         if len(program.host.heard) == queued:
             break
     assert max(portions) <= 2 * MAX_NOTICES_PER_TURN and sum(portions) > 0
@@ -378,7 +378,7 @@ def test_a_flood_is_read_in_bounded_portions_with_pauses(program: Program) -> No
 def test_a_descriptor_without_a_program_is_closed() -> None:
     host = Host()
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM)
-    Notices(host).ordered(Gone(module="player", pid=1), theirs.detach())
+    Notices(host).on_rmd_message(Gone(module="player", pid=1), theirs.detach())
     with pytest.raises(ConnectionError):
         ours.send(b"READY=1")
     ours.close()

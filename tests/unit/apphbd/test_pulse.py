@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The page in which a worker beats: apphbd hears the last beat of it, and nobody is woken for any but the first."""
+"""Heartbeats in shared memory: apphbd reads the latest, and only the first one wakes it."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ EXPECTED = Expect(module="cib", pid=7, deadline_ms=1000)
 def test_only_the_first_beat_is_a_datagram_and_apphbd_hears_the_last_when_it_would_miss_one() -> None:
     line, page, heard = BeatLine(), make_page("cib"), list[Beat]()
     pulses = Pulses(heard.append)
-    pulses.ordered(EXPECTED, os.dup(page))
+    pulses.on_expect(EXPECTED, os.dup(page))
     with (
         socket.socket(fileno=os.dup(line.end_of("cib"))) as end,
         socket.socket(fileno=os.dup(line.end_of(APPHBD))) as inbox,
@@ -52,7 +52,7 @@ def test_a_new_apphbd_hears_who_beat_before_and_not_who_has_ended() -> None:
     pulse = Pulse(os.dup(page), 400, 700, 1000)
     pulse.beat(10_000)
     pulses = Pulses(heard.append)
-    pulses.ordered(EXPECTED, page)
+    pulses.on_expect(EXPECTED, page)
     assert [beat.at_ms for beat in heard] == [10_000]
     pulses.gone(Gone(module="cib", pid=7))
     pulse.beat(20_000)
@@ -67,7 +67,7 @@ def test_a_worker_can_neither_cut_its_page_short_nor_beat_without_a_promise() ->
     pulse = Pulse(os.dup(page), 400, 700, 1000)
     pulse._words[DEADLINE] = 0
     pulse.beat(10_000)
-    Pulses(heard.append).ordered(EXPECTED, page)
+    Pulses(heard.append).on_expect(EXPECTED, page)
     assert heard == []
 
 

@@ -95,8 +95,8 @@ def test_a_file_serves_as_a_fake(tmp_path):
     watchdog = Watchdog(Settings(watchdog_device=str(device), watchdog_timeout_ms=4000), fakes_allowed=True)
     assert watchdog.identity() == f"watchdog {device} (a file)"
     assert watchdog.boot_reasons() == []
-    watchdog.pet()
-    watchdog.pet()
+    watchdog.feed()
+    watchdog.feed()
     assert device.read_bytes() == b"11"
     watchdog.close()
     assert device.read_bytes() == b"11V"

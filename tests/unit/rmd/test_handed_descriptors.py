@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a worker inherits from rmd: the descriptors it was handed, at their places, and no other."""
+"""A worker inherits exactly the descriptors that rmd passes to it, with the expected numbers."""
 
 from __future__ import annotations
 

@@ -70,7 +70,7 @@ def test_former_workers_are_killed_and_reaped_and_strangers_let_alone() -> None:
     dead = sleeping()
     os.kill(dead, signal.SIGKILL)
     workers = [FormerWorker("w", pid, ()) for pid in (*children, dead, os.getppid())]
-    assert handover.end(workers, 20_000) == ()
+    assert handover.kill_and_reap(workers, 20_000) == ()
     for pid in (*children, dead):
         with pytest.raises(ChildProcessError):
             os.waitpid(pid, 0)

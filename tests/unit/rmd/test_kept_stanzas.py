@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Whoever edits a stanza while rmd dies or is reloaded must not cost the node its rmd."""
+"""A takeover or reload succeeds while a stanza is being edited."""
 
 from __future__ import annotations
 

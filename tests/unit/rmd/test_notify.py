@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a stanza may say of its program's watch, and the socket that rmd makes for it."""
+"""The sd_notify settings of a stanza, and the socket that rmd creates for its program."""
 
 from __future__ import annotations
 
@@ -80,13 +80,13 @@ def test_the_socket_is_its_users_alone_and_gone_afterwards(root: Root) -> None:
     assert stat.S_IMODE(notify.path.stat().st_mode) == 0o600
     assert stat.S_IMODE(root.path(PLACE).stat().st_mode) == 0o711
     environment: dict[str, str] = {}
-    notify.tell(environment)
+    notify.set_environment(environment)
     assert environment == {
         "NOTIFY_SOCKET": str(notify.path), "WATCHDOG_USEC": "3000000", "WATCHDOG_PID": str(os.getpid())
     }  # fmt: skip
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as out:
         out.sendto(b"READY=1", environment["NOTIFY_SOCKET"])
-    assert notify.heard.recv(100) == b"READY=1"
+    assert notify.socket.recv(100) == b"READY=1"
     again = NotifySocket(root, "player", NotifySettings(), os.geteuid())  # one that an rmd which was killed left behind
     again.close()
     assert not again.path.exists()
@@ -99,11 +99,11 @@ def test_what_it_promised_goes_into_the_next_expectation(root: Root) -> None:
     first = notify.expectation("player", 7)
     assert (first.start_deadline_ms, first.watchdog_ms, first.main_pid) == (500, 3000, 7)
     notify.became_ready()
-    notify.promised(Promised(module="player", pid=7, main_pid=9, watchdog_ms=40))
+    notify.on_promised(Promised(module="player", pid=7, main_pid=9, watchdog_ms=40))
     then = notify.expectation("player", 7)
     assert not notify.owes_ready
     assert (then.start_deadline_ms, then.watchdog_ms, then.main_pid) == (0, 40, 9)
-    notify.ended_its_watch()
+    notify.on_stopping()
     assert notify.expectation("player", 7).watchdog_ms == 0
     notify.close()
 

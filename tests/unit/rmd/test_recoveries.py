@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""When a recovery script is run: after the end of what failed, one at a time, throttled."""
+"""Recovery scripts run after the failed process has exited, one at a time and with a rate limit."""
 
 from __future__ import annotations
 
@@ -224,7 +224,7 @@ def test_a_node_that_stops_begins_nothing_and_does_not_turn_for_it(monkeypatch: 
     monkeypatch.setattr(clock, "now", lambda: 1_000_000)
     node = StoppingNode()
     runner = RecoveryRunner(node, [action()], None, node)  # type: ignore[arg-type]
-    runner.heard(event())
+    runner.on_client_event(event())
     assert node.said == ["skipping KillProcess for one: this node is stopping"]
     assert runner.due is None
     runner.turn()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How soon a dead worker comes back, and when it is too often; and when apphbd counts as frozen."""
+"""Restart delays, the restart limit, and the detection of a frozen apphbd."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def test_an_operators_start_forgives() -> None:
     restarts = Restarts(Recovery(max_restarts=3, period_ms=1000))
     for now in range(3):
         restarts.died(1, now)
-    restarts.forgive()
+    restarts.clear_limit()
     assert restarts.died(1, 4) == Verdict(0, False)
     assert restarts.restarts == 4
 
@@ -117,5 +117,5 @@ def test_rmd_held_up_itself_accuses_nobody(late_ms: int, frozen: bool) -> None:
     watch = PairWatch(start_deadline_ms=5000, deadline_ms=300)
     watch.started(0)
     watch.beat(0)
-    watch.held_up(late_ms, 300)
+    watch.on_stall(late_ms, 300)
     assert watch.frozen(300) is frozen

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A worker that waits for a processor is not killed for it, one that runs and does not beat is."""
+"""A worker that is starved of CPU time is not killed; one that runs without sending heartbeats is."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import pytest
 
 from ha.apphbd.io.pulse import Pulse, make_page
 from ha.apphbd.io.usage import usage_of
-from ha.apphbd.model.starvation import MOST, Starvation, Usage
+from ha.apphbd.model.starvation import MAX_DEADLINES, Starvation, Usage
 from ha.rmd.io import clock
 from ha.rmd.io.guard import Guard
 from ha.rmd.io.pair import Channel
@@ -75,7 +75,7 @@ def test_patience_has_an_end() -> None:
     starvation.late(PID, 700, waited(0), now=700)
     judged = [now for now in range(1_000, 9_000, 500)
               if starvation.excuses(PID, waited(now), deadline_ms=DEADLINE_MS, now=now)]  # fmt: skip
-    assert judged[-1] < MOST * DEADLINE_MS <= judged[-1] + 500
+    assert judged[-1] < MAX_DEADLINES * DEADLINE_MS <= judged[-1] + 500
 
 
 def test_a_kernel_that_does_not_tell_excuses_nobody() -> None:

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""apphbd becomes the new rmd: in its own process, from the image that the former rmd gave it.
+"""Takeover: the apphbd process turns itself into the new rmd, using the image that it inherited from the old one.
 
-The image was whole when apphbd was forked, and everything is loaded in it: the node speaks again some hundred
-milliseconds earlier than after an exec, and on a busy machine by more than a deadtime earlier. An image that does not
-do (rmd after rmd died soon), or that has been handed on often, is left for a fresh interpreter.
+That image has all code loaded. So the node sends heartbeats again some hundred milliseconds earlier than after an exec,
+and on a busy machine more than a deadtime earlier. A fresh interpreter is used only if several rmds in a row have died
+early, or after many takeovers.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from supervisor import events
 from supervisor.medusa import asyncore_25 as asyncore
 
 import ha
-from ha.apphbd.io.rmd import CHANNEL_VARIABLE, SHORT_LIVES_VARIABLE, Succession
+from ha.apphbd.io.rmd import CHANNEL_VARIABLE, SHORT_LIVES_VARIABLE, Takeover
 from ha.apphbd.msg import BEATS_VARIABLE
 from ha.rmd.io.evidence import SIGNAL as STACKS_SIGNAL
 from ha.root import Root
@@ -31,28 +31,30 @@ RmdMain: TypeAlias = Callable[[Sequence[str]], int]
 """The entry point of the `rmd` command: takes its arguments and returns its exit status."""
 
 GENERATIONS_VARIABLE = "HA_RMD_GENERATIONS"
-"""How many rmds have handed on this image."""
+"""The environment variable that counts the takeovers since this image was loaded."""
 
 EXIT_FAILED = 70
 """sysexits.h, EX_SOFTWARE."""
 
 MAX_GENERATIONS = 100
-"""Each leaves its frames and objects to the next: after so many without a reload a fresh interpreter begins. On a busy
-machine that takes longer than deadtime."""
+"""After this many takeovers a fresh interpreter is started, because each one leaves stack frames and objects behind."""
 FRAMES_LEFT = 25
-"""By each, at most."""
+"""The most stack frames that one takeover leaves behind."""
 
 MAX_SHORT_LIVES_OF_IMAGE = 3
-"""So many rmds in a row may die young, and the next is still made of the same image; then the image is suspected."""
+"""If more rmds than this die early in a row, the image may be damaged, and a fresh interpreter is started."""
 
 _LEGACY: list[object] = []
-"""What the former processes owned. Nothing of it may be collected: a socket that is would close a descriptor whose
-number belongs to somebody else by then."""
+"""Keeps the old rmd's and apphbd's objects alive. Collecting a socket would close a descriptor number that is reused.
+"""
 
 
-def succeed(root: Root, call: Succession, rmd_main: RmdMain) -> NoReturn:
-    """Does not return. An error ends the process, and is told on standard error, which is rmd's log by then: the
-    watchdog, or init, is the second line."""
+def take_over(root: Root, call: Takeover, rmd_main: RmdMain) -> NoReturn:
+    """Run rmd in this process, and exit when it ends.
+
+    An error is printed to standard error, which is rmd's log by then. The watchdog or the init system recovers the
+    node.
+    """
     status = EXIT_FAILED
     try:
         status = _become_rmd(root, call, rmd_main)
@@ -62,18 +64,18 @@ def succeed(root: Root, call: Succession, rmd_main: RmdMain) -> NoReturn:
         os._exit(status)
 
 
-def _become_rmd(root: Root, call: Succession, rmd_main: RmdMain) -> int:
-    """Returns the new rmd's exit status.
+def _become_rmd(root: Root, call: Takeover, rmd_main: RmdMain) -> int:
+    """Run rmd's main function in this process, and return its exit status.
 
-    Real-time scheduling is kept until the new rmd has started its workers: until then this node is silent, and its
-    peers count the milliseconds. What it forks is ordinary (SCHED_RESET_ON_FORK).
+    The process keeps apphbd's real-time priority until it has started the workers, because the node is silent until
+    then. Its children do not inherit that priority (SCHED_RESET_ON_FORK).
     """
     # The pid file names this process before it has handlers: a stop request must wait for them, not kill it.
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM, signal.SIGHUP])
     for variable in (CHANNEL_VARIABLE, BEATS_VARIABLE):
         os.environ.pop(variable, None)
     os.environ[SHORT_LIVES_VARIABLE] = str(call.short_lives)
-    _take_the_log_for_output(root)
+    _redirect_output_to_log(root)
     os.chdir("/")
     signal.set_wakeup_fd(-1)
     arguments = ["--foreground", "--takeover", call.reason, *(["--root", root.prefix] if root.prefix else [])]
@@ -82,13 +84,12 @@ def _become_rmd(root: Root, call: Succession, rmd_main: RmdMain) -> int:
         os.environ.pop(GENERATIONS_VARIABLE, None)
         _execute(arguments)
     os.environ[GENERATIONS_VARIABLE] = str(generations)
-    _forget_the_former(call)
+    _reset_process_state(call)
     return rmd_main(arguments)
 
 
-def _take_the_log_for_output(root: Root) -> None:
-    """The captured output went to the rmd that is no more. What the new one cannot log itself must still be found,
-    unless the disk is read-only: the node is worth more than its log."""
+def _redirect_output_to_log(root: Root) -> None:
+    """Redirect standard output and error to rmd.log, or to /dev/null if that fails. Their pipes led to the dead rmd."""
     os.dup2(os.open(os.devnull, os.O_RDWR), 0)
     try:
         log = os.open(root.log_dir / "rmd.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o640)
@@ -98,8 +99,8 @@ def _take_the_log_for_output(root: Root) -> None:
     os.dup2(log, 2)
 
 
-def _forget_the_former(call: Succession) -> None:
-    """Leave what an exec would have left: default signals, no descriptors but 0 to 2, nothing that still acts."""
+def _reset_process_state(call: Takeover) -> None:
+    """Reset the process as an exec would: default signal handlers, only descriptors 0 to 2, and no callbacks."""
     _LEGACY.append((call, dict(asyncore.socket_map), list(events.callbacks)))
     sys.setrecursionlimit(sys.getrecursionlimit() + FRAMES_LEFT)
     gc.freeze()
@@ -119,9 +120,9 @@ def _execute(arguments: list[str]) -> NoReturn:
 
 
 def package_path() -> list[str]:
-    """PYTHONPATH with which a fresh interpreter finds this program again, also where it was run from a checkout.
+    """Return the PYTHONPATH entries with which a fresh interpreter finds this package, even in a source checkout.
 
-    A link is left a link: it may lead to a newer release by now.
+    Symbolic links are not resolved, because they may point to a newer release by now.
     """
     own = str(Path(ha.__file__).absolute().parents[1])
     inherited = [entry for entry in os.environ.get("PYTHONPATH", "").split(os.pathsep) if entry]

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from supervisor import loggers
 
-import ha.rmd.io.options  # noqa: F401  (it gives supervisor its patience)
+import ha.rmd.io.options  # noqa: F401  (it replaces the log handler of supervisor)
 
 ROOM_BYTES = 10_000
 
