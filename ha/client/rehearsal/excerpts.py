@@ -31,7 +31,7 @@ class Excerpts:
     def __init__(self, root: Element, cluster: Cluster) -> None:
         self._root = root
         self._places = places_in(root)
-        self._families = components = find_components(cluster)
+        self._components = components = find_components(cluster)
         self._standby = _set_aside(cluster)
         self._histories: dict[Element, NodeHistory] = {}
         if components is not None:
@@ -40,10 +40,10 @@ class Excerpts:
 
     def cut(self, resource: str) -> EditedCib | None:
         """Return a CIB with the resource's component and the fence devices, or None if there are no components."""
-        if self._families is None:
+        if self._components is None:
             return None
         part, histories = excerpt(
-            self._root, self._families, self._wanted(resource), self._histories, places=self._places
+            self._root, self._components, self._wanted(resource), self._histories, places=self._places
         )
         for state in part.iterfind("status/node_state"):
             section = etree.SubElement(etree.SubElement(state, "lrm", id=state.get("id", "")), "lrm_resources")
@@ -53,7 +53,7 @@ class Excerpts:
 
     def decide(self, resource: str, cluster: Cluster) -> bytes:
         """Return the graph for a cluster that was read from `cut(resource)`. Raises ConcernsOthers."""
-        components, wanted = self._families, self._wanted(resource)
+        components, wanted = self._components, self._wanted(resource)
         assert components is not None
         cluster.assignment_counts.set_skipped(components.skipped_counts(wanted), components.ranks)
         graph = decide_on(cluster).graph_xml
@@ -63,8 +63,8 @@ class Excerpts:
         return graph
 
     def _wanted(self, resource: str) -> set[int]:
-        assert self._families is not None
-        return {self._families.number_of[resource], *self._families.with_fence_devices}
+        assert self._components is not None
+        return {self._components.number_of[resource], *self._components.with_fence_devices}
 
 
 def _set_aside(cluster: Cluster) -> set[str]:
