@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Heartbeat's first way to run services: two nodes, groups of resources in /etc/ha.d/haresources, no CRM."""
+"""haresources mode, Heartbeat's original way to run services: two nodes, resource groups in one file, and no CRM."""

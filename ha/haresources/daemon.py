@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The process haresources: runs the groups of haresources on one of two nodes, without a CRM."""
+"""The entry point of the haresources worker."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ from ha.shell.loop import boot_time_ms
 
 
 def main(root: Root) -> int:
-    """Runs until SIGTERM. Exit status 78 (EX_CONFIG) when the configuration cannot be used: the log says why."""
+    """Run until SIGTERM. If the configuration is invalid, log the reason and return 78 (EX_CONFIG)."""
     node = root.node_name()
     spool = Spool(root.run_dir / "haresources")
-    # First of all: the fork server must be forked from a process of one thread.
+    # This comes first, because the fork server must be forked while the process has only one thread.
     server = ForkServer.start(spool, f"ha-runners {node} haresources")
     try:
         ha_cf = load(root)
@@ -40,6 +40,6 @@ def main(root: Root) -> int:
 
 
 def check(root: Root) -> None:
-    """Whether `main` could begin now. Raises HaCfError, HaresourcesError."""
+    """Raise HaCfError or HaresourcesError if `main` could not start with the current configuration."""
     ha_cf = load(root)
     settings_of(root, ha_cf, load_haresources(root, ha_cf.nodes))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the haresources worker is asked by programs (hb_standby, hb_takeover, cl_status)."""
+"""The messages between the haresources worker and its clients: hb_standby, hb_takeover and cl_status."""
 
 from __future__ import annotations
 
@@ -11,23 +11,26 @@ What = Literal["all", "local", "foreign"]
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"haresources.{name}"):
-    """Base of the worker's messages."""
+    """The base class of the haresources worker's messages."""
 
 
 class GoStandby(Message, frozen=True, kw_only=True):
-    """Let the other node take these groups. Answered by Answer, at once."""
+    """Asks this node to hand these groups over to the other node. Answer is sent at once, before the handover."""
 
     what: What = "all"
 
 
 class TakeOver(Message, frozen=True, kw_only=True):
-    """Have the other node let us take these groups. Answered by Answer, at once."""
+    """Asks this node to take these groups over from the other node. Answer is sent at once, before the handover."""
 
     what: What = "all"
 
 
 class ConfirmDead(Message, frozen=True, kw_only=True):
-    """An operator has made sure that the lost node is off: take what it may have run. Answered by Answer."""
+    """An operator's confirmation that the lost node is powered off, so its groups may start here.
+
+    Answered by Answer.
+    """
 
     node: str
 
@@ -38,11 +41,13 @@ class Answer(Message, frozen=True, kw_only=True):
 
 
 class GetHolding(Message, frozen=True, kw_only=True):
-    """Answered by Holding."""
+    """Asks which groups each node holds. Answered by Holding."""
 
 
 class GroupLine(ha.machine.Message, frozen=True, kw_only=True, tag="haresources.GroupLine"):
-    """`state` is stopped, starting, running, stopping, failed or stuck (it could not be stopped)."""
+    """One group on this node. `state` is stopped, starting, running, stopping, failed, or stuck if it cannot be
+    stopped.
+    """
 
     key: str
     home: str
@@ -50,14 +55,16 @@ class GroupLine(ha.machine.Message, frozen=True, kw_only=True, tag="haresources.
 
 
 class Holding(Message, frozen=True, kw_only=True):
-    """`hold` is none, local, foreign, all, or transition while that may change; `peer_hold` the same in the peer's
-    words, or unknown. `can_fence`: a stonith_host line holds for this node."""
+    """The state of this node and its groups."""
 
     hold: str
+    """The groups that this node holds: none, local, foreign or all, or "transition" while that is changing."""
     phase: str
     peer: str
     peer_state: str
     peer_hold: str
+    """The groups that the peer holds, as seen from the peer, or "unknown"."""
     groups: list[GroupLine]
     node: str = ""
     can_fence: bool = True
+    """This node has a stonith_host device."""

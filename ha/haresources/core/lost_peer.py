@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""When what a lost node held may be started here (P1).
+"""Decides when the groups of a lost peer may start on this node.
 
-A node that said goodbye, or `shutdone`, has released everything. One that fell silent may still run all of it: it is
-fenced first, by the stonith_host lines of ha.cf, until a device confirms it. Without a device an operator confirms
-(`hb_takeover --dead NODE`). `unfenced_takeover TIME` in ha.cf has it done after that time without any proof, as
-Heartbeat 3.0.6 does at once: two copies are possible then, and the log says so.
+A peer that has shut down cleanly has stopped all its groups. One that just falls silent may still run them, so starting
+them could cause a split brain. It is first fenced with the stonith_host devices of ha.cf, until one succeeds. Without a
+device, an operator must confirm that it is down: `hb_takeover --dead NODE`.
+
+With `unfenced_takeover TIME` in ha.cf, the groups start after that time without any proof, as Heartbeat 3.0.6 does at
+once. The log then warns that they may run on both nodes.
 """
 
 from __future__ import annotations
@@ -30,24 +32,25 @@ class LostPeer:
         self.fencing = False
         self.attempts = 0
         self.waits = False
-        """For an operator's word."""
+        """The request for an operator's confirmation has been logged."""
         self.target_generation = 0
-        """Of the peer's heartbeat, when it was fenced last."""
+        """The generation of the peer's heartbeat when the last fencing began."""
 
-    def returned(self) -> None:
+    def on_peer_returned(self) -> None:
+        """Cancel the recovery, because the peer is alive again."""
         self.waits = False
         for timer in (GRACE, FENCE_AGAIN):
             self._outbox.disarm(timer)
 
-    def consider(self) -> None:
-        """The peer is dead, or was never heard."""
+    def recover(self) -> None:
+        """Recover a dead peer: fence it, start the unfenced_takeover timer, or ask an operator to confirm."""
         settings = self._settings
         if self._conversation.owned == ALL or self._peer.state != "dead" or self.fencing:
             return
         if self._conversation.phase == "looking":
             return
         if self._conversation.phase in ("leaving", "left"):
-            return  # nothing will be taken here: the peer may be the only one that still runs something
+            return  # this node will start nothing, and the peer may be the only one that still runs a service
         if settings.devices:
             self._fence()
         elif settings.unfenced_takeover_ms >= 0:
@@ -77,7 +80,8 @@ class LostPeer:
         self._outbox.log("warning", f"node {self._settings.peer} is lost; fencing it with {device.plugin}")
         self._outbox.emit(Fence(operation, FencePeer(device, self._settings.peer)))
 
-    def fenced(self, operation: str, end: FenceEnd) -> None:
+    def on_fence_result(self, operation: str, end: FenceEnd) -> None:
+        """Take over after a successful fencing, unless the peer has rejoined since. Retry a failed one."""
         assert operation == f"fence:{self.attempts}"
         self.fencing = False
         peer = self._settings.peer
@@ -88,13 +92,13 @@ class LostPeer:
             self._take("it was fenced")
         elif end.confirmed:
             self._outbox.log("notice", f"node {peer} was fenced, but has rejoined since")
-            self.consider()
+            self.recover()
         else:
             self._outbox.log("error", f"cannot fence node {peer}: {end.text}; retrying in {RETRY_MS} ms")
             self._outbox.arm_in(FENCE_AGAIN, RETRY_MS)
 
-    def confirmed(self) -> str:
-        """By an operator. Returns why not, or ""."""
+    def on_confirmed_dead(self) -> str:
+        """Take over on an operator's confirmation that the peer is down. Return the reason for refusing, or ""."""
         if self._peer.state != "dead":
             return f"node {self._settings.peer} is {self._peer.state}, not lost"
         if self._conversation.phase == "looking":
@@ -103,7 +107,7 @@ class LostPeer:
         self._take("an operator confirmed that it is down")
         return ""
 
-    def grace_is_over(self) -> None:
+    def on_grace_over(self) -> None:
         if self._peer.state == "dead":
             self._take("taking over without fencing (unfenced_takeover)")
 

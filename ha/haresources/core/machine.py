@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The Machine of haresources mode: events in, effects out."""
+"""The Machine of haresources mode: dispatches events, and handles the worker's startup and shutdown."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ RMD = Local("rmd")
 
 
 class HaresourcesMachine:
-    """See `ha.haresources.core.build`."""
+    """The core of the haresources worker. `ha.haresources.core` lists its parts."""
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
@@ -51,45 +51,51 @@ class HaresourcesMachine:
         self.peer = Peer(outbox, settings)
         self.conversation = Conversation(outbox, settings, self.work, self.peer, self._record_file)
         self.lost = LostPeer(outbox, settings, self.peer, self.conversation)
-        self.looked = False
+        self.startup_checked = False
+        """The startup check of which groups run on this node has finished."""
         self.leave_asked = False
         self.stop_asked = False
-        """rmd is in a hurry, or what is needed to say goodbye was given up."""
+        """rmd has asked with StopResources, its emergency stop, and not with LeaveCluster."""
         self.reset_asked = False
-        self.told = ""
-        self.under_way: tuple[str, Hold] = ("", NOTHING)
-        """A transfer that an earlier life of this worker agreed on with a Heartbeat 3.0.6."""
+        self._reported_hold = ""
+        """The state that was last sent to heartbeat for `cl_status rscstatus`."""
+        self._saved_handover: tuple[str, Hold] = ("", NOTHING)
+        """The phase and groups of a handover that the previous worker had begun with a Heartbeat 3.0.6."""
         self.done: Mapping[str, str] | None = None
-        """Its `done`, heard before we had looked: it is not said again."""
+        """That peer's `done`, if it arrived during the startup check. It is never repeated."""
         self.same_pair = True
+        """rmd and apphbd have kept running since the record was saved."""
 
     def step(self, event: Event, now: Instant) -> list[Effect]:
         assert now >= self._outbox.now, f"time went back: {self._outbox.now} => {now}"
         self._outbox.begin(now)
         self._EVENTS[type(event)](self, event)
         self._reset_if_stuck()
-        self._tell_heartbeat()
+        self._report_to_heartbeat()
         self._check()
         return self._outbox.take()
 
     def _check(self) -> None:
-        """What may be active here is what we answer for."""
+        """Assert that every group that may be active on this node is held by it."""
         if self.conversation.phase not in ("looking", "left"):
             assert self.work.active_kinds() <= self.conversation.owned, (self.conversation.owned, self.work.states)
 
     def _reset_if_stuck(self) -> None:
-        """As Heartbeat 3.0.6 does: the other node takes over what it misses, and must not find it running here."""
+        """Ask rmd to reset this node if a group cannot be stopped, as Heartbeat 3.0.6 does.
+
+        The peer would otherwise start the group while it still runs here.
+        """
         stuck = [key for key, state in self.work.states.items() if state == "stuck"]
         if stuck and self.settings.resets and not self.reset_asked:
             self.reset_asked = True
             self._outbox.send(RMD, ResetNode(reason=f"{', '.join(stuck)} cannot be stopped"))
 
-    def _tell_heartbeat(self) -> None:
-        """For cl_status rscstatus."""
+    def _report_to_heartbeat(self) -> None:
+        """Send heartbeat the held groups if they have changed, for `cl_status rscstatus`."""
         changing = not self.work.idle or self.conversation.phase in ("looking", "waiting", "starting")
         hold = "transition" if changing else word_of(self.conversation.owned)
-        if hold != self.told:
-            self.told = hold
+        if hold != self._reported_hold:
+            self._reported_hold = hold
             self._outbox.send(HEARTBEAT, ResourcesHeld(rsc_hold=hold))
 
     # Start and end ---------------------------------------------------------------------------------------------------
@@ -99,11 +105,14 @@ class HaresourcesMachine:
         if record is not None and record.boot_id == self.settings.boot_id:
             self.conversation.restore(record)
             self.same_pair = record.pair_id == self.settings.pair_id
-            self.under_way = record.transfer[0], WORDS.get(record.transfer[1], NOTHING)
-        self.work.begin(self.work.look(), self._looked)
+            self._saved_handover = record.transfer[0], WORDS.get(record.transfer[1], NOTHING)
+        self.work.begin(self.work.check_groups(), self._on_groups_checked)
 
-    def _looked(self) -> None:
-        """What runs here without being ours may run elsewhere as well: it is stopped before a word is said."""
+    def _on_groups_checked(self) -> None:
+        """Stop the groups that run here without being held, before any message is sent.
+
+        They may run on the peer too.
+        """
         if not self.same_pair:
             self.conversation.disown_inactive()
         owned = self.conversation.owned
@@ -111,130 +120,133 @@ class HaresourcesMachine:
             self._outbox.log(
                 "critical", f"group {group.key} is running although this node does not hold it; stopping it"
             )
-        self.work.begin(self.work.release(self.settings.groups(ALL - owned)), self._take_up)
+        self.work.begin(self.work.release(self.settings.groups(ALL - owned)), self._complete_starts)
 
-    def _take_up(self) -> None:
+    def _complete_starts(self) -> None:
+        """Complete the start of held groups that are partly running."""
         if self.leave_asked:
             self._ready()
             return
-        # What does not run at all waits until the other node was heard: haresources may have changed meanwhile.
+        # Fully stopped groups wait for the peer's report, because haresources may have changed.
         running = self.work.active(self.settings.groups(self.conversation.owned))
         self.work.begin(self.work.take(running), self._ready)
 
     def _ready(self) -> None:
-        self.looked = True
+        """End the startup, and handle the peer's state and any shutdown request that arrived during it."""
+        self.startup_checked = True
         self.conversation.begin()
         if self.leave_asked:
             self._leave()
-        elif self.under_way[1] and self.peer.state in ("init", "up", "active"):
-            self.conversation.resume(*self.under_way)
+        elif self._saved_handover[1] and self.peer.state in ("init", "up", "active"):
+            self.conversation.resume(*self._saved_handover)
             if self.done is not None:
-                self.conversation.heard(self.done, old=True)
+                self.conversation.on_message(self.done, old=True)
         elif self.peer.alive:
-            self.conversation.meet()
+            self.conversation.on_peer_up()
         elif self.peer.state != "init":
-            self.conversation.peer_gone()
+            self.conversation.on_peer_gone()
 
     def _on_stopping(self, _event: Stopping) -> None:
-        """Without having left: resources run on, and nothing is said."""
+        """Do nothing on SIGTERM: the groups keep running, and the peer is not informed."""
 
     def _leave(self) -> None:
         self.leave_asked = True
-        if not self.looked:
+        if not self.startup_checked:
             return
         if self.conversation.phase == "left":
-            self._tell_rmd()
+            self._report_to_rmd()
         elif self.conversation.phase != "leaving":
             self._outbox.log("notice", "shutting down: releasing all resources first")
-            self.conversation.leave(self.has_left)
+            self.conversation.leave(self._on_left)
 
-    def has_left(self) -> None:
-        """Only a node on which nothing runs says goodbye."""
+    def _on_left(self) -> None:
+        """Finish the shutdown. heartbeat may send its leave message only if no group is still active."""
         if self.work.active_kinds():
             self._outbox.log(
                 "critical", "shutting down with resources that failed to stop; the peer will treat this node as failed"
             )
         else:
             self._outbox.send(HEARTBEAT, NothingRuns())
-        self._tell_rmd()
+        self._report_to_rmd()
 
-    def _tell_rmd(self) -> None:
+    def _report_to_rmd(self) -> None:
         stuck = [group.key for group in self.work.active(self.settings.groups(ALL))]
         if self.stop_asked:
             self._outbox.send(RMD, ResourcesStopped(failed=stuck))
         else:
             self._outbox.send(RMD, LeftCluster(nothing_runs=not stuck))
 
-    # News ------------------------------------------------------------------------------------------------------------
+    # Events ----------------------------------------------------------------------------------------------------------
 
     def _on_connected(self, event: Connected) -> None:
         if event.peer == HEARTBEAT:
-            self._outbox.send(HEARTBEAT, ResourcesHeld(rsc_hold=self.told or "transition"))
+            self._outbox.send(HEARTBEAT, ResourcesHeld(rsc_hold=self._reported_hold or "transition"))
 
     def _on_received(self, event: Received) -> None:
         match event.sender, event.message:
             case Local("heartbeat"), NodeStatus(node=node) if node == self.settings.peer:
-                self._peer(event.message)
+                self._on_peer_status(event.message)
             case Local("heartbeat"), Announced(node=node) if node == self.settings.peer:
-                self._heard(event.message, old=True)
+                self._on_peer_message(event.message, old=True)
             case Local("heartbeat"), Announced(node=node, fields=fields) if node == self.settings.node:
-                self._wished(fields)
+                self._on_client_standby(fields)
             case Remote(node=node), Announced() if node == self.settings.peer:
-                self._heard(event.message, old=False)
+                self._on_peer_message(event.message, old=False)
             case Local("rmd"), LeaveCluster() | StopResources():
                 self.stop_asked = isinstance(event.message, StopResources)
                 self._leave()
             case Client(), _:
-                self._asked(event.sender, event.message)
+                self._on_request(event.sender, event.message)
 
-    def _heard(self, message: Announced, old: bool) -> None:
+    def _on_peer_message(self, message: Announced, old: bool) -> None:
         if self.conversation.phase not in ("looking", "leaving", "left"):
-            self.conversation.heard(message.fields, old)
-        elif message.fields.get("t") == "starting" and self.looked:  # else more may run here than we hold
-            self.conversation.say_held(stable=False)
+            self.conversation.on_message(message.fields, old)
+        # During the startup check, more may run here than is held.
+        elif message.fields.get("t") == "starting" and self.startup_checked:
+            self.conversation.report_held(stable=False)
         elif old and (message.fields.get("t"), message.fields.get("info")) == ("ask_resources", "done"):
             self.done = message.fields
 
-    def _wished(self, fields: Mapping[str, str]) -> None:
-        """A program at heartbeat's register socket, such as ipfail, wants this node to go standby."""
+    def _on_client_standby(self, fields: Mapping[str, str]) -> None:
+        """Handle a standby request from a client of heartbeat's API, such as ipfail."""
         what = WORDS.get(fields.get("rsc_hold", ""), NOTHING)
         why = self.conversation.go_standby(what) if what else "the request names no groups"
         self._outbox.log("notice", f"a client requested standby for this node{f'; rejected: {why}' if why else ''}")
 
-    def _peer(self, status: NodeStatus) -> None:
+    def _on_peer_status(self, status: NodeStatus) -> None:
         old, new_start = self.peer.state, status.generation != self.peer.generation
         self.peer.on_status(status)
-        if not self.looked:
+        if not self.startup_checked:
             return
         if self.peer.alive:
-            self.lost.returned()
+            self.lost.on_peer_returned()
             if old not in ("up", "active") or new_start:
-                self.conversation.meet()
-        elif status.state not in (old, "init"):  # init: our own heartbeat was restarted, and looks for the peer
-            self.conversation.peer_gone()
+                self.conversation.on_peer_up()
+        elif status.state not in (old, "init"):  # "init" means that the local heartbeat has restarted
+            self.conversation.on_peer_gone()
 
     def _on_fired(self, event: Fired) -> None:
         {
-            PAUSE: self.work.resumed,
-            TRANSFER: self.conversation.overdue,
-            FAILED: self.conversation.group_failed,
+            PAUSE: self.work.on_pause_over,
+            TRANSFER: self.conversation.on_handover_timeout,
+            FAILED: self.conversation.retry_failed_group,
             FAILBACK: self.conversation.fail_back,
-            ASK_AGAIN: self.conversation.ask_again,
-            UNCLAIMED: self.conversation.unclaimed,
-            GRACE: self.lost.grace_is_over,
-            FENCE_AGAIN: self.lost.consider,
+            ASK_AGAIN: self.conversation.repeat_starting,
+            UNCLAIMED: self.conversation.on_unclaimed_timeout,
+            GRACE: self.lost.on_grace_over,
+            FENCE_AGAIN: self.lost.recover,
         }[event.timer]()
 
     def _on_finished(self, event: Finished) -> None:
         if isinstance(event.outcome, FenceEnd):
-            self.lost.fenced(event.operation, event.outcome)
+            self.lost.on_fence_result(event.operation, event.outcome)
         else:
             assert isinstance(event.outcome, ScriptEnd), event.outcome
-            self.work.ended(event.operation, event.outcome)
+            self.work.on_script_ended(event.operation, event.outcome)
 
-    # Programs --------------------------------------------------------------------------------------------------------
+    # Clients ---------------------------------------------------------------------------------------------------------
 
-    def _asked(self, client: Client, message: Message) -> None:
+    def _on_request(self, client: Client, message: Message) -> None:
         if isinstance(message, GetHolding):
             self._outbox.reply(client, self._holding())
             return
@@ -243,19 +255,23 @@ class HaresourcesMachine:
         if isinstance(message, GoStandby):
             why = conversation.go_standby(WORDS[message.what])
         elif isinstance(message, TakeOver):
-            why = conversation.why_not()
+            why = conversation.handover_obstacle()
             if not why:
                 announce(self._outbox, "hb_takeover", rsc_hold=message.what)
         elif isinstance(message, ConfirmDead):
             known = message.node.lower() == self.settings.peer
-            why = self.lost.confirmed() if known else f"{message.node} is not the other node ({self.settings.peer})"
+            why = (
+                self.lost.on_confirmed_dead()
+                if known
+                else f"{message.node} is not the other node ({self.settings.peer})"
+            )
         self._outbox.reply(client, Answer(accepted=not why, text=why))
 
     def _holding(self) -> Holding:
         peer_hold = self.peer.hold
         lines = [GroupLine(key=g.key, home=g.node, state=self.work.states[g.key]) for g in self.settings.groups(ALL)]
         return Holding(
-            hold=self.told or "transition",
+            hold=self._reported_hold or "transition",
             phase=self.conversation.phase,
             peer=self.settings.peer,
             peer_state=self.peer.state,
@@ -266,7 +282,7 @@ class HaresourcesMachine:
         )
 
     def _ignore(self, _event: Wall | Lost) -> None:
-        """No wall clock is needed; who hangs up has had its answer."""
+        """Do nothing: this core needs no wall clock, and clients are answered at once."""
 
     _EVENTS: dict[type, Callable[[HaresourcesMachine, Any], None]] = {
         Started: _on_started,

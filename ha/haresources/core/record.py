@@ -13,18 +13,20 @@ RECORD = "holding"
 
 
 class Record(msgspec.Struct, frozen=True):
-    """What survives a restart of the worker: valid in the same boot only. Under another pair of supervisors the other
-    node may have taken over meanwhile: then only what still runs is held."""
+    """The saved state of the worker. It is valid only within one boot."""
 
     boot_id: str
     owned: str
+    """The kinds of groups that this node holds: none, local, foreign or all."""
     transfer: tuple[str, str] = ("", "none")
-    """Phase and subject, with a Heartbeat 3.0.6: what it says of what it holds is not true before `done`, and it waits
-    for ours. One of ours is asked again."""
+    """The phase and groups of a handover with a Heartbeat 3.0.6, which cannot be asked again after a restart."""
     lent: bool = False
     pair_id: str = ""
+    """Identifies the rmd and apphbd. After both were gone the peer may have taken over, so only running groups stay
+    held.
+    """
     peer_file: str = ""
-    """The mark of the other node's haresources, as far as we know: what is local by it may run there."""
+    """The digest of the peer's haresources file, as last known."""
 
 
 class RecordFile:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the worker is built from."""
+"""The configuration of the haresources core."""
 
 from __future__ import annotations
 
@@ -11,23 +11,23 @@ from ha.haresources.model.hold import Hold
 
 
 class Settings(Struct, frozen=True):
-    """`peer` is the other node's name; `unfenced_takeover_ms` how long after its loss, unfenced, what it held is
-    started here: -1 never. `boot_id` changes with each boot of the node."""
-
     node: str
     peer: str
+    """The other node's name."""
     haresources: Haresources
     boot_id: str
+    """Changes with every boot of this node."""
     auto_failback: bool = False
     devices: tuple[FenceDevice, ...] = ()
     unfenced_takeover_ms: int = -1
+    """The wait before a lost peer's groups start here without fencing. -1 means never."""
     resets: bool = False
-    """rmd resets the machine when it is asked to: then a resource that cannot be stopped is a reason."""
+    """rmd can reset this machine, and is asked to if a resource cannot be stopped."""
     pair_id: str = ""
-    """Changes when rmd and apphbd were both gone."""
+    """Changes whenever rmd and apphbd have both been down."""
 
     def groups(self, kinds: Hold) -> tuple[Group, ...]:
-        """In the file's order."""
+        """Return the groups of these kinds (local, foreign), in the file's order."""
         return tuple(
             group for group in self.haresources.groups
             if ("local" if group.node == self.node else "foreign") in kinds

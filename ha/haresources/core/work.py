@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Taking and releasing groups, one script at a time.
+"""Starts and stops resource groups, one script at a time.
 
-A piece of work is a generator: it yields what is to be done and is sent how it ended. A group counts as active from
-before its first start until its last stop has succeeded.
+Each procedure is a generator that yields a script to run and is sent its outcome. A group counts as active from before
+its first start until its last stop has succeeded.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ from ha.machine import Execute, Outbox
 STOP_RETRIES = 10  # HA_STOPRETRYMAX of Heartbeat 3.0.6
 STOP_RETRY_MS = 1_000
 PAUSE = "work"
-STOP_MS = 60 * 60_000
-"""After it a stop that failed is not tried again: it hung."""
+STOP_RETRY_LIMIT_MS = 60 * 60_000
+"""A failed stop is no longer retried after this time, because it must have hung."""
 
 
 class Pause(Struct, frozen=True):
@@ -31,29 +31,32 @@ class Pause(Struct, frozen=True):
 
 
 Step: TypeAlias = RunScript | SettleScripts | Pause
-Piece: TypeAlias = Generator[Step, ScriptEnd, None]
+Procedure: TypeAlias = Generator[Step, ScriptEnd, None]
 Done: TypeAlias = Callable[[], None]
 
 
 class Work:
-    """`states` by group key: stopped, starting, running, stopping, failed, stuck, or unknown before the first look."""
+    """Runs procedures one after another, and tracks the state of each group."""
 
     def __init__(self, outbox: Outbox, settings: Settings) -> None:
         self._outbox = outbox
         self._settings = settings
         self.states = {group.key: "unknown" for group in settings.haresources.groups}
-        self.queue: deque[tuple[Piece, Done]] = deque()
-        self.current: tuple[Piece, Done] | None = None
+        """By group key: stopped, starting, running, stopping, failed, stuck (cannot be stopped), or unknown before the
+        check.
+        """
+        self.queue: deque[tuple[Procedure, Done]] = deque()
+        self.current: tuple[Procedure, Done] | None = None
         self.serial = 0
         self.seen: set[Resource] = set()
-        """Those that ran here: without its script such a one cannot be stopped."""
+        """The resources that have run on this node. For these, a missing script is a failed stop."""
 
     @property
     def idle(self) -> bool:
         return self.current is None and not self.queue
 
     def active(self, groups: Iterable[Group]) -> list[Group]:
-        """Those that may be active here."""
+        """Return those of the groups that may be active on this node."""
         return [group for group in groups if self.states[group.key] not in ("stopped", "failed")]
 
     def active_kinds(self) -> Hold:
@@ -64,11 +67,11 @@ class Work:
         """Return True if a group of these kinds is stopped without having failed."""
         return any(self.states[group.key] == "stopped" for group in self._settings.groups(kinds))
 
-    # The engine ------------------------------------------------------------------------------------------------------
+    # Running procedures ----------------------------------------------------------------------------------------------
 
-    def begin(self, piece: Piece, done: Done) -> None:
-        """After whatever is under way. `done` is called when it has ended, well or not: `states` tell."""
-        self.queue.append((piece, done))
+    def begin(self, procedure: Procedure, done: Done) -> None:
+        """Queue a procedure. `done` is called when it has finished, and `states` shows whether it succeeded."""
+        self.queue.append((procedure, done))
         if self.current is None:
             self._next()
 
@@ -77,19 +80,19 @@ class Work:
             self.current = self.queue.popleft()
             self._advance(None)
 
-    def ended(self, operation: str, end: ScriptEnd) -> None:
+    def on_script_ended(self, operation: str, end: ScriptEnd) -> None:
         assert operation == f"script:{self.serial}", (operation, self.serial)
         self._advance(end)
 
-    def resumed(self) -> None:
-        """The pause is over."""
+    def on_pause_over(self) -> None:
+        """Continue the current procedure after its pause."""
         self._advance(ScriptEnd(0))
 
     def _advance(self, end: ScriptEnd | None) -> None:
         assert self.current is not None
-        piece, done = self.current
+        procedure, done = self.current
         try:
-            step = next(piece) if end is None else piece.send(end)
+            step = next(procedure) if end is None else procedure.send(end)
         except StopIteration:
             self.current = None
             done()
@@ -102,10 +105,10 @@ class Work:
             self.serial += 1
             self._outbox.emit(Execute(f"script:{self.serial}", step))
 
-    # Pieces ----------------------------------------------------------------------------------------------------------
+    # Procedures ------------------------------------------------------------------------------------------------------
 
-    def look(self) -> Piece:
-        """What runs here? First what an earlier life of this worker began is waited for."""
+    def check_groups(self) -> Procedure:
+        """Find out which groups are running, after waiting for any scripts that the previous worker started."""
         yield SettleScripts()
         for group in self._settings.haresources.groups:
             running, perhaps = True, False
@@ -115,14 +118,18 @@ class Work:
                     self.seen.add(resource)
                 running &= end.running
                 perhaps |= (end.running or end.code == CUT_SHORT) and not self._others_with(resource, group)
-            self._become(group, "running" if running else "starting" if perhaps else "stopped")
+            self._set_state(group, "running" if running else "starting" if perhaps else "stopped")
 
-    def take(self, groups: Iterable[Group]) -> Piece:
+    def take(self, groups: Iterable[Group]) -> Procedure:
+        """Start the groups, each from left to right.
+
+        If a start fails, its group is stopped again and marked as failed.
+        """
         for group in groups:
             if self.states[group.key] == "running":
                 continue
             self._outbox.log("notice", f"group {group.key}: acquired")
-            self._become(group, "starting")
+            self._set_state(group, "starting")
             for resource in group.resources:
                 end = yield RunScript(resource, "status")
                 if end.running:
@@ -138,30 +145,33 @@ class Work:
                     )
                     yield from self.release([group])
                     if self.states[group.key] == "stopped":
-                        self._become(group, "failed")
+                        self._set_state(group, "failed")
                     break
             else:
-                self._become(group, "running")
+                self._set_state(group, "running")
 
-    def release(self, groups: Iterable[Group]) -> Piece:
-        """Those of them that are active when their turn comes. A group that had failed counts as stopped then."""
+    def release(self, groups: Iterable[Group]) -> Procedure:
+        """Stop the groups that are active, each from right to left. A failed group becomes a stopped one."""
         for group in groups:
             if not self.active([group]):
-                self._become(group, "stopped")
+                self._set_state(group, "stopped")
                 continue
-            self._become(group, "stopping")
+            self._set_state(group, "stopping")
             for resource in reversed(group.resources):
                 yield from self._stop(group, resource)
                 if self.states[group.key] == "stuck":
                     break
             else:
-                self._become(group, "stopped")
+                self._set_state(group, "stopped")
                 self._outbox.log("notice", f"group {group.key}: released")
 
-    def _stop(self, group: Group, resource: Resource) -> Piece:
+    def _stop(self, group: Group, resource: Resource) -> Procedure:
+        """Stop one resource, with retries, unless another active group uses it. If it keeps running, its group is
+        stuck.
+        """
         if self.active(self._others_with(resource, group)):
             return
-        until = self._outbox.now + STOP_MS
+        until = self._outbox.now + STOP_RETRY_LIMIT_MS
         end = yield RunScript(resource, "stop")
         for _ in range(STOP_RETRIES):
             if end.code == 0 or self._outbox.now >= until or (end.code == MISSING and resource not in self.seen):
@@ -174,7 +184,7 @@ class Work:
         why = _why(end)
         status = yield RunScript(resource, "status")
         if end.code == MISSING or status.code == CUT_SHORT or status.running:
-            self._become(group, "stuck")
+            self._set_state(group, "stuck")
             self._outbox.log(
                 "critical",
                 f"group {group.key}: cannot stop {resource.text} ({why}); it and the resources listed before it "
@@ -185,12 +195,14 @@ class Work:
             self._outbox.log("error", f"{text}: fix the script so that stopping a stopped resource succeeds")
 
     def _others_with(self, resource: Resource, group: Group) -> list[Group]:
-        """Two groups may share one, such as apache2 or MailTo::root: it runs as long as one of them does."""
+        """Return the other groups that list this resource. A shared resource, such as apache2, runs while any of them
+        does.
+        """
         return [
             other for other in self._settings.haresources.groups if other is not group and resource in other.resources
         ]
 
-    def _become(self, group: Group, state: str) -> None:
+    def _set_state(self, group: Group, state: str) -> None:
         self.states[group.key] = state
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Adapters of the haresources worker.
+"""The I/O adapters of the haresources worker.
 
-config    ha.cf and haresources of this node
-scripts   resource scripts, under runners that outlive the worker
-fencing   Linux-HA stonith plug-ins, by cluster-glue's program `stonith`
+config   reads ha.cf and haresources
+scripts  runs resource scripts under runners that outlive the worker
+fencing  calls Linux-HA stonith plug-ins through cluster-glue's program `stonith`
 """

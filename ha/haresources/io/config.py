@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What haresources mode needs of the node's configuration, checked as a whole."""
+"""Reads and validates the configuration of haresources mode."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from ha.whole_file import read_text
 
 
 def load_haresources(root: Root, nodes: Collection[str] = ()) -> Haresources:
-    """Raises HaresourcesError, also when there is no such file."""
+    """Read and parse this node's haresources file. Raises HaresourcesError if it is invalid or missing."""
     path = root.config_dir / "haresources"
     try:
         return parse(read_text(path, MAX_HARESOURCES_BYTES), str(path), nodes)
@@ -30,7 +30,7 @@ def load_haresources(root: Root, nodes: Collection[str] = ()) -> Haresources:
 
 
 def settings_of(root: Root, ha_cf: HaCf, haresources: Haresources) -> Settings:
-    """Raises HaresourcesError with every reason why haresources mode cannot be run with this ha.cf."""
+    """Return the core's settings. Raises HaresourcesError with every reason why this ha.cf does not allow the mode."""
     node, where = root.node_name(), str(root.ha_cf)
     problems = []
     if len(ha_cf.nodes) != 2 or node not in ha_cf.nodes:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The stonith_host lines of ha.cf: Linux-HA plug-ins, by the program `stonith` of cluster-glue."""
+"""Fences the peer with a stonith_host device of ha.cf, through cluster-glue's program `stonith`."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from ha.shell import Loop
 
 PROGRAM = "stonith"
 TIMEOUT_S = 60
-MAX_TOLD = 400
+MAX_REASON_LENGTH = 400
 
 
 class StonithAdapter:
@@ -24,7 +24,7 @@ class StonithAdapter:
         self._loop = loop
 
     def close(self) -> None:
-        """Nothing is kept open."""
+        """Do nothing: the adapter holds nothing open."""
 
     def execute(self, operation: str, request: object) -> None:
         assert isinstance(request, FencePeer)
@@ -32,12 +32,12 @@ class StonithAdapter:
 
 
 def fence(request: FencePeer) -> FenceEnd:
-    """Reset the node and wait for the program's word."""
+    """Reset the node with the program `stonith`, wait for it to exit, and return whether it succeeded."""
     program = shutil.which(PROGRAM)
     if program is None:
         return FenceEnd(False, f"program {PROGRAM} not found: install cluster-glue")
     device = request.device
-    # Not by -p: every user can read a command line, and there are passwords among the parameters.
+    # The parameters are not passed with -p, because they hold passwords and any user can read a command line.
     file, given = (device.parameters, "") if device.is_file else ("/dev/stdin", f"{device.parameters}\n")
     source = ["-F", file] if device.parameters else ["-p", ""]
     words = [program, "-t", device.plugin, *source, "-T", "reset", request.node]
@@ -47,8 +47,8 @@ def fence(request: FencePeer) -> FenceEnd:
         return FenceEnd(False, f"{device.plugin} did not finish within {TIMEOUT_S} s")
     except (OSError, ValueError) as error:
         return FenceEnd(False, str(error))
-    said = (done.stderr or done.stdout).strip()[-MAX_TOLD:]
-    return FenceEnd(done.returncode == 0, said or f"exit code {done.returncode}")
+    output = (done.stderr or done.stdout).strip()[-MAX_REASON_LENGTH:]
+    return FenceEnd(done.returncode == 0, output or f"exit code {done.returncode}")
 
 
 def _run(words: list[str], given: str) -> subprocess.CompletedProcess[str]:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Resource scripts of resource.d and init.d, under runners that outlive the worker.
+"""Runs the resource scripts of resource.d and init.d under runners that outlive the worker.
 
-A restarted worker waits for what its earlier life began (`SettleScripts`), so that no script runs twice at a time.
+A restarted worker first waits for the previous one's scripts (`SettleScripts`), so that two never run at once.
 """
 
 from __future__ import annotations
@@ -21,12 +21,14 @@ from ha.shell import Loop
 
 SCRIPT_TIMEOUT_MS = 60 * 60_000  # as long as the other node waits; Heartbeat 3.0.6 has no limit of its own
 STATUS_TIMEOUT_MS = 60_000
-MAX_TOLD = 400
+MAX_REASON_LENGTH = 400
 
 
 class ScriptAdapter:
-    """`parameters` are ha.cf's directives and its `env` lines, which scripts find as HA_NAME. `server` is made before
-    there are threads."""
+    """Runs resource scripts. `server` must be created before the worker starts threads.
+
+    `parameters` are the directives and `env` lines of ha.cf, which scripts get as HA_NAME variables.
+    """
 
     requests: tuple[type, ...] = (RunScript, SettleScripts)
 
@@ -83,8 +85,8 @@ class ScriptAdapter:
         if end.fate == "exited":
             self._loop.finish(operation, ScriptEnd(end.code, end.stdout.decode("utf-8", "replace")))
         else:
-            told = end.stderr.decode("utf-8", "replace")[-MAX_TOLD:]
-            self._loop.finish(operation, ScriptEnd(CUT_SHORT, f"{end.fate} {end.code} {told}".strip()))
+            errors = end.stderr.decode("utf-8", "replace")[-MAX_REASON_LENGTH:]
+            self._loop.finish(operation, ScriptEnd(CUT_SHORT, f"{end.fate} {end.code} {errors}".strip()))
 
     def _settle(self, operation: str) -> None:
         self._spool.boot()

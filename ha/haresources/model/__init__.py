@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Typed values of haresources mode."""
+"""The data of haresources mode: the file's groups, the sets that a node can hold, and I/O requests."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the worker has done outside: resource scripts and fence devices."""
+"""The I/O requests of the haresources core, for resource scripts and fence devices, and their outcomes."""
 
 from __future__ import annotations
 
@@ -15,36 +15,43 @@ _NOT_RUNNING = re.compile(r"not\s.*running", re.IGNORECASE)  # "is not currently
 
 
 class RunScript(Struct, frozen=True):
-    """Execute: ends in a ScriptEnd."""
+    """Run one action of a resource's script. The outcome is a ScriptEnd."""
 
     resource: Resource
     action: Action
 
 
 class SettleScripts(Struct, frozen=True):
-    """Execute, once at start: wait for what an earlier life of this worker began. Its outcome says nothing."""
+    """Wait until all scripts that the previous worker started have finished. Requested once, at startup."""
 
 
 CUT_SHORT, MISSING = -1, -2
 
 
 class ScriptEnd(Struct, frozen=True):
-    """`code` is the exit code, CUT_SHORT when the script did not run to its end, MISSING when there is none; `text` its
-    output, or why it did not run."""
+    """The outcome of a script."""
 
     code: int
+    """The exit code, CUT_SHORT if the script was killed or could not start, or MISSING if it does not exist."""
     text: str = ""
+    """The script's output, or the reason why there is no exit code."""
 
     @property
     def running(self) -> bool:
-        """What `status` printed, as Heartbeat judges it: the exit code does not count."""
+        """Return True if the output of `status` says that the resource runs.
+
+        As in Heartbeat, the exit code is ignored.
+        """
         if self.code < 0 or _NOT_RUNNING.search(self.text):
             return False
         return "running" in self.text.lower() or "OK" in self.text
 
 
 class FenceDevice(Struct, frozen=True):
-    """A stonith_host line: a Linux-HA plug-in, its parameters as the file has them, and from where it works ("*")."""
+    """A stonith_host line of ha.cf. `host` is the node that may use the device, or "*" for both.
+
+    `parameters` are the plug-in's, as written there, or the path of a file that holds them if `is_file` is set.
+    """
 
     host: str
     plugin: str
@@ -53,7 +60,7 @@ class FenceDevice(Struct, frozen=True):
 
 
 class FencePeer(Struct, frozen=True):
-    """Fence: reset `node`; ends in a FenceEnd."""
+    """Reset `node` with this device. The outcome is a FenceEnd."""
 
     device: FenceDevice
     node: str

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The file haresources: which groups of resources there are, and at which node each is at home.
+"""Parses the file haresources, which lists the resource groups and the preferred node of each.
 
-`NODE RESOURCE RESOURCE ...` is one group. `\\` at the end of a line joins the next one to it, `#` begins a comment.
-A group is started from left to right and stopped from right to left. `Script::arg1::arg2` runs `Script arg1 arg2
-ACTION`; an address `A.B.C.D[/mask[/interface][/broadcast]]` stands for `IPaddr` with that argument. Names of nodes are
-compared without regard to case. A group is called by its first resource, its key, which no other group may have.
+`NODE RESOURCE RESOURCE ...` is one group, which starts from left to right and stops from right to left. `\\` at the end
+of a line continues it, and `#` begins a comment. `Script::arg1::arg2` runs `Script arg1 arg2 ACTION`. An address
+`A.B.C.D[/mask[/interface][/broadcast]]` stands for `IPaddr` with that argument.
 
-Source: Heartbeat 3.0.6, as documented and observed.
+Node names ignore case. A group's key is its first resource, which no other group may list. Source: Heartbeat 3.0.6, as
+documented and observed.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _NODE = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+-]{0,99}", re.ASCII)
 
 
 class Resource(Struct, frozen=True):
-    """A script of resource.d or init.d and its arguments. `text` is what the file has."""
+    """A script in resource.d or init.d, and its arguments. `text` is the entry as written in the file."""
 
     text: str
     script: str
@@ -36,7 +36,7 @@ class Resource(Struct, frozen=True):
 
 
 class Group(Struct, frozen=True):
-    """`node` is in lower case. `line` counts from 1."""
+    """One line of the file: the preferred `node` in lower case, its resources, and the number of the line."""
 
     node: str
     resources: tuple[Resource, ...]
@@ -52,7 +52,7 @@ class Haresources(Struct, frozen=True):
 
     @property
     def mark(self) -> str:
-        """Two nodes whose marks differ do not mean the same by `local`."""
+        """Return a digest of the groups. Two nodes with different digests may disagree on which groups are local."""
         text = "\n".join(f"{group.node} {' '.join(r.text for r in group.resources)}" for group in self.groups)
         return hashlib.sha256(text.encode()).hexdigest()[:16]
 
@@ -67,7 +67,7 @@ class Haresources(Struct, frozen=True):
 
 
 class HaresourcesError(ValueError):
-    """The file cannot be used. `problems` lists every mistake as "FILE:LINE: TEXT"."""
+    """The file or the configuration is invalid. `problems` lists every error as "FILE:LINE: TEXT"."""
 
     def __init__(self, problems: tuple[str, ...]) -> None:
         super().__init__("\n".join(problems))
@@ -108,7 +108,9 @@ def parse(text: str, filename: str, nodes: Collection[str] = ()) -> Haresources:
 
 
 def logical_lines(text: str) -> list[tuple[int, list[str]]]:
-    """(number of the first line, words) of every group; comments left out, joined lines joined."""
+    """Return the first line number and the words of each non-empty line, without comments and with continuations
+    joined.
+    """
     found: list[tuple[int, list[str]]] = []
     joined, start = "", 0
     for number, line in enumerate(text.split("\n"), start=1):
@@ -136,7 +138,7 @@ def _group(words: list[str], line: int) -> Group:
 
 
 def parse_resource(text: str) -> Resource:
-    """Raises ValueError."""
+    """Parse `Script::arg1::arg2` or an IP address. Raises ValueError if it is invalid."""
     if len(text) > MAX_RESOURCE_LENGTH:
         raise ValueError(f"a resource is longer than {MAX_RESOURCE_LENGTH} characters: {text[:40]}...")
     if "\0" in text:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which groups a node holds, in Heartbeat's words: local are those at home on it, foreign the others."""
+"""The sets of groups that a node can hold. Local groups prefer that node, and foreign groups prefer the other."""
 
 from __future__ import annotations
 
@@ -17,10 +17,11 @@ _NAMES = {hold: word for word, hold in WORDS.items()}
 
 
 def word_of(hold: Hold) -> str:
+    """Return Heartbeat's name for the set: none, local, foreign or all."""
     return _NAMES[hold]
 
 
 def seen_from_peer(hold: Hold) -> Hold:
-    """What is local to one of two nodes is foreign to the other."""
+    """Return the same groups as the other node names them, with local and foreign swapped."""
     other: dict[Kind, Kind] = {"local": "foreign", "foreign": "local"}
     return frozenset(other[kind] for kind in hold)

@@ -331,7 +331,7 @@ def test_what_runs_without_being_held_is_not_started_elsewhere_before_it_is_stop
 
 
 def test_the_checker_finds_a_takeover_without_proof(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(LostPeer, "consider", lambda self: self._take("planted"))
+    monkeypatch.setattr(LostPeer, "recover", lambda self: self._take("planted"))
     world = started(fencing=False)
     world.cut_network(True)
     with pytest.raises(AssertionError, match="P1"):
