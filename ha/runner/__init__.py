@@ -1,27 +1,25 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Runners: one small process per agent call, which outlives the worker that ordered it.
+"""Runners: one small process for each agent call, which outlives the worker that requested it.
 
-A worker (lrmd, stonithd) may be killed at any instruction. The agent it has started must not notice: no agent is
-interrupted, run twice, or has its result lost. So the worker never is the agent's parent.
+Problem. A worker (lrmd, stonithd, haresources) may be killed at any moment. That must not interrupt an agent, run it
+twice or lose its result.
+
+Rule. The worker is never the agent's parent, and every step of a job is a file in the spool.
 
     worker ──job id──► fork server ──fork──► runner ──spawn──► agent (own process group)
        ▲                                       │
-       └── pidfd becomes readable,             └── claim, result: files in the spool
-           result file is read
+       └── the runner's pidfd becomes          └── writes its claim and the result
+           readable; the result is read            to the spool
 
-* `spool` is a directory of files, every one written whole or not at all: the job as ordered, the claim of the runner
-  that took it, the result. The worker's records of its own live beside them.
-* `server` is forked by the worker before it has threads, so every later fork is safe and quick (no exec of a new
-  interpreter). It ends with the worker; the runners go on.
-* `process` is the runner: it starts the agent, bounds its time and its output, and writes the result.
-* `runners` is the worker's side: start, await, kill.
-* `places` says where agents are found and what surrounds them; `secrets` has values that are kept out of the CIB.
+* `spool` is the directory of jobs, claims, results and the worker's own records.
+* `server` is the fork server. It is forked before the worker has threads, so later forks are safe and need no exec.
+* `process` is the runner, which starts the agent, limits its time and output, and writes the result.
+* `runners` is the worker's side, which starts, awaits and kills jobs.
+* `places` has the agents' search paths and environment, and `secrets` the parameter values kept out of the CIB.
 
-A restarted worker finds the jobs in the spool. A job is run by whoever creates its claim (link(2), atomic): either a
-runner, or the restarted worker, which thereby revokes it. So it never runs twice, and never not at all unnoticed.
+A job belongs to the process that creates its claim file, which link(2) makes atomic. That is a runner, or a restarted
+worker, which thereby revokes the job. So a job never runs twice, and the worker always learns if it did not run.
 
-The spool lies in the run directory, which is empty after a boot: results of an earlier life of the machine mean
-nothing. Nothing is fsynced, for it need only survive processes.
-
-This package knows nothing of the meaning of agents, and imports nothing of the cluster manager but `ha.root`.
+The spool is in the run directory, which a reboot empties. It only has to survive processes, so nothing is fsynced. This
+package does not interpret agents or their results.
 """

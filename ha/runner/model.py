@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a runner is given, and what it leaves behind."""
+"""The job that a runner is given, and the result that it writes. Both are stored, so field names must not change."""
 
 from __future__ import annotations
 
@@ -10,44 +10,45 @@ import msgspec
 MAX_JOB_BYTES = 4_000_000
 MAX_RESULT_BYTES = 8_000_000
 MAX_OUTPUT_BYTES = 65_536
-"""What is kept of an agent's standard output (its beginning) and standard error (its end) unless the job says more."""
+"""The default limit on what is kept of an agent's standard output (its beginning) and standard error (its end)."""
 
 
 class Job(msgspec.Struct, frozen=True, kw_only=True):
-    """One call of an agent.
-
-    At `timeout_ms` the agent's process group gets SIGTERM and `term_grace_ms` later SIGKILL; with a grace of 0 it gets
-    SIGKILL at once, as the OCF API asks. `environment` is the whole of it. `stdin` is the agent's standard input.
-    `ticket` is the orderer's own, handed back on adoption. `title` is what `ps` shows. `owner`: the (uid, gid) that the
-    agent runs as, with no further groups; None: the runner's.
-    `cgroup`: the directory of the control group (v2) that the runner, and with it the agent and all its children, join;
-    "" for none.
-    """
+    """One call of an agent."""
 
     id: str
     argv: tuple[str, ...]
     environment: dict[str, str] = {}
+    """The agent's complete environment. Nothing is inherited."""
     stdin: bytes = b""
     timeout_ms: int
     term_grace_ms: int = 0
+    """The time between SIGTERM and SIGKILL to the agent's process group at the timeout. 0 skips SIGTERM, as OCF asks.
+    """
     max_stdout_bytes: int = MAX_OUTPUT_BYTES
     max_stderr_bytes: int = MAX_OUTPUT_BYTES
     ticket: bytes = b""
+    """Opaque data of the worker, which a restarted worker gets back when it adopts the job."""
     title: str = ""
+    """The runner's process title, as `ps` shows it."""
     owner: tuple[int, int] | None = None
+    """The (uid, gid) that the agent runs as, without supplementary groups. None keeps the runner's."""
     cgroup: str = ""
+    """The directory of the control group that the runner and all its descendants join, or "" for none."""
 
 
 Fate = Literal["exited", "signalled", "timeout", "not started", "lost", "revoked"]
 
 
 class End(msgspec.Struct, frozen=True, kw_only=True):
-    """How a job ended.
+    """The result of a job. Its `fate` is one of:
 
-    exited: `code` is the exit code. signalled: `code` is the signal. timeout: the group was killed. not started:
-    `code` is the errno of exec or fork. lost: the runner died without a result; the agent's group was killed.
-    revoked: no runner had begun it, and none will. `stdout` is the beginning of the output, `stderr` the end;
-    `dropped_bytes` were read and thrown away. `started_ms` is CLOCK_BOOTTIME, `exec_ms` a duration.
+    exited       `code` is the exit code
+    signalled    `code` is the signal
+    timeout      the agent's process group was killed
+    not started  `code` is the errno of fork or exec
+    lost         the runner died without a result, and the agent was killed
+    revoked      no runner had started the job, and none will
     """
 
     fate: Fate
@@ -55,27 +56,32 @@ class End(msgspec.Struct, frozen=True, kw_only=True):
     stdout: bytes = b""
     stderr: bytes = b""
     dropped_bytes: int = 0
+    """The amount of output beyond the limits. `stdout` keeps its beginning, and `stderr` its end."""
     started_ms: int = 0
+    """The start time on CLOCK_BOOTTIME."""
     exec_ms: int = 0
 
 
 class Holder(msgspec.Struct, frozen=True):
-    """A process beyond doubt: its id and its start time in clock ticks since boot (proc(5), stat field 22)."""
+    """Identifies a process even if its pid is reused: the pid, and the start time in clock ticks since boot
+    (proc(5)).
+    """
 
     pid: int
     start_ticks: int
 
 
 class AdoptedJob(msgspec.Struct, frozen=True, kw_only=True):
-    """One that outlived who had ordered it."""
+    """A job that an earlier worker process requested, with its ticket."""
 
     job: str
     ticket: bytes
 
 
 class Adopted(msgspec.Struct, frozen=True, kw_only=True):
-    """What a worker finds of its earlier lives. `complaints` names files that could not be believed, in words for the
-    log."""
+    """The records and jobs that a restarted worker finds in the spool. `complaints` has a log line for each invalid
+    file.
+    """
 
     records: dict[str, bytes]
     jobs: tuple[AdoptedJob, ...]

@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Where a node's agents are, and the environment that all of them share.
+"""The search paths for agents, and the environment that all agents share.
 
-The search paths can be set, colon-separated, by environment variables of the worker (in its supervisor.d stanza):
+Each path can be set as a colon-separated list in the worker's environment (its supervisor.d stanza):
 
     HA_OCF_PATH       directories with a folder for each provider     /usr/lib/ocf/resource.d
-    HA_RESOURCE_PATH  heartbeat's resource scripts                    /etc/ha.d/resource.d
+    HA_RESOURCE_PATH  Heartbeat's resource scripts                    /etc/ha.d/resource.d
     HA_LSB_PATH       init scripts                                    /etc/init.d
     HA_FENCE_PATH     fence agents                                    /usr/sbin
 
-Without them the machine's directories come first and those that we ship last. Under a root directory of its own a
-node looks first below its root, then into what we ship, then into the machine's OCF and fence agents: init scripts
-are the machine's alone, and would be shared by all nodes that run on it.
+By default, the machine's directories come first and Heartbeat's own agents last. A node with its own root directory
+searches below that root, then Heartbeat's agents, then the machine's OCF and fence agents. It never uses the machine's
+init scripts, which all nodes on the machine would share.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from msgspec import Struct
 from ha.root import Root, shipped
 
 AGENT_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+@-]{0,127}")
-"""No slash, no leading dot: a name from the configuration never leads out of the search path."""
+"""A valid agent or provider name. Without a slash or a leading dot, it cannot lead out of the search path."""
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 NO_INNER_TIMEOUTS = {"PCMK_service": "pacemaker-fenced"}
 """In this environment the fence-agents library switches off its power, shell and login timeouts."""
@@ -48,6 +48,7 @@ class AgentPlaces(Struct, frozen=True):
 
     @classmethod
     def choose(cls, root: Root, environment: Mapping[str, str] = os.environ) -> AgentPlaces:
+        """Return the search paths for this root directory and environment."""
         ours = shipped("resource.d")
         return cls(
             ocf=_choose(environment, "HA_OCF_PATH", root, OCF, ours / "ocf", machine_too=True),
@@ -70,8 +71,10 @@ def _choose(
 
 
 def find(directories: tuple[Path, ...], name: str, provider: str = "") -> Path | None:
-    """The first file of that name; None when there is none or the name is no agent's name. One that cannot be
-    looked at is there: executing it tells what is wrong, and its resource is not taken for one that cannot run here."""
+    """Return the first file of this name in the directories, or None if there is none or the name is invalid.
+
+    A path that cannot be examined is returned too. Executing it then shows the real error, instead of "not installed".
+    """
     if not AGENT_NAME.fullmatch(name) or (provider and not AGENT_NAME.fullmatch(provider)):
         return None
     for directory in directories:
@@ -87,7 +90,7 @@ def find(directories: tuple[Path, ...], name: str, provider: str = "") -> Path |
 
 
 def list_agents(directories: tuple[Path, ...], provider: str = "", prefix: str = "") -> list[str]:
-    """Names of executable files, sorted."""
+    """Return the sorted names of the executable files in the directories that begin with `prefix`."""
     found = set()
     for directory in directories:
         for path in _entries(directory / provider):
@@ -106,13 +109,13 @@ def _entries(directory: Path) -> Iterator[Path]:
 
 
 def agent_environment(root: Root, node: str) -> dict[str, str]:
-    """What every agent of the node finds in its environment, whatever its class: nothing of the worker's own.
+    """Return the base environment of every agent on this node. Nothing is inherited from the worker.
 
-    HA_ROOT leads the commands that an agent calls to this node; HA_PYTHON is the interpreter that we run on. Its
+    HA_ROOT makes the commands that an agent calls address this node. HA_PYTHON is Heartbeat's interpreter. Its
     directory holds Heartbeat's commands and is HA_SBIN_DIR, because agents call `$HA_SBIN_DIR/crm_attribute`. On the
-    PATH these commands come before Pacemaker's.
+    PATH, these commands come before Pacemaker's.
 
-    What an agent logs goes to syslog, and to its standard error: with a failure, whoever ordered it learns the cause.
+    Agents log to syslog and to standard error, so that the result of a failure includes its cause.
     """
     commands = os.path.dirname(sys.executable)
     environment = {

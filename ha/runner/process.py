@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The runner: starts one agent, bounds its time and its output, writes how it ended. It lives for one job.
+"""The runner process: starts one agent, limits its time and output, and writes the result to the spool.
 
-It is forked by the fork server and never returns from `run`. It leads a session of its own, in which the agent is, and
-ignores the polite signals: only SIGKILL ends it, and then whoever finds its claim without a result kills the session.
+A runner leads its own session, which includes the agent. It ignores SIGTERM and similar signals. If it is killed, the
+worker finds a claim without a result and kills the whole session.
 
-What an agent leaves behind in the background belongs to the resource and is let alone, unless the agent timed out.
-Such a process may hold the agent's standard output open: the job ends with the agent, not with its pipes.
+Background processes that an agent leaves belong to the resource, and are killed only if the agent timed out. They may
+keep the agent's pipes open, so the job ends when the agent exits, not when the pipes close.
 
-Source for the agent's surroundings: OCF Resource Agent API 1.1; Pacemaker's executor as measured (agents.md).
+Sources for the agent's environment: OCF Resource Agent API 1.1; Pacemaker's executor, as measured.
 """
 
 from __future__ import annotations
@@ -32,18 +32,18 @@ FIRST_INHERITED_DESCRIPTOR = 3
 READ_BYTES = 65_536
 MAX_STAT_BYTES = 4_096
 MAX_LAST_READS = 16
-"""Reads of what is left in a pipe after the agent's end; a background child may go on writing for ever."""
+"""The number of reads from a pipe after the agent has exited. A background child could keep writing for ever."""
 MAX_POLL_MS = 2**31 - 1
-"""poll(2) takes an int: 25 days. An operation may have more time than that."""
+"""The longest timeout that poll(2) accepts, about 25 days. An operation's timeout may be longer."""
 KILL_WAIT_MS = 1_000
-"""How long a killed agent may take to disappear before the end is reported without it (uninterruptible sleep)."""
+"""The wait for a killed agent to exit. After it the result is written anyway, as the agent may be in state D."""
 IGNORED_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGQUIT, signal.SIGPIPE)
 DEFAULT_SIGNALS = (*IGNORED_SIGNALS, signal.SIGXFSZ)
-"""For the agent. What is ignored stays so over exec: a shell would then never learn that its pipe is closed."""
+"""The signals that are reset for the agent. They would stay ignored across exec, and a shell would miss SIGPIPE."""
 
 
 class Capture(Struct):
-    """Bounded output: the first `limit` bytes, or the last when `keep_end`."""
+    """Collects up to `limit` bytes of output: the first ones, or the last ones if `keep_end` is set."""
 
     limit: int
     keep_end: bool
@@ -63,7 +63,7 @@ class Capture(Struct):
 
 
 class Child(Struct, frozen=True):
-    """A started agent, and our ends of its pipes."""
+    """A running agent, and the read ends of its output pipes."""
 
     pid: int
     pidfd: int
@@ -76,20 +76,20 @@ def boottime_ms() -> int:
 
 
 def start_ticks(pid: int) -> int | None:
-    """The start time of a process in clock ticks since boot (proc(5)); None when there is no such process."""
+    """Return the start time of a process in clock ticks since boot (proc(5)), or None if it does not exist."""
     fields = _stat(pid)
     return int(fields[19]) if fields else None
 
 
 def has_ended(pidfd: int) -> bool:
-    """Whether the process is gone, or a zombie."""
+    """Return True if the process has exited, even if it is still a zombie."""
     poll = select.poll()
     poll.register(pidfd, select.POLLIN)
     return bool(poll.poll(0))
 
 
 def _stat(pid: int | str) -> list[bytes]:
-    """The fields of /proc/PID/stat from the third, the state, on; none when there is no such process."""
+    """Return the fields of /proc/PID/stat from the third (the state) on, or [] if the process does not exist."""
     try:
         descriptor = os.open(f"/proc/{pid}/stat", os.O_RDONLY | os.O_CLOEXEC)
     except FileNotFoundError:
@@ -104,10 +104,10 @@ def _stat(pid: int | str) -> list[bytes]:
 
 
 def kill_session(leader: Holder) -> None:
-    """SIGKILL what is left of the session that `leader`, dead by now, led: agents without their runner.
+    """Send SIGKILL to all processes that remain in the session of the dead runner `leader`.
 
-    The kernel does not give a pid away while it names a session. Should there be a process of that number with
-    another start time, then the session had ended, and this is a stranger's.
+    The kernel does not reuse a pid while it names a session. If another process has that pid now, the session is empty
+    and nothing is killed.
     """
     if start_ticks(leader.pid) not in (None, leader.start_ticks):
         return
@@ -119,8 +119,11 @@ def kill_session(leader: Holder) -> None:
 
 
 def share_the_risk() -> None:
-    """When memory runs out the kernel spares the cluster's own processes (heartbeat.service), and not its services:
-    else a database that leaks costs the machine everything but itself. Source: proc(5), oom_score_adj."""
+    """Reset this process's oom_score_adj to 0, so that it and its children lose the cluster's OOM protection.
+
+    heartbeat.service protects the cluster's daemons. A leaking service that inherited this would get everything else
+    killed first.
+    """
     with contextlib.suppress(OSError):
         descriptor = os.open("/proc/self/oom_score_adj", os.O_WRONLY | os.O_CLOEXEC)
         try:
@@ -130,14 +133,17 @@ def share_the_risk() -> None:
 
 
 def keep_only(descriptor: int) -> int:
-    """In a fork: close all others but the three standard ones. Returns its new number."""
+    """Close all file descriptors except the standard three and `descriptor`, and return its new number.
+
+    For a new fork.
+    """
     kept = os.dup2(descriptor, FIRST_INHERITED_DESCRIPTOR)
     os.closerange(FIRST_INHERITED_DESCRIPTOR + 1, os.sysconf("SC_OPEN_MAX"))
     return kept
 
 
 def detach() -> Holder:
-    """In a process that was forked to be a runner: all that needs no job. Returns who it is."""
+    """Prepare a new fork as a runner, with its own session and signal handling, and return its identity."""
     os.setsid()
     share_the_risk()
     for name in IGNORED_SIGNALS:
@@ -149,7 +155,10 @@ def detach() -> Holder:
 
 
 def run(spool: Spool, job_id: str, holder: Holder) -> NoReturn:
-    """Be the runner of `job_id`, after `detach`. Exit codes tell tests only; the spool tells the worker."""
+    """Claim the job, run its agent, write the result and exit. Call `detach` first.
+
+    The worker ignores the exit code.
+    """
     if not spool.claim(job_id, holder):
         os._exit(1)
     job = spool.read_job(job_id)
@@ -162,8 +171,10 @@ def run(spool: Spool, job_id: str, holder: Holder) -> NoReturn:
 
 
 def _join(cgroup: str) -> None:
-    """Before the agent is started, so that none of its children can escape. An agent without a group is a lesser evil
-    than a service that is not started: that is said, and goes on."""
+    """Move the runner into the control group before the agent starts, so that no descendant is outside it.
+
+    A failure is logged, and the agent still runs.
+    """
     try:
         descriptor = os.open(f"{cgroup}/cgroup.procs", os.O_WRONLY | os.O_CLOEXEC)
         try:
@@ -175,7 +186,7 @@ def _join(cgroup: str) -> None:
 
 
 def call(job: Job) -> End:
-    """Run the agent to its end."""
+    """Run the job's agent until it exits or times out, and return the result."""
     started_ms = boottime_ms()
     try:
         child = _start(job)
@@ -186,7 +197,7 @@ def call(job: Job) -> End:
     setproctitle.setproctitle(job.title or f"ha-runner {job.id}")
     stdout = Capture(job.max_stdout_bytes, keep_end=False)
     stderr = Capture(job.max_stderr_bytes, keep_end=True)
-    timed_out = not _attend(child, job, stdout, stderr)
+    timed_out = not _supervise(child, job, stdout, stderr)
     fate, code = _reap(child, timed_out)
     return End(
         fate=fate,
@@ -200,9 +211,9 @@ def call(job: Job) -> End:
 
 
 def _start(job: Job) -> Child:
-    """Start the agent: own process group, the given input, pipes for output. Raises OSError when it cannot be executed.
+    """Start the agent in its own process group, with its input and output pipes. Raises OSError if exec fails.
 
-    posix_spawn shares our memory until the exec instead of copying the interpreter's: a quarter of fork's time.
+    posix_spawn does not copy the interpreter's memory, and takes a quarter of the time of fork.
     """
     stdin = _input(job.stdin)
     stdout, stdout_end = os.pipe()
@@ -229,7 +240,10 @@ def _start(job: Job) -> Child:
 
 
 def _start_as(job: Job, owner: tuple[int, int], stdin: int, stdout: int, stderr: int) -> int:
-    """As another user, which posix_spawn cannot. The runner has one thread, so that code may run before the exec."""
+    """Start the agent as another user, which posix_spawn cannot do.
+
+    preexec_fn is safe, as the runner has one thread.
+    """
 
     def defaults() -> None:
         for name in DEFAULT_SIGNALS:
@@ -246,7 +260,7 @@ def _start_as(job: Job, owner: tuple[int, int], stdin: int, stdout: int, stderr:
 
 
 def _input(data: bytes) -> int:
-    """A descriptor that reads `data` and then its end, without anyone having to feed a pipe."""
+    """Return a descriptor from which `data` can be read. It is a memory file, so no process has to feed a pipe."""
     if not data:
         return os.open("/dev/null", os.O_RDONLY | os.O_CLOEXEC)
     descriptor = system_calls.memfd_create("agent-stdin", system_calls.MFD_CLOEXEC)
@@ -257,8 +271,8 @@ def _input(data: bytes) -> int:
     return descriptor
 
 
-def _attend(child: Child, job: Job, stdout: Capture, stderr: Capture) -> bool:
-    """Read what the agent says until it ends; False when it had to be killed for its time."""
+def _supervise(child: Child, job: Job, stdout: Capture, stderr: Capture) -> bool:
+    """Collect the agent's output until it exits. At the timeout, kill its process group and return False."""
     if _watch(child, job.timeout_ms, stdout, stderr):
         return True
     if job.term_grace_ms > 0:
@@ -270,7 +284,7 @@ def _attend(child: Child, job: Job, stdout: Capture, stderr: Capture) -> bool:
 
 
 def _watch(child: Child, limit_ms: int, stdout: Capture, stderr: Capture) -> bool:
-    """Gather output for at most `limit_ms`; True once the agent has ended."""
+    """Collect output for at most `limit_ms`, and return True if the agent has exited."""
     deadline_ms = boottime_ms() + limit_ms
     captures = {child.stdout: stdout, child.stderr: stderr}
     poll = select.poll()
@@ -293,7 +307,7 @@ def _watch(child: Child, limit_ms: int, stdout: Capture, stderr: Capture) -> boo
 
 
 def _read_once(descriptor: int, capture: Capture) -> bool:
-    """False at the end of the pipe."""
+    """Read once from a pipe into `capture`, and return False at the end of the file."""
     try:
         data = os.read(descriptor, READ_BYTES)
     except BlockingIOError:
@@ -324,7 +338,7 @@ def _reap(child: Child, timed_out: bool) -> tuple[Fate, int]:
 
 
 def kill_group(group: int, signum: int) -> None:
-    """Signal a process group; that it is gone already is what was wanted."""
+    """Send a signal to a process group, and ignore that it may no longer exist."""
     assert group > 1
     with contextlib.suppress(ProcessLookupError):
         os.killpg(group, signum)

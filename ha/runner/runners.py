@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The worker's side: start jobs, learn their ends, take up those of an earlier life, kill what overstays.
+"""The worker's side of the runners: starts jobs, detects their ends, adopts those of an earlier worker, and kills them.
 
-Nothing here blocks: it reacts to readable descriptors (the fork server's socket, the runners' pidfds).
+Nothing here blocks. It reacts when the fork server's socket or a runner's pidfd becomes readable.
 """
 
 from __future__ import annotations
@@ -18,18 +18,20 @@ from ha.runner.server import ForkServer
 from ha.runner.spool import REVOKED, Spool, SpoolError
 
 UNNAMED = Holder(-1, -1)
-"""A claimant whose note cannot be read: treated as dead, and not ours to guess whom to kill."""
+"""Stands for a runner whose claim file is unreadable. It counts as dead, and no process is killed for it."""
 
-FORK_PATIENCE_MS = 1_000
-FORK_STRIKES = 2
-"""A fork server that has answered nobody for this long, looked at this often, is stuck. More than one look, because
-after a pause of the whole machine the first comes before the server had a chance to run."""
+FORK_CHECK_INTERVAL_MS = 1_000
+FORK_CHECKS = 2
+"""The fork server counts as stuck after this many checks, FORK_CHECK_INTERVAL_MS apart, without any answer.
+
+One check is not enough: after a pause of the whole machine, it comes before the server could run.
+"""
 
 OnEnd = Callable[[End], None]
 
 
 class Watcher(Protocol):
-    """What is needed of the worker's loop."""
+    """The part of the worker's event loop that the runners need."""
 
     def watch(self, fd: int, on_readable: Callable[[], None]) -> None: ...
 
@@ -41,21 +43,23 @@ class Watcher(Protocol):
 
 
 class Runners:
-    """All jobs of one worker. Every job that was started or awaited ends in exactly one call of its `on_end`."""
+    """Tracks all jobs of one worker. Each job that is started or awaited ends in exactly one call of its `on_end`."""
 
     def __init__(self, spool: Spool, server: ForkServer, watcher: Watcher) -> None:
         self.spool = spool
         self._server = server
         self._watcher = watcher
-        self._asked: dict[str, OnEnd] = {}  # forks not answered yet
-        self._doomed: set[str] = set()  # to be killed as soon as they are forked
+        self._requested: dict[str, OnEnd] = {}
+        """The jobs whose runners the fork server has not reported yet."""
+        self._kill_when_forked: set[str] = set()
+        """Those of them that must be killed as soon as their runners exist."""
         self._pidfds: dict[str, int] = {}
         self._unsent: list[str] = []
         self._answers = 0
         watcher.watch(server.socket.fileno(), self._on_forked)
 
     def close(self) -> None:
-        """Let go of all runners (they run on) and end the fork server."""
+        """Stop watching the runners, which keep running, and end the fork server."""
         self._watcher.unwatch(self._server.socket.fileno())
         for pidfd in self._pidfds.values():
             self._watcher.unwatch(pidfd)
@@ -64,17 +68,19 @@ class Runners:
         self._server.stop()
 
     def start(self, job: Job, on_end: OnEnd) -> None:
-        """Write the order and have a runner forked. Raises OSError or SpoolError when the order cannot be written."""
-        assert job.id not in self._asked
+        """Write the job to the spool and have a runner forked. Raises OSError or SpoolError if it cannot be written."""
+        assert job.id not in self._requested
         assert job.id not in self._pidfds
         self.spool.write_job(job)
-        self._asked[job.id] = on_end
+        self._requested[job.id] = on_end
         self._request(job.id)
-        self._look_again(job.id, FORK_STRIKES)
+        self._check_fork_server(job.id, FORK_CHECKS)
 
     def await_end(self, job_id: str, on_end: OnEnd) -> None:
-        """Take up a job of an earlier life of this worker: its end may be known, near, or never to come."""
-        assert job_id not in self._asked
+        """Wait for a job of an earlier worker. It may be running or finished; if no runner has claimed it, it is
+        revoked.
+        """
+        assert job_id not in self._requested
         assert job_id not in self._pidfds
         if self.spool.claim(job_id, REVOKED):
             on_end(End(fate="revoked"))
@@ -89,9 +95,12 @@ class Runners:
             return
         self._attach(job_id, pidfd, on_end)
 
-    def take_up(self, *, kill: str, let_end: tuple[str, ...] = ()) -> Adopted:
-        """What is there of earlier lives in this life of the machine. Nobody waits for jobs whose ids begin with `kill`
-        or one of `let_end`: the first are ended, the others run to their end, and then they are dropped."""
+    def adopt(self, *, kill: str, let_end: tuple[str, ...] = ()) -> Adopted:
+        """Return the records and jobs that earlier workers have left since this machine booted.
+
+        Jobs whose ids begin with `kill` are killed, and those that begin with one of `let_end` may finish. Both kinds
+        are dropped afterwards and are not returned.
+        """
         self.spool.boot()
         self.spool.sweep()
         self.spool.hold_reserve()
@@ -114,8 +123,12 @@ class Runners:
             self.kill(job_id)
 
     def keep(self, name: str, data: bytes | None, drop: str) -> OSError | None:
-        """Replace the record `name` (None removes it), then forget the ended job `drop`, if any: what a job gave is in
-        the one or in the other at any instant. An error leaves the job where it is."""
+        """Replace the record `name`, or delete it if `data` is None. Then delete the finished job `drop`, if one is
+        given.
+
+        In this order, a job's result is always in the spool or in the record. An error is returned, and the job is
+        kept.
+        """
         try:
             self.spool.keep(name, data)
         except OSError as error:
@@ -127,15 +140,15 @@ class Runners:
         return None
 
     def kill(self, job_id: str) -> None:
-        """Kill runner and agent; its end is then `lost`, unless a result was written before."""
+        """Kill the job's runner and agent. Its fate is then "lost", unless the result had already been written."""
         pidfd = self._pidfds.get(job_id)
         if pidfd is not None:
             system_calls.pidfd_send_signal(pidfd, signal.SIGKILL)
-        elif job_id in self._asked:
-            self._doomed.add(job_id)
+        elif job_id in self._requested:
+            self._kill_when_forked.add(job_id)
 
     def drop(self, job_id: str) -> None:
-        assert job_id not in self._asked
+        assert job_id not in self._requested
         assert job_id not in self._pidfds
         self.spool.drop(job_id)
 
@@ -145,33 +158,34 @@ class Runners:
         try:
             self._server.request(job_id)
         except BlockingIOError:
-            self._unsent.append(job_id)  # goes out with the next answer; forks are under way, so one will come
+            self._unsent.append(job_id)  # resent after the next answer; the socket is full, so one will come
 
-    def _look_again(self, job_id: str, strikes: int) -> None:
+    def _check_fork_server(self, job_id: str, checks_left: int) -> None:
+        """Check later that the job got its runner. If the fork server is stuck, kill it and raise ChildProcessError."""
         answers = self._answers
 
-        def look() -> None:
-            if job_id not in self._asked:
+        def check() -> None:
+            if job_id not in self._requested:
                 return
-            if self._answers > answers:  # busy with the jobs before this one: not stuck
-                self._look_again(job_id, FORK_STRIKES)
+            if self._answers > answers:  # the server is busy with earlier jobs, not stuck
+                self._check_fork_server(job_id, FORK_CHECKS)
                 return
-            if strikes > 1:
-                self._look_again(job_id, strikes - 1)
+            if checks_left > 1:
+                self._check_fork_server(job_id, checks_left - 1)
                 return
             self._server.kill()
             raise ChildProcessError(f"cannot start a runner for {job_id}: the fork server is not responding")
 
-        self._watcher.call_at(self._watcher.now() + FORK_PATIENCE_MS, look)
+        self._watcher.call_at(self._watcher.now() + FORK_CHECK_INTERVAL_MS, check)
 
     def _on_forked(self) -> None:
         while (answer := self._server.answer()) is not None:
             job_id, pidfd, code = answer
             self._answers += 1
-            on_end = self._asked.pop(job_id)
+            on_end = self._requested.pop(job_id)
             if pidfd < 0:
                 assert code != 0
-                self._doomed.discard(job_id)
+                self._kill_when_forked.discard(job_id)
                 self.spool.claim(job_id, REVOKED)
                 on_end(End(fate="not started", code=code))
             else:
@@ -192,12 +206,14 @@ class Runners:
             self._ended(job_id, on_end)
 
         self._watcher.watch(pidfd, on_gone)
-        if job_id in self._doomed:
-            self._doomed.remove(job_id)
+        if job_id in self._kill_when_forked:
+            self._kill_when_forked.remove(job_id)
             self.kill(job_id)
 
     def _ended(self, job_id: str, on_end: OnEnd) -> None:
-        """The runner is gone: its result stands in the spool, or it was killed before it could write one."""
+        """Deliver the result of a job whose runner has exited. Without a result, the job is lost and its agent is
+        killed.
+        """
         try:
             end = self.spool.result(job_id)
         except SpoolError as error:
@@ -209,7 +225,7 @@ class Runners:
         on_end(end)
 
     def _kill_agent(self, job_id: str) -> None:
-        """Nobody attends to the agent any more: it must not go on beside the next operation of its resource."""
+        """Kill the agent of a dead runner, so that it cannot run alongside the resource's next operation."""
         holder = self._holder(job_id)
         if holder is not None and holder.pid > 0 and holder.start_ticks > 0:
             kill_session(holder)
@@ -222,7 +238,7 @@ class Runners:
 
 
 def _open_holder(holder: Holder) -> int | None:
-    """A pidfd of the claimant, None when it is gone. The start time tells it from a later owner of its pid."""
+    """Return a pidfd for the runner that claimed a job, or None if it has exited or its pid was reused."""
     if holder.pid <= 0 or holder.start_ticks < 0:
         return None
     try:

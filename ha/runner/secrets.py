@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Values of parameters that are kept out of the CIB: there they read `lrm://`, and stand in files of each node.
+"""Secret parameter values. The CIB holds `lrm://` in their place, and each node has the value in a file.
 
     /var/lib/heartbeat/lrm/secrets/RESOURCE/PARAMETER        the value and a line feed
     /var/lib/heartbeat/lrm/secrets/RESOURCE/PARAMETER.sign   the MD5 of the value, as Pacemaker's cibsecret writes it
 
-Both 0600, below directories of 0700. The sum finds files that were cut short or changed by half; it proves no author:
-who can write here is root.
+The files have mode 0600, and their directories 0700. The checksum only detects a truncated or half-updated secret. It
+is not authentication, since only root can write here.
 """
 
 from __future__ import annotations
@@ -21,25 +21,25 @@ from ha.root import Root
 
 MAGIC = "lrm://"
 NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.:+@-]{0,255}")
-"""Of resources and parameters: never one that leads out of the directory."""
+"""A valid resource or parameter name for a secret. It cannot lead out of the directory."""
 MAX_SECRET_BYTES = 65_536
 SIGN = ".sign"
 
 
 class SecretError(Exception):
-    """A secret cannot be had; the text names resource and parameter, never the value."""
+    """A secret cannot be read or stored. The message may name the resource and parameter, but never the value."""
 
 
 class NoSecret(SecretError):
-    """There is no file of it on this node."""
+    """The secret's file does not exist on this node."""
 
 
 class NoSum(SecretError):
-    """The value stands without its sum."""
+    """The secret's checksum file is missing or unreadable."""
 
 
 class WrongSum(SecretError):
-    """The value is not the one that the sum was made of."""
+    """The secret's value does not match its checksum."""
 
 
 def secrets_dir(root: Root) -> Path:
@@ -51,7 +51,7 @@ def sum_of(value: str) -> str:
 
 
 def read(root: Root, resource_id: str, parameter: str) -> str:
-    """The value, its sum verified. Raises SecretError."""
+    """Return the value of a secret after verifying its checksum. Raises SecretError."""
     path = _path(root, resource_id, parameter)
     name = f"parameter {parameter} of {resource_id}"
     try:
@@ -77,12 +77,12 @@ def check(resource_id: str, parameter: str, value: str) -> None:
 
 
 def write(root: Root, resource_id: str, parameter: str, value: str) -> None:
-    """Raises SecretError for what cannot be a secret, OSError."""
+    """Store a secret and its checksum on this node. Raises SecretError for an invalid name or value, and OSError."""
     check(resource_id, parameter, value)
     path = _path(root, resource_id, parameter)
     for directory in (secrets_dir(root).parent, secrets_dir(root), path.parent):
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-    # The old sum first: between the two renames the pair is refused, not believed.
+    # Between the two renames, the new value does not match the old checksum and is rejected.
     _replace(path, f"{value}\n")
     _replace(Path(f"{path}{SIGN}"), f"{sum_of(value)}\n")
 
@@ -94,8 +94,11 @@ def remove(root: Root, resource_id: str, parameter: str) -> None:
 
 
 def all_secrets(root: Root) -> list[tuple[str, str, str]]:
-    """Every (resource, parameter, value) of this node. Raises SecretError for one that is not whole, and where
-    they may not be read: logd, which collects reports for other nodes, is not root."""
+    """Return the (resource, parameter, value) of every secret on this node.
+
+    Raises SecretError if one is damaged or access is denied. That happens in logd, which collects reports and is not
+    root.
+    """
     found = []
     directory = secrets_dir(root)
     try:
@@ -110,9 +113,9 @@ def all_secrets(root: Root) -> list[tuple[str, str, str]]:
 
 
 def substitute(root: Root, resource_id: str, parameters: Mapping[str, str]) -> dict[str, str]:
-    """The parameters with the values of secrets in their places; an instance of a clone has its primitive's.
+    """Return the parameters with each `lrm://` replaced by its secret. Raises SecretError.
 
-    Raises SecretError.
+    A clone instance uses the secrets of its primitive.
     """
     filled = dict(parameters)
     for name, value in sorted(parameters.items()):

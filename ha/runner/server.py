@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The fork server: forks runners on behalf of a worker, from a small image without threads.
+"""The fork server: a small single-threaded process that forks runners for a worker.
 
-The worker makes it before it starts threads, speaks to it over a socket pair, one packet a job, and gets back a pidfd
-for each runner. It keeps nothing: when the worker ends, it reads the end of the file and ends too, and the runners
-are adopted by init.
+The worker forks it before starting threads. For each job, the worker sends one packet over a socket pair, and receives
+the runner's pidfd. The server exits when the worker closes the socket, and init inherits the runners.
 
     worker ── b"ID" ──► server        server ── b"ID", pidfd ──► worker
-                                      server ── b"ID errno" ───► worker      when fork failed
+                                      server ── b"ID errno" ───► worker      if fork failed
 """
 
 from __future__ import annotations
@@ -32,13 +31,13 @@ MAX_PACKET_BYTES = 512
 EX_SOFTWARE = 70
 
 SPARE_AFTER_MS = 20
-"""When it has been quiet for so long after a job, the next one's runner is forked ahead: that is most of the time
-between an order and its agent."""
+"""After this idle time following a job, a spare runner is forked. The fork is most of the delay in starting an agent.
+"""
 SPARE_TITLE = "ha-spare-runner"
 
 
 class ForkServer:
-    """The worker's handle. `socket` is non-blocking and readable when a runner was forked, or the server has died."""
+    """The worker's handle on the fork server. `socket` becomes readable when a runner was forked or the server died."""
 
     def __init__(self, pid: int, end: socket.socket) -> None:
         self.pid = pid
@@ -46,7 +45,7 @@ class ForkServer:
 
     @classmethod
     def start(cls, spool: Spool, title: str) -> ForkServer:
-        """Fork the server. To be called while this process has one thread."""
+        """Fork the server. Call this while the process has only one thread."""
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         pid = os.fork()
         if pid == 0:
@@ -56,13 +55,14 @@ class ForkServer:
         return cls(pid, ours)
 
     def request(self, job_id: str) -> None:
-        """Ask for a runner. Raises BlockingIOError when more are under way than the socket holds."""
+        """Ask for a runner for the job. Raises BlockingIOError if the socket is full of pending requests."""
         self.socket.send(job_id.encode("ascii"))
 
     def answer(self) -> tuple[str, int, int] | None:
-        """The next answer: job id, pidfd (-1 when fork failed) and errno (0 when it did not); None for none yet.
+        """Return the next answer as (job id, pidfd, errno), or None if there is none yet. A failed fork has the pidfd
+        -1.
 
-        Raises ChildProcessError when the server is gone: the worker then restarts, and takes up its jobs again.
+        Raises ChildProcessError if the server has died. The worker then restarts and adopts its jobs.
         """
         try:
             data, descriptors, _flags, _address = socket.recv_fds(self.socket, MAX_PACKET_BYTES, 1)
@@ -77,24 +77,24 @@ class ForkServer:
         return job_id, -1, int(code)
 
     def kill(self) -> None:
-        """End a server that does not answer. Runners that it has forked go on; jobs not taken are revoked later."""
+        """Kill a server that does not answer. Its runners continue, and the next worker revokes the unclaimed jobs."""
         os.kill(self.pid, signal.SIGKILL)
 
     def stop(self) -> None:
-        """Let the server end, and wait for it."""
+        """Close the socket, which makes the server exit, and wait for it."""
         self.socket.close()
         os.waitpid(self.pid, 0)
 
 
 def _become_server(end: socket.socket, spool: Spool, title: str) -> NoReturn:
-    """In the forked child: keep the socket and the three standard descriptors, nothing else of the worker's."""
+    """Run the server in the forked child, after closing the worker's descriptors and resetting its signals."""
     try:
         descriptor = keep_only(end.detach())
         gc.disable()
         gc.freeze()
         signal.set_wakeup_fd(-1)
         for name in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
-            signal.signal(name, signal.SIG_IGN)  # it lives exactly as long as the worker
+            signal.signal(name, signal.SIG_IGN)  # the server exits only with the worker
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         signal.pthread_sigmask(signal.SIG_SETMASK, set())
         setproctitle.setproctitle(title)
@@ -105,14 +105,14 @@ def _become_server(end: socket.socket, spool: Spool, title: str) -> NoReturn:
         traceback.print_exc()
         raise
     finally:
-        os._exit(EX_SOFTWARE)  # `serve` leaves by itself
+        os._exit(EX_SOFTWARE)  # only after an error; `serve` exits by itself
 
 
 class _Runner(Struct, frozen=True):
-    """Forked, and waiting for the id of its job on the pipe `order`. It ends when that is closed without one."""
+    """A forked runner that waits for its job id on the pipe `job_pipe`. It exits if the pipe is closed without one."""
 
     pidfd: int
-    order: int
+    job_pipe: int
 
 
 class _Server:
@@ -122,7 +122,7 @@ class _Server:
         self._poll = select.poll()
         self._poll.register(end, select.POLLIN)
         self._pids: dict[int, int] = {}
-        """By pidfd."""
+        """The pid of each runner, by pidfd."""
         self._spare: _Runner | None = None
         self._wants_spare = False
 
@@ -138,7 +138,7 @@ class _Server:
                 self._start(job_id)
             elif not ready:
                 self._wants_spare = False
-                with contextlib.suppress(OSError):  # the next job tries again, and is told why not
+                with contextlib.suppress(OSError):  # the next job forks again and reports the error
                     self._spare = self._fork()
 
     def _start(self, job_id: bytes) -> None:
@@ -148,19 +148,19 @@ class _Server:
         except OSError as error:
             self._end.send(b"%s %d" % (job_id, error.errno or errno.EAGAIN))
             return
-        with contextlib.suppress(BrokenPipeError):  # killed this instant: the missing result tells the worker
-            os.write(runner.order, job_id)
-        os.close(runner.order)
+        with contextlib.suppress(BrokenPipeError):  # the runner was just killed; the worker finds no result
+            os.write(runner.job_pipe, job_id)
+        os.close(runner.job_pipe)
         socket.send_fds(self._end, [job_id], [runner.pidfd])
 
     def _fork(self) -> _Runner:
-        """Raises OSError."""
+        """Fork a runner that has no job yet. Raises OSError."""
         theirs, ours = os.pipe()
         try:
             pid = os.fork()
             if pid == 0:
                 _become_runner(theirs, self._spool)
-            pidfd = system_calls.pidfd_open(pid)  # sure to be this runner: it stays a zombie until we reap it
+            pidfd = system_calls.pidfd_open(pid)  # the pid cannot be reused until the server reaps it
         except OSError:
             os.close(ours)
             raise
@@ -175,22 +175,22 @@ class _Server:
         self._poll.unregister(pidfd)
         os.close(pidfd)
         if self._spare is not None and self._spare.pidfd == pidfd:
-            os.close(self._spare.order)
+            os.close(self._spare.job_pipe)
             self._spare = None
 
 
-def _become_runner(order: int, spool: Spool) -> NoReturn:
+def _become_runner(job_pipe: int, spool: Spool) -> NoReturn:
     try:
-        order = keep_only(order)
+        job_pipe = keep_only(job_pipe)
         setproctitle.setproctitle(SPARE_TITLE)
         holder = detach()
-        job_id = os.read(order, MAX_PACKET_BYTES).decode("ascii")
-        os.close(order)
+        job_id = os.read(job_pipe, MAX_PACKET_BYTES).decode("ascii")
+        os.close(job_pipe)
         if not job_id:
             os._exit(0)
         run(spool, job_id, holder)
     except BaseException:
-        traceback.print_exc()  # to the worker's standard error; the missing result tells the worker
+        traceback.print_exc()  # goes to the worker's standard error; the worker finds no result
         raise
     finally:
         os._exit(EX_SOFTWARE)

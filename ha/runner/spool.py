@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The directory of jobs, claims, results and records: every file appears whole, or not at all.
+"""The spool: a directory of jobs, claims, results and records. Every file appears atomically.
 
-ID.job      the order, written by the worker before it asks for a runner
-ID.claim    who took it: a runner, or the worker that revoked it (pid 0)
-ID.result   its end
-records/N   what the worker keeps of its own over its restarts
-reserve     room for what must be written when something else has filled the file system
-boot        names the life of the machine that the rest belongs to
+ID.job     the job, written by the worker before it asks for a runner
+ID.claim   the runner that took the job, or pid 0 if a restarted worker revoked it
+ID.result  the job's result
+records/   the worker's own state, for its restarts
+reserve    disk space that is released if the file system is full
+boot       identifies the boot that the other files belong to
 """
 
 from __future__ import annotations
@@ -37,16 +37,18 @@ JOB_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}")
 
 T = TypeVar("T")
 
-# Made here, once: else each runner would work out the fields of a Job anew, a quarter of its time.
+# Built at import, before the fork. Otherwise each runner would spend a quarter of its time building them.
 _JOB, _HOLDER, _END, _RECORD = Decoder(Job), Decoder(Holder), Decoder(End), Decoder(tuple[str, bytes])
 
 
 class SpoolError(Exception):
-    """A file of the spool cannot be believed: oversized or not what it should be. The text names file and reason."""
+    """A spool file is too large, malformed or missing. The message names the file and the reason."""
 
 
 class Spool:
-    """The spool in `directory`, which is made when missing (mode 0700: parameters hold passwords)."""
+    """The spool in `directory`, which is created if it is missing. Jobs hold passwords, so only the owner can read
+    them.
+    """
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -54,7 +56,7 @@ class Spool:
         self.records_directory.mkdir(mode=0o700, parents=True, exist_ok=True)
 
     def boot(self) -> str:
-        """The identity of this life of the machine: new after a reboot, or when the run directory was emptied."""
+        """Return the id of this boot. If the spool is from another boot, its jobs and records are deleted first."""
         kernel = kernel_boot_id()
         path = self.directory / "boot"
         known = _read(path, MAX_HOLDER_BYTES)
@@ -85,7 +87,7 @@ class Spool:
         return sorted(path.stem for path in self.directory.glob("*.job") if JOB_ID.fullmatch(path.stem))
 
     def claim(self, job_id: str, holder: Holder) -> bool:
-        """Take the job; False when another has it. Atomic: the claim appears with its content by link(2)."""
+        """Claim the job for `holder`, and return False if it is already claimed. link(2) makes this atomic."""
         path = self._path(job_id, "claim")
         scratch = path.with_suffix(f".claim-{os.getpid()}")
         self._create(scratch, msgspec.msgpack.encode(holder))
@@ -107,28 +109,30 @@ class Spool:
         return self._decode(self._path(job_id, "result"), MAX_RESULT_BYTES, _END)
 
     def drop(self, job_id: str) -> None:
-        """Forget a job whose end is known and recorded. The order goes first: without it the rest is litter."""
+        """Delete a job whose result has been saved. The job file goes first, so that `sweep` removes the rest after a
+        crash.
+        """
         for suffix in ("job", "result", "claim"):
             self._path(job_id, suffix).unlink(missing_ok=True)
         self.hold_reserve()
 
     def sweep(self) -> None:
-        """Remove what belongs to no job: remains of a drop or a write that was cut short."""
+        """Delete the files that an interrupted drop or write has left behind."""
         known = set(self.jobs())
         for path in [*self.directory.iterdir(), *self.records_directory.iterdir()]:
             job_id, _, suffix = path.name.rpartition(".")
             writer = path.name.rpartition("-")[2]
             if path.name.startswith(".") or suffix.startswith("claim-"):
-                litter = not Path(f"/proc/{writer}").exists()
+                is_leftover = not Path(f"/proc/{writer}").exists()
             else:
-                litter = suffix in ("claim", "result") and job_id not in known
-            if litter:
+                is_leftover = suffix in ("claim", "result") and job_id not in known
+            if is_leftover:
                 path.unlink(missing_ok=True)
 
     # Records ---------------------------------------------------------------------------------------------------------
 
     def keep(self, name: str, data: bytes | None) -> None:
-        """Replace the record `name`; None removes it."""
+        """Replace the record `name`, or delete it if `data` is None."""
         path = self.records_directory / _file_name(name)
         if data is None:
             path.unlink(missing_ok=True)
@@ -138,7 +142,7 @@ class Spool:
         self._write(path, msgspec.msgpack.encode((name, data)))
 
     def records(self) -> tuple[dict[str, bytes], list[str]]:
-        """All records by name, in order of name, and a sentence for each that could not be read."""
+        """Return all records by name, and an error message for each that could not be read."""
         found: dict[str, bytes] = {}
         complaints: list[str] = []
         for path in sorted(self.records_directory.iterdir()):
@@ -169,7 +173,9 @@ class Spool:
             raise
 
     def _create(self, path: Path, data: bytes) -> None:
-        """A resource that cannot be stopped for want of room costs the node: then the reserve goes."""
+        """Create a file, and release the reserve if the disk is full. A stop that failed for lack of space would fence
+        the node.
+        """
         try:
             _create(path, data)
         except OSError as error:
@@ -179,14 +185,14 @@ class Spool:
             _create(path, data)
 
     def hold_reserve(self) -> None:
-        """Where there is no room now, the next call may have it."""
+        """Allocate the reserve file if it is missing. If the disk is full, a later call tries again."""
         reserve = self.directory / RESERVE
         if os.path.exists(reserve):
             return
         try:
             descriptor = os.open(reserve, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
         except OSError:
-            return  # not even room for a name
+            return  # the disk is too full even for an empty file
         try:
             os.posix_fallocate(descriptor, 0, RESERVE_BYTES)
         except OSError:
@@ -204,7 +210,7 @@ class Spool:
             raise SpoolError(f"{path}: {error}") from error
 
 
-# Without Python's file objects: a runner uses each of these once, and pays for every page of memory it touches first.
+# These avoid Python's file objects: a runner uses them once, and each page that it touches is copied.
 
 
 def _create(path: Path, data: bytes) -> None:
@@ -218,7 +224,7 @@ def _create(path: Path, data: bytes) -> None:
 
 
 def _read(path: Path, limit: int) -> bytes | None:
-    """The file's content, None when there is none. Raises SpoolError when it is larger than `limit`."""
+    """Return the file's content, or None if it does not exist. Raises SpoolError if it is larger than `limit`."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     except FileNotFoundError:
@@ -228,7 +234,7 @@ def _read(path: Path, limit: int) -> bytes | None:
         if size > limit:
             raise SpoolError(f"{path}: more than {limit} bytes")
         parts: list[bytes] = []
-        while part := os.read(descriptor, size + 1):  # files of the spool do not change once they are there
+        while part := os.read(descriptor, size + 1):  # a spool file never changes
             parts.append(part)
         return b"".join(parts)
     finally:
@@ -236,7 +242,7 @@ def _read(path: Path, limit: int) -> bytes | None:
 
 
 def _file_name(name: str) -> str:
-    """A file name for any record name: readable, reversible while short, else shortened and hashed."""
+    """Return the file name for a record: its name URL-quoted, and if that is too long, truncated and with a hash."""
     quoted = "=" + quote(name, safe=":@ ")
     assert unquote(quoted[1:]) == name
     if len(quoted) <= MAX_FILE_NAME_LENGTH:

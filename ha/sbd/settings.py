@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""sbd's configuration file, and the rule that a watchdog device has one owner.
+"""Reads sbd's configuration file, and checks that sbd and apphbd do not use the same watchdog device.
 
 Source: sbd(8) of sbd 1.5.2. Options in SBD_OPTS override the variables.
 """
@@ -19,7 +19,7 @@ from ha.saved_text import MAX_CONFIG_BYTES, ConfigError, decoded_with_raw_bytes
 FILES = ("/etc/default/sbd", "/etc/sysconfig/sbd")
 PROGRAM = "/usr/sbin/sbd"
 DEFAULT_WATCHDOG = "/dev/watchdog"
-"""The kernel's second name for /dev/watchdog0."""
+"""sbd's default device, which is the kernel's alias for /dev/watchdog0."""
 _OPTIONS = "czC:DPRTWZhvw:d:n:p:1:2:3:4:5:t:I:F:S:s:r:"
 _ASSIGNMENT = re.compile(r"""^[ \t]*(SBD_\w+)[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|(.*))""", re.MULTILINE)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The present state of each resource on this node, from its results and pending operations."""
+"""Derives the current state of each resource on this node from its results and pending operations."""
 
 from __future__ import annotations
 

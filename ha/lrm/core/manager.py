@@ -78,7 +78,7 @@ MAX_HELD_MESSAGES = 10_000
 
 
 class ResourceManager:
-    """See `ha.lrm.core`."""
+    """The core of lrmd. `ha.lrm.core` lists its parts and rules."""
 
     def __init__(self, *, node: str, max_parallel: int) -> None:
         self._node = node

@@ -123,7 +123,8 @@ class AgentAdapter:
                 self._run_alert(operation, request)
             case AwaitAgent(job=job):
                 agent_class = request.resource.agent_class
-                agent_class = "lsb" if agent_class == "service" else agent_class  # units leave no job
+                # A systemd unit never has a job in the spool.
+                agent_class = "lsb" if agent_class == "service" else agent_class
                 self._runners.await_end(job, lambda end: self._finish(operation, agent_class, request.operation, end))
             case KillAgent(job=job):
                 if not self._units.kill(job):
@@ -137,7 +138,7 @@ class AgentAdapter:
                 self._loop.finish(operation, failed or Done())
             case AdoptAgents():
                 # Alert agents that the previous lrmd started may finish, since their recipients still want the alert.
-                adopted = self._runners.take_up(kill=METADATA_JOB_PREFIX, let_end=(ALERT_JOB_PREFIX,))
+                adopted = self._runners.adopt(kill=METADATA_JOB_PREFIX, let_end=(ALERT_JOB_PREFIX,))
                 self._loop.finish(operation, adopted)
             case ReadMetadata():
                 self._choose_class(

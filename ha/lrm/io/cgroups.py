@@ -108,7 +108,7 @@ class Cgroups:
         for file in EVENTS:
             try:
                 events.append((self.directory / _name(resource_id) / file).read_text(encoding="ascii"))
-            except OSError:  # no controller, no limit
+            except OSError:  # without the controller there is no limit
                 events.append("")
         return describe_events(*events)
 

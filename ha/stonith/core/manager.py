@@ -90,7 +90,7 @@ LIST_TIMEOUT_MS = 60_000
 
 
 class FenceManager:
-    """See `ha.stonith.core`."""
+    """The core of stonithd. `ha.stonith.core` lists its parts and rules."""
 
     def __init__(self, *, node: str) -> None:
         self._node = node

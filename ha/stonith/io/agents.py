@@ -119,7 +119,7 @@ class FenceAdapter:
                 failed = self._runners.keep(request.name, request.data, request.drop)
                 self._loop.finish(operation, failed or FenceDone())
             case AdoptFenceAgents():
-                self._loop.finish(operation, self._runners.take_up(kill=METADATA_JOB_PREFIX))
+                self._loop.finish(operation, self._runners.adopt(kill=METADATA_JOB_PREFIX))
             case ReadFenceMetadata(agent):
                 self._read_metadata(operation, agent)
             case _:

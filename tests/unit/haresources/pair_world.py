@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Two nodes in haresources mode under virtual time: the worker's machine on each, with a network, scripts and fencing.
 
-After each step: no resource is active on two nodes that both live (P1), and what each node says that it holds is true.
+After each step: no resource is active on two nodes that both live, and what each node says that it holds is true.
 """
 
 from __future__ import annotations
@@ -116,7 +116,7 @@ class PairWorld:
     def check(self) -> None:
         alpha, beta = self.nodes.values()
         both = alpha.active & beta.active if alpha.up and beta.up else set()
-        assert not both or self.unfenced_ms >= 0, f"P1: {both} is active on both nodes at {self.now}"
+        assert not both or self.unfenced_ms >= 0, f"split brain: {both} is active on both nodes at {self.now}"
 
     # Power, network and heartbeat ------------------------------------------------------------------------------------
 

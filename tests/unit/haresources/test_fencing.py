@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Fencing by the program `stonith`: only its success is a proof."""
+"""Fencing with the program `stonith`, which counts only if that succeeds."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Beside a Heartbeat 3.0.6, whose word on what it holds runs ahead of what it does."""
+"""haresources mode with a Heartbeat 3.0.6 peer, which reports groups as released before it has stopped them."""
 
 from __future__ import annotations
 

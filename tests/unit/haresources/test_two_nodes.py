@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Two nodes in haresources mode: who runs what after each event, and P1 in all of it."""
+"""Two nodes in haresources mode: which runs each group after each event, and that none runs on both."""
 
 from __future__ import annotations
 
@@ -175,7 +175,7 @@ def test_a_script_that_was_never_there_holds_nothing_up() -> None:
 
 
 def test_groups_may_share_a_resource() -> None:
-    world = PairWorld(haresources="alpha ip::1 mail\nbeta ip::2 mail\n", unfenced_ms=60_000)  # without P1
+    world = PairWorld(haresources="alpha ip::1 mail\nbeta ip::2 mail\n", unfenced_ms=60_000)  # allows a split brain
     world.power_on("alpha", "beta")
     world.run(10_000)
     alpha, beta = world.nodes.values()
@@ -334,7 +334,7 @@ def test_the_checker_finds_a_takeover_without_proof(monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(LostPeer, "recover", lambda self: self._take("planted"))
     world = started(fencing=False)
     world.cut_network(True)
-    with pytest.raises(AssertionError, match="P1"):
+    with pytest.raises(AssertionError, match="split brain"):
         world.run(5_000)
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Calls of alert agents: order, limits, what the log says of them, and what an agent finds in its environment."""
+"""Alert agents: their order, their limits, their log lines and their environment."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Any course of orders, cancellations, forgettings, kills and time: the LRM's promises hold."""
+"""lrmd's guarantees hold for random sequences of requests, cancellations, cleanups and restarts."""
 
 from __future__ import annotations
 

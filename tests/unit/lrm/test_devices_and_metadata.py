@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the LRM passes to stonithd, and what it reads of agents."""
+"""lrmd forwards fence device operations to stonithd, and reads and caches agent metadata."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Everything is stopped at rmd's order."""
+"""lrmd stops all resources at rmd's request."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Limits of resources: what the meta attributes mean, and what becomes of them in the control groups' files."""
+"""Resource limits: how the meta attributes are parsed and written to the control groups."""
 
 from __future__ import annotations
 

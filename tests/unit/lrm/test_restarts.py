@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The LRM is killed after any one effect, its runners having begun or not: nothing runs twice, nothing is lost (P4)."""
+"""Worker recovery: lrmd is killed after each effect in turn, and no agent runs twice and no result is lost."""
 
 from __future__ import annotations
 

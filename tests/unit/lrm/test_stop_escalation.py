@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What is tried after a failed stop, and that nothing but an agent's word makes it a success."""
+"""The escalation after a failed stop, which succeeds only if the agent confirms it."""
 
 from __future__ import annotations
 

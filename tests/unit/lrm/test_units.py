@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Dialogues with systemd, without a bus: whatever is answered, they end in an outcome or in a named refusal."""
+"""Dialogues with systemd, without a bus: any replies lead to an outcome or to a named error."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Processes that are watched: their end brings the monitor forward, and the monitor's word is the result."""
+"""The exit of a watched process runs the monitor early, and only the monitor's result is reported."""
 
 from __future__ import annotations
 

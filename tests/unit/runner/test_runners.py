@@ -19,7 +19,7 @@ from ha import system_calls
 from ha.playground.power import family
 from ha.runner.model import AdoptedJob, End, Holder, Job
 from ha.runner.process import has_ended, start_ticks
-from ha.runner.runners import FORK_PATIENCE_MS, FORK_STRIKES, OnEnd, Runners
+from ha.runner.runners import FORK_CHECK_INTERVAL_MS, FORK_CHECKS, OnEnd, Runners
 from ha.runner.server import SPARE_TITLE, ForkServer
 from ha.runner.spool import Spool
 from tests.real.support.waiting import wait_for
@@ -262,14 +262,14 @@ def test_a_fork_server_that_is_slow_but_at_work_is_not_stuck(tmp_path: Path) -> 
         job = Job(id=f"j{number}", argv=("/bin/true",), timeout_ms=1_000)
         runners.start(job, lambda end: ends.append(end.fate))
     for job_id in server.asked[:4]:
-        hours.advance(FORK_PATIENCE_MS)
+        hours.advance(FORK_CHECK_INTERVAL_MS)
         server.answers.append((job_id, -1, errno.EAGAIN))
         hours.readable()
     assert ends == ["not started"] * 4
     assert not server.killed
     with pytest.raises(ChildProcessError, match="cannot start a runner for j4"):
-        for _ in range(FORK_STRIKES + 1):
-            hours.advance(FORK_PATIENCE_MS)
+        for _ in range(FORK_CHECKS + 1):
+            hours.advance(FORK_CHECK_INTERVAL_MS)
     assert server.killed
 
 
@@ -360,7 +360,7 @@ def test_what_an_earlier_life_left_is_taken_up_ended_or_let_end(bench: Bench, tm
     (bench.spool.directory / "spoilt.job").write_bytes(b"\xc1")
     assert bench.runners.keep("kept", b"data", "") is None
     runners = successor(bench)
-    left = runners.take_up(kill="question-", let_end=("alert-",))
+    left = runners.adopt(kill="question-", let_end=("alert-",))
     assert left.jobs == (AdoptedJob(job="wanted", ticket=b"wanted"),) and left.records == {"kept": b"data"}
     assert len(left.complaints) == 1 and "spoilt.job" in left.complaints[0]
     runners.await_end("wanted", bench.note("wanted"))

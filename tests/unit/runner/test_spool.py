@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The spool: files that appear whole or not at all, claims that one wins, garbage that is named."""
+"""The spool: atomic writes, exclusive claims, and errors for malformed files."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Any course of requests, failures, kills, losses and returns: stonithd's promises hold."""
+"""stonithd's guarantees hold for random sequences of requests, failures, restarts, and nodes that leave and rejoin."""
 
 from __future__ import annotations
 

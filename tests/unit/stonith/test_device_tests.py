@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Drills: what they call, when, what they find, and who knows of it."""
+"""Fence device tests: their agent calls, their schedule, their findings and their distribution to all nodes."""
 
 from __future__ import annotations
 

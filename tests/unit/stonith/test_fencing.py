@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Fences in virtual time, over several nodes."""
+"""Fencing requests on several nodes, in virtual time."""
 
 from __future__ import annotations
 

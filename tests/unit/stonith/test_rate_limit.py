@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Fences that are held back: disarmed by a person, or too many nodes lost at once."""
+"""Fencing is held back while it is disarmed, or when too many nodes are lost at once."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""stonithd is killed after any one effect; and what it does for the LRM."""
+"""stonithd is killed after each effect in turn; and it starts, stops and monitors fence devices for lrmd."""
 
 from __future__ import annotations
 

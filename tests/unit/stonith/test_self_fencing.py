@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Nodes without a fence device are fenced by their own watchdogs: never too early, and only if that is known (P1)."""
+"""Watchdog fencing succeeds only for a node with a known watchdog, and never before that must have reset it."""
 
 from __future__ import annotations
 

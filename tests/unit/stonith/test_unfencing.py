@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""`on` of a member: every guarding device lets the node in, on the node itself where its agent works there only."""
+"""Unfencing: "on" for a member runs on every device that provides it, and on the target if the agent needs that."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def test_what_the_metadata_says(attributes: str, expected: tuple[bool, bool]) ->
 @pytest.mark.parametrize("topology", ["", '<fencing-level id="l" index="1" target="n3" devices="keys,port"/>'])
 @pytest.mark.parametrize("metadata", [ANYWHERE, ON_TARGET])
 def test_a_reboot_does_not_let_the_target_in_again(metadata: FenceMetadata, topology: str) -> None:
-    """It has kept its power, and all that it ran (P1)."""
+    """It has kept its power, and all that it ran."""
     world = World("", topology=topology)
     world.metadata = replace(metadata, actions=("on", "off", "status", "monitor"))
     world.configure(GUARDS)

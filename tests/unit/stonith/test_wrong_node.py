@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A device of one node shoots that one, whatever name it is told: it is not used for another (P1)."""
+"""A device that ignores the target's name is never used for a node that it has not listed."""
 
 from __future__ import annotations
 
