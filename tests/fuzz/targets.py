@@ -26,7 +26,7 @@ from ha.client.source.report_archive import ArchiveError, read_archive
 from ha.client.timeline import log_lines
 from ha.config.convert import corosync
 from ha.config.convert.model import ConversionError
-from ha.crm.core.traits import read_traits
+from ha.crm.core.member.agent_metadata import read_metadata
 from ha.directives import ConfigError
 from ha.haresources.model.haresources import HaresourcesError
 from ha.haresources.model.haresources import parse as parse_haresources
@@ -181,7 +181,7 @@ TARGETS: dict[str, Target] = {
     "hostcache": Target(hostcache.decode, (ValueError,)),
     "report": Target(_report, (ArchiveError,)),
     "agent-output": Target(_agent_output),
-    "agent-metadata": Target(_text(read_traits)),
+    "agent-metadata": Target(_text(read_metadata)),
     "fence-metadata": Target(parse_metadata, (MetadataError,)),
     "lsb-header": Target(_text(lambda text: metadata.lsb_metadata("agent", text))),
 }

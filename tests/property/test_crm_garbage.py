@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from ha.ccm.msg import Member, MembershipEvent, View, ViewId
 from ha.cib.msg import Answer, Leading, Query, Version
 from ha.crm import msg
-from ha.crm.core import Crmd, build
+from ha.crm.core import Controller, build
 from ha.ipc import codec
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, Resource, RunOperation
 from ha.machine import Client, Connected, Local, Message, Received, Remote, Reply, Send, Started, Wall
@@ -110,7 +110,7 @@ heard = st.one_of(
 )
 
 
-def running(members: tuple[str, ...]) -> Crmd:
+def running(members: tuple[str, ...]) -> Controller:
     crmd = build(node="n1", nodes=("n1", "n2", "n3"))
     crmd.step(Started(incarnation="n1-1", seed=1), 1)
     crmd.step(Wall(1_700_000_000_000), 1)
@@ -120,13 +120,13 @@ def running(members: tuple[str, ...]) -> Crmd:
         id=ViewId(instance=1, coordinator="c"), quorate=True, members=tuple(Member(node=n, born_on=1) for n in members)
     )
     crmd.step(Received(Local("ccm"), MembershipEvent(event="NEW_MEMBERSHIP", view=view)), 2)
-    if crmd.election.is_dc:
+    if crmd.member.role.is_dc:
         version = Version(0, 1, 0)
         effects = crmd.step(Received(Local("cib"), Leading(view=view.id, version=version)), 2)
         query = next(e.message for e in effects if isinstance(e, Send) and isinstance(e.message, Query))
         cib = "<cib><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"
         crmd.step(Received(Local("cib"), Answer(request_id=query.request_id, xml=cib, version=version)), 2)
-        assert crmd.ground.loaded
+        assert crmd.dc.cib.is_loaded
     return crmd
 
 
@@ -145,12 +145,12 @@ def test_no_history_stops_a_dc(story: list[tuple[str, Message]]) -> None:
         quorate=True,
         members=(Member(node="n1", born_on=1), Member(node="n2", born_on=1)),
     )
-    crmd.context.view = view  # n2 is taken in without an election, so that its history is heard
-    crmd.election.requested("n2", msg.JoinRequest(view=view.id, term=1, incarnation="i", feature_set="3.19.5"))
+    crmd.member.membership.view = view  # n2 is taken in without an election, so that its history is heard
+    crmd.member.election.on_vote("n2", msg.JoinRequest(view=view.id, term=1, incarnation="i", feature_set="3.19.5"))
     hear(crmd, story)
 
 
-def hear(crmd: Crmd, story: list[tuple[str, Message]]) -> None:
+def hear(crmd: Controller, story: list[tuple[str, Message]]) -> None:
     for number, (node, message) in enumerate(story):
         sender = Remote(node, "crmd") if node else Client("tool", number, 0)
         for effect in crmd.step(Received(sender, message), 3 + number):

@@ -76,7 +76,7 @@ class Membership:
         if is_tie_broken:
             loss.detection_ms += self._settings.timing.tie_breaker_wait_ms
             loss.notes.append("half of the votes are left: the tie-breaker grants quorum")
-        elif is_duel and configuration.stonith_enabled and not configuration.manages_nothing:
+        elif is_duel and configuration.stonith_enabled and not configuration.maintenance_mode:
             has_fenced = self._fence_peer(cib, lost[0], survivors, loss)
         facts = Facts(complete=True, last_man=False, others_ended=has_fenced)
         loss.has_quorum = is_tie_broken or self._quorum.quorate(members, facts)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Alerts: what is configured in the CIB's `alerts` section, and what an event says to an alert agent.
+"""Alerts: what is configured in the CIB's `alerts` section, and what an event variables to an alert agent.
 
 Source of names and meanings: Pacemaker Explained, "Alerts". An agent is called once for each recipient, once without
 one when there are none. Without <select> it hears of nodes, fencing and resources; of attributes only when asked to.
@@ -78,15 +78,17 @@ class AlertAgent(Struct, frozen=True):
     def wants(self, event: AlertEvent) -> bool:
         if event.kind not in self.kinds:
             return False
-        return event.kind != "attribute" or self.attributes is None or event.says["attribute_name"] in self.attributes
+        return (
+            event.kind != "attribute" or self.attributes is None or event.variables["attribute_name"] in self.attributes
+        )
 
 
 class AlertEvent(Struct, frozen=True):
-    """`says`: what becomes CRM_alert_*, names without that prefix. `at_ms` is Unix time."""
+    """`variables`: what becomes CRM_alert_*, names without that prefix. `at_ms` is Unix time."""
 
     kind: Kind
     at_ms: int
-    says: Mapping[str, str]
+    variables: Mapping[str, str]
 
 
 def read_alerts(section: Element, now_s: int) -> tuple[AlertAgent, ...]:
@@ -111,7 +113,7 @@ def read_alerts(section: Element, now_s: int) -> tuple[AlertAgent, ...]:
 
 
 def _blocks(document: Document, holders: list[Element], now_s: int) -> tuple[dict[str, str], dict[str, str]]:
-    """Meta and instance attributes; what an earlier holder says goes before a later one's."""
+    """Meta and instance attributes; what an earlier holder variables goes before a later one's."""
     meta: dict[str, str] = {}
     parameters: dict[str, str] = {}
     given = RuleInput(now_s, document.resolve)
@@ -149,8 +151,8 @@ def fencing_event(message: Fenced, at_ms: int) -> AlertEvent:
     outcome = "OK" if message.ok else f"failed: {message.reason}"
     by = f" by {message.executor}" if message.executor else ""
     desc = f"Operation {message.action} of {message.target}{by}: {outcome} (ref={message.request_id})"
-    says = {"node": message.target, "task": message.action, "rc": str(int(not message.ok)), "desc": desc}
-    return AlertEvent("fencing", at_ms, says)
+    variables = {"node": message.target, "task": message.action, "rc": str(int(not message.ok)), "desc": desc}
+    return AlertEvent("fencing", at_ms, variables)
 
 
 def attribute_event(node: str, name: str, value: str, at_ms: int) -> AlertEvent:
@@ -166,7 +168,7 @@ def resource_event(node: str, result: OperationResult, at_ms: int) -> AlertEvent
     is_probe = result.operation == "monitor" and result.interval_ms == 0
     if is_probe and result.status == "done" and result.rc == wanted:
         return None
-    says = {
+    variables = {
         "node": node,
         "rsc": result.resource.id,
         "task": result.operation,
@@ -177,7 +179,7 @@ def resource_event(node: str, result: OperationResult, at_ms: int) -> AlertEvent
         "exec_time": str(result.exec_ms),
         "desc": _desc(result),
     }
-    return AlertEvent("resource", at_ms, says)
+    return AlertEvent("resource", at_ms, variables)
 
 
 def _desc(result: OperationResult) -> str:

@@ -34,7 +34,7 @@ class AttributeChange(Struct, frozen=True):
     value: str = ""
 
 
-class Meaning(Struct, frozen=True):
+class ChangeImpact(Struct, frozen=True):
     """`configuration`: cluster options or nodes may differ. `history`: somebody else touched node states or history.
     `attributes`: transient attributes differ. `shutdowns`: ids of the nodes whose attribute `shutdown` was written.
     `text`: the first thing that changed, for the log. `written`: the transient attributes one by one. `emptied`:
@@ -49,7 +49,7 @@ class Meaning(Struct, frozen=True):
     emptied: tuple[str, ...] = ()
 
     @property
-    def matters(self) -> bool:
+    def needs_scheduling(self) -> bool:
         return self.configuration or self.history or self.attributes
 
 
@@ -57,12 +57,12 @@ def _always(change: AttributeChange) -> bool:
     return True
 
 
-def meaning_of(
+def impact_of(
     changed: Changed,
     own: bool,
     gone: Collection[str] = (),
     is_heeded: Callable[[AttributeChange], bool] = _always,
-) -> Meaning:
+) -> ChangeImpact:
     """`own`: the crmd of this node wrote it, and knows what it did to the status. `gone`: ids of nodes that are out,
     whose transient attributes matter to nobody. `is_heeded`: whether a node's attribute can change a decision.
 
@@ -70,7 +70,7 @@ def meaning_of(
     `operation` and a `path` such as /cib/status/node_state[@id='1']/transient_attributes[@id='1'].
     """
     if not changed.diff:
-        return Meaning(configuration=True, history=True, attributes=True, text="the CIB was replaced")
+        return ChangeImpact(configuration=True, history=True, attributes=True, text="the CIB was replaced")
     root = parse_own(changed.diff, comments=True)
     configuration = history = attributes = False
     first = ""
@@ -97,7 +97,7 @@ def meaning_of(
         configuration = configuration or kind in ("configuration", "everything")
         history = history or (kind in ("history", "everything") and not own)
         attributes = attributes or kind in ("attributes", "everything")
-    return Meaning(configuration, history, attributes, first, tuple(shutdowns), tuple(written), tuple(emptied))
+    return ChangeImpact(configuration, history, attributes, first, tuple(shutdowns), tuple(written), tuple(emptied))
 
 
 def _attributes(path: str, change: etree._Element) -> list[AttributeChange]:

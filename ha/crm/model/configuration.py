@@ -57,7 +57,7 @@ class Configuration(Struct, frozen=True):
     options: Mapping[str, str] = {}
     node_ids: Mapping[str, str] = {}
     in_maintenance: frozenset[str] = frozenset()
-    asks_for: frozenset[str] = frozenset()
+    referenced_attributes: frozenset[str] = frozenset()
     """The attributes of nodes that rules and constraints ask for."""
     priority_fencing_delay_ms: int = 0
     """For how long the half with the less important resources waits before it shoots the other one."""
@@ -76,7 +76,7 @@ class Configuration(Struct, frozen=True):
     """maintenance-mode and no-quorum-policy as rules may have them: only the scheduler knows whether they do."""
 
     @property
-    def habits(self) -> tuple[object, ...]:
+    def quorum_loss_settings(self) -> tuple[object, ...]:
         """What a node that is cut off goes by."""
         words = (self.options.get(name) for name in ("no-quorum-policy", "maintenance-mode"))
         blocks = (set(self.tied.values()), self.blocking, self.stops_that_may_fail)  # each tie is compared once
@@ -105,7 +105,7 @@ class Configuration(Struct, frozen=True):
     def no_quorum_policy(self) -> str:
         return self.options.get("no-quorum-policy", "stop").lower()
 
-    def within(self, pledges: Iterable[Pledge]) -> Configuration:
+    def restricted_by(self, pledges: Iterable[Pledge]) -> Configuration:
         """For a partition without quorum whose members have pledged that: others do not fence them, they wait."""
         options = {**self.options, "no-quorum-policy": policy_within(self.no_quorum_policy, pledges)}
         return replace(self, stonith_enabled=False, options=options)
@@ -118,14 +118,8 @@ class Configuration(Struct, frozen=True):
     def freezes(self) -> bool:
         return self.no_quorum_policy == "freeze"
 
-    def why_it_stops_nothing(self, node: str) -> str:
-        """Why a node that is cut off would not stop what it runs; "" if it does."""
-        if self.freezes:
-            return "no-quorum-policy=freeze"
-        return "maintenance" if self.is_in_maintenance(node) else ""
-
     @property
-    def manages_nothing(self) -> bool:
+    def maintenance_mode(self) -> bool:
         """The operator works on the cluster: nobody is fenced, as by the policy engine."""
         return bool(boolean(self.options.get("maintenance-mode")))
 
@@ -135,7 +129,7 @@ class Configuration(Struct, frozen=True):
         return bool(boolean(self.options.get("shutdown-lock")))
 
     def is_in_maintenance(self, node: str) -> bool:
-        return self.manages_nothing or node in self.in_maintenance
+        return self.maintenance_mode or node in self.in_maintenance
 
 
 class _Structure(NamedTuple):
@@ -143,7 +137,7 @@ class _Structure(NamedTuple):
 
     stop_chain_ms: int
     probe_ms: int
-    asks_for: frozenset[str]
+    referenced_attributes: frozenset[str]
     left_running: frozenset[str]
     tied: Mapping[str, frozenset[str]]
     blocking: frozenset[tuple[str, str]]
@@ -211,7 +205,7 @@ def read_configuration(configuration: etree._Element) -> Configuration:
             for node in configuration.iterfind("nodes/node")
             if any(boolean(p.get("value")) for p in node.iterfind("instance_attributes/nvpair[@name='maintenance']"))
         ),
-        asks_for=structure.asks_for.union(
+        referenced_attributes=structure.referenced_attributes.union(
             *(attributes_named(section) for section in configuration if section.tag in ("crm_config", "nodes"))
         ),
         left_running=structure.left_running,

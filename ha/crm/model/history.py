@@ -70,6 +70,11 @@ def has_ended(order: RunOperation, result: OperationResult) -> bool:
     return is_later or ended == ordered
 
 
+def may_change_state(operation: RunOperation) -> bool:
+    """Return True if the operation can make a resource active or inactive."""
+    return operation.operation not in ("monitor", "notify", "meta-data", "validate-all")
+
+
 def target_rc(result: OperationResult) -> int:
     """What the transition key says was expected; without a key, what the operation means to reach."""
     key = parse_transition_key(result.user_data)

@@ -7,7 +7,7 @@ writes what changed. Form: Pacemaker's `node_state`, as in the inputs of its sch
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from typing import Literal, NamedTuple
 
 from lxml import etree
@@ -16,7 +16,7 @@ from msgspec import Struct
 from ha.cib.language.history import LAST_FAILURE
 from ha.cib.language.parse import parse_own
 from ha.cib.language.values import boolean
-from ha.crm.model.history import call_id, changed_s
+from ha.crm.model.history import call_id, changed_s, leaves_active
 from ha.lrm.msg import Resource
 from ha.pe.model.pledges import Pledge, read_pledge
 
@@ -72,10 +72,11 @@ class NodeRecord(Struct):
     its resources: a thousand of them on each of 32 nodes would take a second all at once."""
 
     id: str
+    name: str = ""
     attributes: dict[str, str] = {}
     known: dict[str, ResourceRecord] = {}
     unread: bytes = b""
-    newest: int = 0
+    highest_call_id: int = 0
     """No call id in its history is greater."""
     failed: set[str] = set()
     """Resources among which all with a last failure are."""
@@ -91,10 +92,34 @@ class NodeRecord(Struct):
             history, self.unread = parse_own(self.unread), b""
             for element in history.iterfind("lrm_resources/lrm_resource"):
                 found = self.known[element.get("id", "")] = _read_resource(element)
-                self.newest = max(self.newest, *map(call_id, found.operations.values()), 0)
+                self.highest_call_id = max(self.highest_call_id, *map(call_id, found.operations.values()), 0)
                 if f"{found.resource.id}{LAST_FAILURE}" in found.operations:
                     self.failed.add(found.resource.id)
         return self.known
+
+    @property
+    def is_history_parsed(self) -> bool:
+        return not self.unread
+
+    def is_active(self, resource_id: str) -> bool:
+        record = self.resources.get(resource_id)
+        return record is not None and leaves_active(record.operations.values())
+
+    def active_resources(self) -> tuple[str, ...]:
+        """Return the sorted ids of the resources that may be active on this node, without fence devices."""
+        services = (name for name, each in self.resources.items() if each.resource.agent_class != "stonith")
+        return tuple(sorted(filter(self.is_active, services)))
+
+    def active_among(self, primitives: Container[str]) -> tuple[str, ...]:
+        """Return the active resources that are one of `primitives`, or an instance of one."""
+        return tuple(name for name in self.active_resources() if name.partition(":")[0] in primitives)
+
+    def has_pending_probe(self) -> bool:
+        return any(
+            (entry.get("operation"), entry.get("interval"), entry.get("op-status")) == ("monitor", "0", "-1")
+            for each in self.resources.values()
+            for entry in each.operations.values()
+        )
 
     def failures(self) -> Iterator[tuple[str, str]]:
         """Primitive and operation of those that are neither cleaned up nor recovered from. That a probe found something
@@ -117,23 +142,28 @@ class NodeRecord(Struct):
         return self.attributes.get("join") == "member"
 
     @property
-    def is_awaited(self) -> bool:
+    def is_pending_recovery(self) -> bool:
         """Out of reach, and what it ran is left where it is, for a time or until it is back."""
         return bool(self.attributes.get("awaited"))
 
     @property
     def is_down(self) -> bool:
         """Out, and nothing runs there any more."""
-        return self.attributes.get("expected") == "down" and not self.is_awaited
+        return self.attributes.get("expected") == "down" and not self.is_pending_recovery
 
     @property
-    def left_alone(self) -> str:
+    def needs_confirmation(self) -> bool:
+        """True if the node's resources are not recovered until it rejoins or an operator confirms that it is down."""
+        return bool(self.confirmation_reason)
+
+    @property
+    def confirmation_reason(self) -> str:
         """Why what it ran is touched by nobody until it is back or confirmed down; "" if that is not so."""
         why = self.attributes.get("awaited", "")
         return "" if why == GRACE else why
 
     @property
-    def pledge(self) -> Pledge | None:
+    def commitment(self) -> Pledge | None:
         return read_pledge(self.attributes.get)
 
     @property
@@ -174,6 +204,7 @@ class Status:
             history = state.find("lrm")
             record = NodeRecord(
                 id=state.get("id", uname),
+                name=uname,
                 unread=b"" if history is None else etree.tostring(history),
                 transient=state.find("transient_attributes") is not None,
                 shutting_down=state.find(f"transient_attributes//nvpair[@name='{SHUTDOWN}']") is not None,
@@ -186,7 +217,7 @@ class Status:
                 status._migrating.update((uname, name) for name in record.resources)
         return status
 
-    def senders(self) -> list[tuple[str, ResourceRecord]]:
+    def migration_sources(self) -> list[tuple[str, ResourceRecord]]:
         """The histories that have a migrate_to, ended or not, with their nodes."""
         found = [
             (node, mine)
@@ -200,7 +231,7 @@ class Status:
     def migrations(self) -> list[Migration]:
         return [
             Migration(mine.resource.id, node, entry.get("migrate_target", ""), entry.get("transition-key", ""), number)
-            for node, mine in self.senders()
+            for node, mine in self.migration_sources()
             for number, entry in mine.operations.items()
             if (entry.get("operation"), entry.get("op-status")) == ("migrate_to", "-1")
         ]
@@ -208,7 +239,7 @@ class Status:
     def node(self, uname: str, node_id: str) -> NodeRecord:
         """The record of a node, made when there is none."""
         if uname not in self.nodes:
-            self.nodes[uname] = NodeRecord(id=node_id)
+            self.nodes[uname] = NodeRecord(id=node_id, name=uname)
         return self.nodes[uname]
 
     def set_state(self, uname: str, attributes: Mapping[str, str]) -> bool:
@@ -234,7 +265,7 @@ class Status:
                     self._migrating.add((uname, resource.id))
                 if number.endswith(LAST_FAILURE):
                     record.failed.add(resource.id)
-                record.newest = max(record.newest, call_id(attributes))
+                record.highest_call_id = max(record.highest_call_id, call_id(attributes))
                 self._changed.setdefault(uname, {}).setdefault(resource.id, set()).add(number)
                 changed = True
         return changed
@@ -248,6 +279,13 @@ class Status:
     def find(self, uname: str, resource_id: str) -> ResourceRecord | None:
         record = self.nodes.get(uname)
         return record.resources.get(resource_id) if record is not None else None
+
+    def is_active(self, uname: str, resource_id: str) -> bool:
+        return uname in self.nodes and self.nodes[uname].is_active(resource_id)
+
+    def set_shutting_down(self, uname: str) -> None:
+        """Note that the node's attribute `shutdown` is set. attrd has written it, so this causes no write."""
+        self.nodes[uname].shutting_down = True
 
     def drop_operation(self, uname: str, resource_id: str, operation_id: str) -> bool:
         mine = self.find(uname, resource_id)
@@ -263,7 +301,7 @@ class Status:
         self._delete(_resource_path(uname, resource_id))
         return True
 
-    def leave_open(self, uname: str, resource: Resource) -> None:
+    def mark_unknown(self, uname: str, resource: Resource) -> None:
         """Whether the node runs it is not known any more: there is an entry without operations."""
         self.nodes[uname].resources.setdefault(resource.id, ResourceRecord(resource))
         self.drop_operations(uname, resource.id)
@@ -282,7 +320,7 @@ class Status:
         if record is None or not record.resources:
             return False
         record.resources.clear()
-        record.newest = 0
+        record.highest_call_id = 0
         self._delete(f"{_state_path(uname)}/lrm")
         return True
 

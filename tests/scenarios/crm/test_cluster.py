@@ -7,7 +7,8 @@ import pytest
 from msgspec.structs import replace
 
 from ha.crm import msg as crm
-from ha.crm.core.election import CHAMPION_WAIT_MS
+from ha.crm.core.member.election import CANDIDATE_WAIT_MS
+from ha.crm.core.member.shutdown import Phase
 from ha.lrm.msg import RunOperation
 from tests.scenarios.crm.policy import Plan, decide
 from tests.scenarios.crm.world import World, leave_cluster
@@ -303,10 +304,10 @@ def test_the_oldest_feature_set_leads_though_others_were_told_its_view_late(
     world.sent_late_ms = {"n2": 20} if is_slow else {}
     world.start("n4")
     world.agree(*world.names)
-    world.run(CHAMPION_WAIT_MS // 2)
+    world.run(CANDIDATE_WAIT_MS // 2)
     assert world.dc() == old[0]
     world.lose("n1")
-    world.run(CHAMPION_WAIT_MS // 2)
+    world.run(CANDIDATE_WAIT_MS // 2)
     assert world.dc() == "n4"
 
 
@@ -422,7 +423,7 @@ def test_a_part_without_quorum_elects_its_own_dc_and_stops_everything() -> None:
     world.agree("n1", quorate=False)
     world.run_until(lambda: ("n1", "B_stop_0") in world.ran)
     assert world.root.get("have-quorum") == "0"
-    assert world.nodes["n1"].crmd is not None and world.nodes["n1"].crmd.election.is_dc
+    assert world.nodes["n1"].crmd is not None and world.nodes["n1"].crmd.member.role.is_dc
 
 
 def test_two_nodes_the_half_that_fences_goes_on_with_quorum() -> None:
@@ -515,7 +516,7 @@ def test_what_let_a_dc_leave_in_one_view_does_not_in_the_next() -> None:
     assert dc is not None
     world.agent_ms = 300
     leave_cluster(world, "n1")
-    world.run_until(lambda: dc.shutdown.may_leave)
+    world.run_until(lambda: dc.member.shutdown.phase is Phase.ALLOWED)
     world.run(20)
     world.cut = {("n1", "n2"), ("n1", "n3"), ("n2", "n1"), ("n3", "n1")}
     world.agree("n1")

@@ -180,7 +180,7 @@ def test_a_dc_of_an_older_view_is_refused() -> None:
     stale = crm.Order(view=old, term=1, transition_key="1:1:0:u", what=crm.Leave())
     effects = crmd.step(Received(Remote("n1", "crmd"), stale), world.now)
     orders += [e.message for e in effects if isinstance(e, Send) and isinstance(e.message, crm.Order)]
-    assert not crmd.shutdown.has_left and orders == []
+    assert not crmd.member.shutdown.has_left and orders == []
     assert any("rejected action" in str(e) for e in effects)
 
 
@@ -193,7 +193,7 @@ def test_two_parts_that_merge_agree_on_one_dc() -> None:
     world.agree("n1", "n2", "n3", "n4")
     for _ in range(40):
         world.run(1)
-        by_view = [world.nodes[n].crmd.context.view_id for n in world.dcs()]  # type: ignore[union-attr]
+        by_view = [world.nodes[n].crmd.member.membership.view_id for n in world.dcs()]  # type: ignore[union-attr]
         assert len(by_view) == len(set(by_view)), "two DCs in one view"
     world.settle()
     assert world.dc() == "n1"

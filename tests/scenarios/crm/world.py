@@ -17,7 +17,8 @@ from ha.attrd import msg as attrd
 from ha.attrd.model import failure
 from ha.ccm.msg import ChangeNodes, ConfirmedDown, Member, MembershipEvent, NodesChanged, View, ViewId
 from ha.cib import msg as cib
-from ha.crm.core import build
+from ha.crm.core import Controller, build
+from ha.crm.core.dc.triggers import Demand
 from ha.crm.model import FEATURE_SET
 from ha.heartbeat.msg import ModuleStatus, NothingRuns
 from ha.ipc import codec
@@ -606,7 +607,7 @@ class World(Simulation):
     # Looking ---------------------------------------------------------------------------------------------------------
 
     def dcs(self) -> list[str]:
-        return [n for n, node in self.nodes.items() if node.crmd is not None and node.crmd.election.is_dc]
+        return [n for n, node in self.nodes.items() if node.crmd is not None and node.crmd.member.role.is_dc]
 
     def dc(self) -> str:
         found = self.dcs()
@@ -615,7 +616,7 @@ class World(Simulation):
 
     def fsm(self, name: str) -> str:
         crmd = self.nodes[name].crmd
-        return crmd.fsm.state if crmd is not None else ""
+        return crmd.member.fsm.state if crmd is not None else ""
 
     def idle(self) -> bool:
         """One DC, idle, everybody else its member."""
@@ -623,7 +624,7 @@ class World(Simulation):
         return (
             sum(self.fsm(n) == "S_IDLE" for n in alive) == 1
             and all(self.fsm(n) in ("S_IDLE", "S_NOT_DC") for n in alive)
-            and not any(crmd.scheduling.needed for n in alive if (crmd := self.nodes[n].crmd) is not None)
+            and not any(_is_run_due(self.nodes[n].crmd) for n in alive)
         )
 
     def settle(self, limit_ms: int = 600_000) -> int:
@@ -664,3 +665,7 @@ def merge(old: etree._Element, new: etree._Element) -> None:
 
 def leave_cluster(world: World, name: str) -> None:
     world.give(name, "rmd", LeaveCluster())
+
+
+def _is_run_due(crmd: Controller | None) -> bool:
+    return crmd is not None and crmd.dc is not None and crmd.dc.triggers.demand is not Demand.NONE

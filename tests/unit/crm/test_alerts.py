@@ -9,8 +9,10 @@ from lxml import etree
 from ha.ccm.msg import ViewId
 from ha.cib.msg import Changed, Version
 from ha.crm import msg
-from ha.crm.core import Crmd
-from ha.crm.core.alerts import MAX_SECTION_LENGTH, MAX_TELLS, MAX_WAITING
+from ha.crm.core import Controller
+from ha.crm.core.dc.alert_distribution import MAX_ATTEMPTS
+from ha.crm.core.member.alerts import MAX_SECTION_LENGTH, MAX_WAITING
+from ha.crm.model import FEATURE_SET
 from ha.crm.model.alerts import (
     MAX_AGENTS,
     AlertAgent,
@@ -21,11 +23,11 @@ from ha.crm.model.alerts import (
     read_alerts,
     resource_event,
 )
-from ha.crm.model.change import AttributeChange, meaning_of
+from ha.crm.model.change import AttributeChange, impact_of
 from ha.lrm.msg import ExecutionStatus, OperationResult, Resource, RunAlert
 from ha.machine import Connected, Effect, Fired, Local, Lost, Note, Received, Remote, Send
 from ha.stonith.msg import Fenced
-from tests.unit.crm.test_crmd import VIEW, crmd, sent, view
+from tests.unit.crm.test_controller import VIEW, crmd, sent, view
 
 WEB = Resource(id="web", agent_class="ocf", agent_type="Dummy", provider="heartbeat")
 NIGHT_S, DAY_S = 1_700_000_000, 1_800_000_000
@@ -171,14 +173,14 @@ def test_nobody_is_alerted_of_an_expected_probe_or_of_what_did_not_run(quiet: Op
 def test_what_is_said_of_an_operation(told: OperationResult, says: dict[str, str]) -> None:
     event = resource_event("n1", told, AT_MS)
     assert event is not None and event.kind == "resource"
-    assert {"node": "n1", "rsc": "web", **says}.items() <= event.says.items()
+    assert {"node": "n1", "rsc": "web", **says}.items() <= event.variables.items()
 
 
 def test_what_is_said_of_nodes_fencing_and_attributes() -> None:
-    assert EVENTS["node"].says == {"node": "n2", "nodeid": "2", "desc": "lost"}
-    assert EVENTS["attribute"].says == {"node": "n2", "attribute_name": "pingd", "attribute_value": "100"}
+    assert EVENTS["node"].variables == {"node": "n2", "nodeid": "2", "desc": "lost"}
+    assert EVENTS["attribute"].variables == {"node": "n2", "attribute_name": "pingd", "attribute_value": "100"}
     failed = Fenced(request_id="r", target="n2", action="reboot", ok=False, executor="n3", reason="no device")
-    says = fencing_event(failed, AT_MS).says
+    says = fencing_event(failed, AT_MS).variables
     assert (says["node"], says["task"], says["rc"]) == ("n2", "reboot", "1")
     assert says["desc"] == "Operation reboot of n2 by n3: failed: no device (ref=r)"
 
@@ -207,14 +209,14 @@ def test_attributes_in_a_change_of_the_cib(change: str, written: tuple[str, str]
     diff = f'<diff format="2">{change}</diff>'
     changed = Changed(generation=1, version=Version(0, 1, 1), digest="", diff=diff)
     expected = () if written is None else (AttributeChange("2", "status-2-a.b", *written),)
-    assert meaning_of(changed, own=False).written == expected
-    assert meaning_of(changed, own=True).written == () == meaning_of(changed, own=False, gone=("2",)).written
+    assert impact_of(changed, own=False).written == expected
+    assert impact_of(changed, own=True).written == () == impact_of(changed, own=False, gone=("2",)).written
 
 
 # The crmd -------------------------------------------------------------------------------------------------------------
 
 
-def member(xml: str = PAGER) -> Crmd:
+def member(xml: str = PAGER) -> Controller:
     """n1 under the DC n2, which has told it the alerts."""
     machine = crmd()
     view(machine, "n2", "n1")
@@ -230,8 +232,8 @@ def called(effects: list[Effect]) -> list[RunAlert]:
     return [e.message for e in effects if isinstance(e, Send) and isinstance(e.message, RunAlert)]
 
 
-def ended(machine: Crmd, told: OperationResult) -> list[Effect]:
-    return machine.step(Received(Local("lrmd"), told), machine.context.now)
+def ended(machine: Controller, told: OperationResult) -> list[Effect]:
+    return machine.step(Received(Local("lrmd"), told), machine.member.context.now)
 
 
 def test_a_member_alerts_of_its_own_operations_once() -> None:
@@ -271,13 +273,12 @@ def test_events_wait_for_an_lrm_and_a_flood_of_them_is_counted() -> None:
     machine = member()
     machine.step(Lost(Local("lrmd")), 6)
     for number in range(MAX_WAITING + 3):
-        machine.alerts.operation_ended(result("start", call_id=number + 1))
-    assert len(machine.alerts.waiting) == MAX_WAITING
+        machine.member.alerts.on_operation_result(result("start", call_id=number + 1))
     effects = machine.step(Connected(Local("lrmd")), 7)
     assert len(called(effects)) == MAX_WAITING
     notes = [effect.text for effect in effects if isinstance(effect, Note)]
     assert f"dropped the alerts of 3 events: {MAX_WAITING} were queued" in notes
-    assert not machine.alerts.waiting and not machine.alerts.left_out
+    assert not machine.step(Connected(Local("ccm")), 8), "the queue is empty"
 
 
 def test_no_event_calls_more_than_a_bounded_number_of_agents() -> None:
@@ -293,7 +294,7 @@ def test_no_event_calls_more_than_a_bounded_number_of_agents() -> None:
 def test_without_alerts_nothing_is_kept_or_sent() -> None:
     machine = crmd()
     view(machine, "n1")
-    assert called(ended(machine, result("start"))) == [] and not machine.alerts.waiting
+    assert called(ended(machine, result("start"))) == []
 
 
 @pytest.mark.parametrize(
@@ -317,92 +318,82 @@ def test_only_the_dc_in_office_says_who_is_alerted(sender: str, instance: int, t
     assert len(called(ended(machine, result("start")))) == 1
 
 
-def leader(monkeypatch: pytest.MonkeyPatch) -> Crmd:
-    """n1, DC with its CIB read, of n1 and n2 that has joined."""
-    machine = crmd()
+def elected() -> Controller:
+    """Return n1 as the DC that has loaded the CIB, with n2 as a member that has joined."""
+    machine, n2 = crmd(), Remote("n2", "crmd")
     view(machine, "n1", "n2")
-    machine.step(Received(Remote("n2", "crmd"), msg.LeaderIs(view=VIEW, term=0, dc="", established=False)), 3)
-    monkeypatch.setattr(type(machine.election), "is_dc", property(lambda self: True))
-    monkeypatch.setattr(machine.join, "is_confirmed", lambda node: True)
-    machine.ground.loaded = True
-    machine.context.out = []
+    machine.step(Received(n2, msg.LeaderIs(view=VIEW, term=0, dc="", established=False)), 3)
+    machine.step(Received(n2, msg.JoinRequest(view=VIEW, term=1, incarnation="i", feature_set=FEATURE_SET)), 3)
+    machine.dc.cib.mark_loaded(Version(0, 1, 0))
+    machine.step(Received(n2, msg.JoinConfirm(view=VIEW, term=1, incarnation="i", results=[], running=[])), 3)
     return machine
 
 
-def configure(machine: Crmd, alerts: str) -> list[Effect]:
-    machine.context.out = []
-    machine.alerts.configured(etree.fromstring(f"<configuration>{alerts}</configuration>"))
-    return machine.context.out
+def configure(machine: Controller, alerts: str) -> list[Effect]:
+    machine.dc.alerts.load(etree.fromstring(f"<configuration>{alerts}</configuration>"))
+    return machine.member.context.take()
 
 
-def test_the_dc_tells_a_member_until_it_holds_what_is_configured(monkeypatch: pytest.MonkeyPatch) -> None:
-    machine = leader(monkeypatch)
+def test_the_dc_resends_the_section_until_a_member_has_it() -> None:
+    machine = elected()
     assert configure(machine, "") == [] == configure(machine, "<alerts/>"), "nothing is configured"
     (told,) = sent(configure(machine, PAGER), msg.SetAlerts)
     assert told.to == Remote("n2", "crmd")
-    machine.context.out = []
-    machine.alerts.fired("alerts/tell")
-    assert len(sent(machine.context.out, msg.SetAlerts)) == 1
-    machine.alerts.member_holds("n2", machine.alerts.digest)
-    machine.context.out = []
-    machine.alerts.fired("alerts/tell")
-    assert machine.context.out == []
+    assert len(sent(machine.step(Fired("alerts/retry"), 4), msg.SetAlerts)) == 1
+    machine.step(Received(Remote("n2", "crmd"), msg.AlertsHeld(digest=machine.member.alerts.digest)), 4)
+    assert machine.step(Fired("alerts/retry"), 4) == []
     (told,) = sent(configure(machine, ""), msg.SetAlerts)
     assert isinstance(told.message, msg.SetAlerts) and told.message.xml == ""
 
 
-def test_a_member_that_never_answers_is_left_in_peace(monkeypatch: pytest.MonkeyPatch) -> None:
-    machine = leader(monkeypatch)
-    configure(machine, PAGER)
-    for _ in range(MAX_TELLS * 2):
-        machine.alerts.tell()
-    assert machine.alerts.tells["n2"] == MAX_TELLS
-    machine.context.out = []
-    machine.alerts.tell()
-    assert machine.context.out == []
+def test_the_dc_stops_retrying_for_a_member_that_never_answers() -> None:
+    machine = elected()
+    effects = configure(machine, PAGER)
+    for _ in range(MAX_ATTEMPTS * 2):
+        effects += machine.step(Fired("alerts/retry"), 4)
+    assert len(sent(effects, msg.SetAlerts)) == MAX_ATTEMPTS
 
 
-def test_the_dc_alerts_of_nodes_fencing_and_attributes(monkeypatch: pytest.MonkeyPatch) -> None:
-    machine = leader(monkeypatch)
+def test_the_dc_alerts_about_nodes_fencing_and_attributes() -> None:
+    machine = elected()
     configure(
         machine,
         '<alerts><alert id="p" path="/p"><select><select_nodes/><select_fencing/><select_attributes/>'
         "</select></alert></alerts>",
     )
-    machine.context.out = []
-    machine.status.set_member("n2")
-    machine.status.set_member("n2")
-    machine.status.set_lost("n2")
-    machine.status.set_fenced("n2")
-    fenced = Fenced(request_id="r", target="n2", action="reboot", ok=True)
-    machine.alerts.fencing_ended(fenced)
-    machine.alerts.fencing_ended(fenced)
-    machine.alerts.attribute_changed("n1", AttributeChange("1", "status-1-a.b", "a#b", "5"))
-    machine.alerts.attribute_changed("n1", AttributeChange("1", "status-1-a.b"))
-    machine.alerts.attribute_changed("n1", AttributeChange("1", "status-1-unheard.of"))
+    machine.dc.nodes.set_member("n3")
+    machine.dc.nodes.set_member("n3")
+    machine.dc.nodes.set_lost("n3")
+    fenced = Received(Local("stonithd"), Fenced(request_id="r", target="n3", action="reboot", ok=True))
+    effects = machine.step(fenced, 4) + machine.step(fenced, 4)
+    machine.dc.nodes.set_member("n1")
+    machine.member.context.take()
+    path = "/cib/status/node_state[@id='1']/transient_attributes/instance_attributes"
+    diff = (
+        f'<diff format="2"><change operation="create" path="{path}"><nvpair id="a.b" name="a#b" value="5"/></change>'
+        f"""<change operation="delete" path="{path}/nvpair[@id='a.b']"/>"""
+        f"""<change operation="delete" path="{path}/nvpair[@id='unknown']"/></diff>"""
+    )
+    change = Changed(generation=2, version=Version(0, 1, 1), digest="", diff=diff, origin="attrd")
+    effects += machine.step(Received(Local("cib"), change), 5)
     told = [
         tuple(call.environment.get(f"CRM_alert_{name}", "-") for name in ("kind", "node", "desc", "attribute_value"))
-        for call in called(machine.context.out)
+        for call in called(effects)
     ]
     assert told == [
-        ("node", "n2", "member", "-"), ("node", "n2", "lost", "-"),
-        ("fencing", "n2", "Operation reboot of n2: OK (ref=r)", "-"),
-        ("attribute", "n1", "-", "5"), ("attribute", "n1", "-", ""),
+        ("node", "n3", "member", "-"), ("node", "n3", "lost", "-"),
+        ("fencing", "n3", "Operation reboot of n3: OK (ref=r)", "-"),
+        ("attribute", "1", "-", "5"), ("attribute", "1", "-", ""),
     ]  # fmt: skip
 
 
-def test_an_alerts_section_beyond_the_limit_is_none_and_the_log_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
-    machine = leader(monkeypatch)
+def test_an_alerts_section_beyond_the_limit_disables_alerts_with_an_error() -> None:
+    machine = elected()
     effects = configure(machine, PAGER.replace("/bin/page", "/" + "x" * MAX_SECTION_LENGTH))
     assert any(isinstance(effect, Note) and "no alerts are sent" in effect.text for effect in effects)
-    assert machine.alerts.section is None
+    assert machine.member.alerts.digest == ""
 
 
 def test_an_agent_is_asked_by_kind_alone_where_names_are_not_given() -> None:
     agent = AlertAgent("a", "/a", frozenset(("attribute",)))
     assert agent.wants(AlertEvent("attribute", 0, {"attribute_name": "any"}))
-
-
-def test_a_timer_of_somebody_else_is_a_broken_invariant() -> None:
-    with pytest.raises(AssertionError):
-        crmd().step(Fired("alerts/other"), 3)

@@ -83,7 +83,7 @@ def test_options_mean_what_they_mean_to_the_scheduler() -> None:
         assert not read_configuration(configuration(options=options)).stonith_enabled
         assert not read_options(configuration(options=options))[0].enabled
     frozen = read_configuration(configuration(options=option_set("a", no_quorum_policy="Freeze")))
-    assert frozen.why_it_stops_nothing("n1") and not frozen.stops_without_quorum
+    assert frozen.freezes and not frozen.stops_without_quorum
 
 
 def primitive(name: str, stop: str = "", demote: str = "", template: str = "") -> str:
@@ -243,7 +243,7 @@ def test_op_defaults_count_for_stops_without_a_timeout() -> None:
     ],
 )
 def test_a_constraint_may_ask_for_feature_sets(constraint: str, asked: bool) -> None:
-    asks_for = read_configuration(configuration(constraints=constraint)).asks_for
+    asks_for = read_configuration(configuration(constraints=constraint)).referenced_attributes
     assert is_heeded("#feature-set", asks_for) == asked
 
 

@@ -11,9 +11,9 @@ from ha.cib.language.digests import digested_parameters, operation_digest
 from ha.cib.language.history import parse_transition_key
 from ha.cib.model.query import select
 from ha.cib.msg import Changed, Version
-from ha.crm.core.ground import MAX_WRITES
-from ha.crm.core.traits import read_traits
-from ha.crm.model.change import AttributeChange, meaning_of
+from ha.crm.core.dc.cib_session import MAX_WRITES
+from ha.crm.core.member.agent_metadata import read_metadata
+from ha.crm.model.change import AttributeChange, impact_of
 from ha.crm.model.history import (
     counts_as_failure,
     entries,
@@ -174,7 +174,7 @@ def test_digests_by_meta_data() -> None:
     ],
 )
 def test_traits_from_meta_data(xml: str, expected: AgentTraits | None) -> None:
-    assert read_traits(xml) == expected
+    assert read_metadata(xml) == expected
 
 
 # Status ---------------------------------------------------------------------------------------------------------------
@@ -305,9 +305,9 @@ def changed(*changes: str, whole: str = "") -> Changed:
     ],
 )
 def test_what_a_change_means(change: str, own: bool, expected: tuple[bool, bool, bool]) -> None:
-    meaning = meaning_of(changed(change), own, gone=("9",))
+    meaning = impact_of(changed(change), own, gone=("9",))
     assert (meaning.configuration, meaning.history, meaning.attributes) == expected
-    assert meaning.matters == any(expected)
+    assert meaning.needs_scheduling == any(expected)
 
 
 def test_whom_agents_promote_is_no_reason_to_decide_anew() -> None:
@@ -322,10 +322,10 @@ def test_whom_agents_promote_is_no_reason_to_decide_anew() -> None:
 
     path = "/cib/configuration/crm_config/cluster_property_set[@id='s']/nvpair[@id='db_REPL_INFO']"
     modified = f'<change operation="modify" path="{path}"><change-result>%s</change-result></change>'
-    assert not meaning_of(created(noted("db_REPL_INFO")), own=False).matters
-    assert not meaning_of(changed(modified % noted("db_REPL_INFO")), own=False).matters
-    assert meaning_of(created(noted("db_REPL_INFO", "maintenance-mode")), own=False).configuration
-    assert meaning_of(changed(f'<change operation="delete" path="{path}"/>'), own=False).configuration
+    assert not impact_of(created(noted("db_REPL_INFO")), own=False).needs_scheduling
+    assert not impact_of(changed(modified % noted("db_REPL_INFO")), own=False).needs_scheduling
+    assert impact_of(created(noted("db_REPL_INFO", "maintenance-mode")), own=False).configuration
+    assert impact_of(changed(f'<change operation="delete" path="{path}"/>'), own=False).configuration
 
 
 def test_an_attribute_that_nobody_heeds_is_no_reason_to_decide_anew() -> None:
@@ -337,14 +337,14 @@ def test_an_attribute_that_nobody_heeds_is_no_reason_to_decide_anew() -> None:
     def heeded(change: AttributeChange) -> bool:
         return change.name == "pingd"
 
-    noted = meaning_of(written("db-last-commit"), own=False, is_heeded=heeded)
-    assert not noted.matters
+    noted = impact_of(written("db-last-commit"), own=False, is_heeded=heeded)
+    assert not noted.needs_scheduling
     assert noted.written, "alerts tell of it all the same"
-    assert meaning_of(written("db-last-commit", "pingd"), own=False, is_heeded=heeded).attributes
-    assert meaning_of(written("db-last-commit"), own=False).attributes
+    assert impact_of(written("db-last-commit", "pingd"), own=False, is_heeded=heeded).attributes
+    assert impact_of(written("db-last-commit"), own=False).attributes
     state = '<node_state id="1"><lrm/><transient_attributes id="1"><nvpair id="a" name="a"/></transient_attributes>'
     whole = f'<change operation="create" path="/cib/status">{state}</node_state></change>'
-    assert meaning_of(changed(whole), own=False, is_heeded=heeded).matters, "its history came, too"
+    assert impact_of(changed(whole), own=False, is_heeded=heeded).needs_scheduling, "its history came, too"
 
 
 @pytest.mark.parametrize(
@@ -362,16 +362,16 @@ def test_what_agents_note_on_a_node_for_good_is_no_reason_to_decide_anew(path: s
         f'<instance_attributes id="nodes-1"><nvpair id="nodes-1-{name}" name="{name}" value="1"/></instance_attributes>'
         "</change>"
     )
-    meaning = meaning_of(changed(written), own=False, is_heeded=lambda change: is_heeded(change.name, ()))
-    assert meaning.configuration == meaning.matters == matters
+    meaning = impact_of(changed(written), own=False, is_heeded=lambda change: is_heeded(change.name, ()))
+    assert meaning.configuration == meaning.needs_scheduling == matters
     renamed = written.replace("<instance", '<change-list><change-attr name="name"/></change-list><instance')
-    assert meaning_of(changed(renamed), own=False, is_heeded=lambda change: is_heeded(change.name, ())).matters
+    assert impact_of(changed(renamed), own=False, is_heeded=lambda change: is_heeded(change.name, ())).needs_scheduling
     removed = written.replace("modify", "delete").replace("create", "delete")
-    assert meaning_of(changed(removed), own=False).configuration
+    assert impact_of(changed(removed), own=False).configuration
 
 
 def test_a_change_without_a_diff_may_be_anything() -> None:
-    assert meaning_of(changed(whole="<cib/>"), own=True).history
+    assert impact_of(changed(whole="<cib/>"), own=True).history
 
 
 @pytest.mark.parametrize("text", ["plain", "it's", 'a "b"', "both ' and \"", "''\"\"'"])
@@ -388,9 +388,9 @@ def test_who_asks_to_leave_is_named_also_when_his_whole_state_is_new() -> None:
     state = f'<node_state id="2" uname="n2">{inside}</node_state>'
     for path, element in (("/cib/status", state), ("/cib/status/node_state[@id='2']", inside)):
         change = f'<change operation="create" path="{path}" position="0">{element}</change>'
-        assert meaning_of(changed(change), own=False).shutdowns == ("2",)
+        assert impact_of(changed(change), own=False).shutdowns == ("2",)
     gone = """<change operation="delete" path="/cib/status/node_state[@id='2']/transient_attributes[@id='2']"/>"""
-    assert meaning_of(changed(gone), own=False).shutdowns == ()
+    assert impact_of(changed(gone), own=False).shutdowns == ()
 
 
 def test_a_node_is_as_important_as_what_runs_there() -> None:

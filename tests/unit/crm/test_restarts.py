@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 
 from ha.client.status.local import restart_problems
-from ha.crm.core.restarts import Restarts
+from ha.crm.core.dc.restarts import Restarts
 from ha.lrm.msg import OperationResult, Resource
 
 RECHECK_MS = 15 * 60_000

@@ -6,11 +6,11 @@ from __future__ import annotations
 import pytest
 
 from ha.cib.msg import Answer, Changed, Leading, Query, Version, Write, Written
-from ha.crm.core import Crmd
-from ha.crm.core.scheduling import JOIN_MS, PROMPT_CHANGES, STREAM_PAUSE_MS
+from ha.crm.core import Controller
+from ha.crm.core.dc.triggers import BATCH_MS, PROMPT_CHANGES, STREAM_PAUSE_MS
 from ha.machine import Arm, Connected, Effect, Fired, Local, Received, Send
 from ha.pe.msg import Schedule, Scheduled
-from tests.unit.crm.test_crmd import VIEW, crmd, sent, view
+from tests.unit.crm.test_controller import VIEW, crmd, sent, view
 
 CIB = (
     '<cib have-quorum="0" dc-uuid="1">'
@@ -24,7 +24,7 @@ class Leader:
     """A DC alone in its view, with the cib and the engines played by the test."""
 
     def __init__(self) -> None:
-        self.machine: Crmd = crmd()
+        self.machine: Controller = crmd()
         self.now = 1_000_000  # nobody is waited for any more
         self.version = 1
         self.asked: list[int] = []
@@ -80,9 +80,9 @@ def test_of_a_stream_of_changes_many_are_decided_together(diff: str) -> None:
         leader.now += 1
         leader.change(diff)
     assert len(leader.asked) == PROMPT_CHANGES
-    leader.now = leader.timers["schedule/join"]
-    leader.carry_out(leader.machine.step(Fired("schedule/join"), leader.now))
-    assert leader.asked[-1] == leader.asked[-2] + JOIN_MS, "the last of them is decided too"
+    leader.now = leader.timers["schedule/batch"]
+    leader.carry_out(leader.machine.step(Fired("schedule/batch"), leader.now))
+    assert leader.asked[-1] == leader.asked[-2] + BATCH_MS, "the last of them is decided too"
     leader.now += STREAM_PAUSE_MS
     leader.change()
     assert leader.asked[-1] == leader.now, "after a pause at once again"
@@ -93,14 +93,14 @@ def test_other_news_do_not_wait_for_a_stream_of_changes() -> None:
     for _ in range(100):
         leader.now += 1
         leader.change()
-    leader.machine.scheduling.news("a resource has failed")
-    leader.carry_out(leader.machine.step(Fired("ground/ask"), leader.now))
+    leader.machine.dc.triggers.request_run("a resource has failed")
+    leader.carry_out(leader.machine.step(Fired("cib/query"), leader.now))
     assert leader.asked[-1] == leader.now
 
 
 def test_a_dc_is_not_idle_while_what_it_has_done_is_on_its_way_into_the_cib() -> None:
     """Who has waited for it reads there what came of his order."""
     leader = Leader()
-    assert leader.machine.scheduling.idle
-    leader.machine.ground.write("modify", scope="status", xml="<status/>")
-    assert not leader.machine.scheduling.idle
+    assert leader.machine.state().idle
+    leader.machine.dc.cib.write("modify", scope="status", xml="<status/>")
+    assert not leader.machine.state().idle

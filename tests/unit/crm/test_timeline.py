@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from ha.ccm.msg import Member, View, ViewId
-from ha.crm.core.timeline import Timeline
+from ha.crm.core.member.timeline import Timeline
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.status import NodeRecord, ResourceRecord
 from ha.log_events import RecoveryDone
@@ -26,10 +26,8 @@ def node(operation=None, rc=0):
 
 def after_the_loss_of(lost):
     events = []
-    context = SimpleNamespace(
-        view=VIEW, members=VIEW.names, unix_ms=lambda: 1, note=lambda level, text, event: events.append(event)
-    )
-    timeline = Timeline(context)
+    context = SimpleNamespace(unix_ms=lambda: 1, log=lambda level, text, event: events.append(event))
+    timeline = Timeline(context, SimpleNamespace(view=VIEW, members=VIEW.names()))
     timeline.on_nodes_lost(["n2"], VIEW)
     timeline.on_status({"n1": node(), "n2": lost})
     return timeline, events

@@ -9,21 +9,21 @@ from hypothesis import strategies as st
 
 from ha.apphbd.msg import LEASE_MS
 from ha.ccm.msg import MembershipEvent
-from ha.crm.core import Crmd
-from ha.crm.core.watchdog_lease import RENEW_MS
+from ha.crm.core import Controller
+from ha.crm.core.member.watchdog_lease import RENEW_MS
 from ha.crm.model.self_fencing import MARGIN_MS, least_wait_ms, wait_of
 from ha.lrm.msg import GetHistory, History, OperationResult, Resource, RunOperation
 from ha.machine import Connected, Effect, Event, Fired, Local, Lost, Received, Send
 from ha.rmd.msg import LeaseKept, ReleaseLease, RenewLease, ResetNode, WatchdogArmed
 from ha.stonith.msg import FencesItself, GetSelfFencingOption, ResetYourself, SelfFencingOption
-from tests.unit.crm.test_crmd import crmd, notes, sent, view
+from tests.unit.crm.test_controller import crmd, notes, sent, view
 
 TIMEOUT_MS = 10_000
 WEB = Resource(id="web", agent_class="ocf", provider="heartbeat", agent_type="Dummy")
 
 
-def take(machine: Crmd, sender: str, message: object) -> list[Effect]:
-    return machine.step(Received(Local(sender), message), machine.context.now)  # type: ignore[arg-type]
+def take(machine: Controller, sender: str, message: object) -> list[Effect]:
+    return machine.step(Received(Local(sender), message), machine.member.context.now)  # type: ignore[arg-type]
 
 
 def leases(effects: list[Effect]) -> list[int]:
@@ -35,7 +35,7 @@ def result(operation: str, rc: int = 0, call_id: int = 1) -> OperationResult:
                            last_rc_change_s=1, user_data="x", exec_ms=1, queue_ms=0)  # fmt: skip
 
 
-def armed(*members: str, wait_ms: int = -1) -> tuple[Crmd, list[Effect]]:
+def armed(*members: str, wait_ms: int = -1) -> tuple[Controller, list[Effect]]:
     machine = crmd()
     view(machine, *members)
     effects = take(machine, "rmd", WatchdogArmed(timeout_ms=TIMEOUT_MS))
@@ -47,13 +47,13 @@ def told_peers(effects: list[Effect]) -> list[int]:
     return [e.message.wait_ms for e in effects if isinstance(e, Send) and isinstance(e.message, FencesItself)]
 
 
-def later(machine: Crmd, event: Event | None = None) -> list[Effect]:
-    return machine.step(event or Fired("lease/renew"), machine.context.now + RENEW_MS)
+def later(machine: Controller, event: Event | None = None) -> list[Effect]:
+    return machine.step(event or Fired("lease/renew"), machine.member.context.now + RENEW_MS)
 
 
 def test_a_quorate_member_renews_at_once_and_then_again() -> None:
     machine, effects = armed("n1", "n2")
-    now = machine.context.now
+    now = machine.member.context.now
     assert leases(effects) == [now + LEASE_MS]
     assert leases(later(machine)) == [now + RENEW_MS + LEASE_MS]
 
@@ -83,7 +83,7 @@ def test_peers_count_on_it_once_rmd_would_not_forget_it() -> None:
     assert told_peers(effects) == [0]
     assert told_peers(take(machine, "rmd", LeaseKept())) == [2 * TIMEOUT_MS]
     assert told_peers(take(machine, "rmd", LeaseKept())) == []
-    assert told_peers(machine.step(Connected(Local("stonithd")), machine.context.now)) == [2 * TIMEOUT_MS]
+    assert told_peers(machine.step(Connected(Local("stonithd")), machine.member.context.now)) == [2 * TIMEOUT_MS]
 
 
 def test_one_that_is_switched_off_is_given_back_when_all_members_know() -> None:
@@ -123,10 +123,10 @@ def test_who_may_be_cut_off_renews_nothing(doubt: str) -> None:
         case "in doubt":
             take(machine, "ccm", MembershipEvent(event="NOT_PRIMARY", view=None))
         case "ccm is gone":
-            machine.step(Lost(Local("ccm")), machine.context.now)
+            machine.step(Lost(Local("ccm")), machine.member.context.now)
         case "ccm is back and silent":
-            machine.step(Lost(Local("ccm")), machine.context.now)
-            machine.step(Connected(Local("ccm")), machine.context.now)
+            machine.step(Lost(Local("ccm")), machine.member.context.now)
+            machine.step(Connected(Local("ccm")), machine.member.context.now)
         case "no quorum":
             view(machine, "n1", instance=2)
         case _:
@@ -151,9 +151,9 @@ EMPTY = History(results=[], running=[])
 )
 def test_without_quorum_it_is_renewed_when_nothing_is_active(history: History, idle: bool) -> None:
     machine, effects = armed("n1")
-    asked_at = machine.context.now
+    asked_at = machine.member.context.now
     assert leases(effects) == []
-    machine.step(Fired("orders/report"), asked_at + 700)
+    machine.step(Fired("reports/retry"), asked_at + 700)
     assert leases(take(machine, "lrmd", history)) == ([asked_at + LEASE_MS] if idle else [])
 
 
@@ -164,9 +164,9 @@ def test_what_the_lrm_said_unasked_or_to_others_renews_nothing() -> None:
 
 def test_an_lrm_that_is_gone_is_asked_anew() -> None:
     machine, _ = armed("n1")
-    machine.step(Lost(Local("lrmd")), machine.context.now)
+    machine.step(Lost(Local("lrmd")), machine.member.context.now)
     assert not sent(later(machine), GetHistory)
-    machine.step(Connected(Local("lrmd")), machine.context.now)
+    machine.step(Connected(Local("lrmd")), machine.member.context.now)
     assert sent(later(machine), GetHistory)
 
 
@@ -182,11 +182,11 @@ def test_a_new_crmd_gives_back_what_nobody_counts_on_any_more() -> None:
 
 def test_who_leaves_in_order_gives_it_back() -> None:
     machine, _ = armed("n1", "n2")
-    machine.shutdown.leave("test")
-    assert sent(machine.context.out, ReleaseLease)
+    machine.member.shutdown.leave("test")
+    assert sent(machine.member.context.take(), ReleaseLease)
     machine, _ = armed("n1", "n2")
-    machine.shutdown.leave("resources are still here", nothing_runs=False)
-    assert not sent(machine.context.out, ReleaseLease)
+    machine.member.shutdown.leave("resources are still here", is_clean=False)
+    assert not sent(machine.member.context.take(), ReleaseLease)
 
 
 @given(deadtime_ms=st.integers(50, 60_000), timeout_ms=st.integers(1_000, 600_000), tie_ms=st.integers(0, 60_000))
@@ -206,6 +206,6 @@ def test_the_option_as_pacemaker_means_it(option: int, wait: int) -> None:
 @pytest.mark.parametrize("nothing_runs", [True, False])
 def test_who_has_left_renews_nothing_for_a_new_rmd(nothing_runs: bool) -> None:
     machine, _ = armed("n1", "n2")
-    machine.shutdown.leave("test", nothing_runs=nothing_runs)
+    machine.member.shutdown.leave("test", is_clean=nothing_runs)
     effects = take(machine, "rmd", WatchdogArmed(timeout_ms=TIMEOUT_MS))
     assert leases(effects) == [] and bool(sent(effects, ReleaseLease)) is nothing_runs

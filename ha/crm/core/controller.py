@@ -1,0 +1,435 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The crmd's Machine. It passes each event to the member's parts, to the DC's, or to both in a fixed order."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from ha.attrd.msg import Updated
+from ha.ccm.msg import MembershipEvent, NodesChanged, View
+from ha.cib.msg import Answer, Changed, Leading, Written
+from ha.crm import msg
+from ha.crm.core.dc.dc import TIMERS as DC_TIMERS
+from ha.crm.core.dc.dc import Dc
+from ha.crm.core.dc.triggers import Demand
+from ha.crm.core.member.confirmations import FencingOutcome
+from ha.crm.core.member.context import Settings
+from ha.crm.core.member.engines import ENGINES
+from ha.crm.core.member.member import Member
+from ha.crm.core.member.request_router import Call, Request
+from ha.crm.core.member.role_changes import DcLost, Deposed, Elected, Following, RoleChange
+from ha.crm.core.member.shutdown import QUERY_ID
+from ha.heartbeat.msg import LinkStatus, ModuleStatus, NodeStatus
+from ha.log_events import DcElected, NodeFenced
+from ha.lrm.msg import AgentChanged, Cancelled, Forgotten, History, Metadata, OperationResult
+from ha.machine import (
+    Client,
+    Connected,
+    Effect,
+    Event,
+    Fired,
+    Instant,
+    Local,
+    Lost,
+    Message,
+    Received,
+    Remote,
+    Started,
+    Stopping,
+    Wall,
+)
+from ha.pe.msg import Scheduled
+from ha.rmd.msg import LeaseKept, LeaveCluster, WatchdogArmed
+from ha.stonith.msg import Fenced, ResetYourself, SbdStatus, SelfFencingOption, shown_device
+from ha.te.msg import RequestAction, TransitionDone
+
+
+class Controller:
+    def __init__(self, settings: Settings) -> None:
+        self.member = Member(settings, self._on_role_change)
+        self.dc: Dc | None = None
+        """Created when this node wins the election, and dropped when it loses the role."""
+        self._context = self.member.context
+        self._is_exiting = False
+
+    def step(self, event: Event, now: Instant) -> list[Effect]:
+        assert now >= self._context.now, "time went back"
+        self._context.begin(now)
+        if self._is_exiting:
+            return []
+        if not self.member.fsm.has_terminated or isinstance(event, Received | Connected | Lost):
+            self._on_event(event)
+        self._terminate_if_left()
+        self._handle_own_messages()
+        self._finish_step()
+        self._handle_own_messages()  # finishing may have sent an action to this node
+        return self._context.take()
+
+    def _handle_own_messages(self) -> None:
+        while (message := self._context.take_own_message()) is not None:
+            self._on_peer_message(self._context.node, message)
+            self._terminate_if_left()
+            self._finish_step()
+
+    def _finish_step(self) -> None:
+        if self.dc is not None and self.member.role.is_dc:
+            self.dc.finish_step()
+
+    # Dispatch --------------------------------------------------------------------------------------------------------
+
+    def _on_event(self, event: Event) -> None:
+        if isinstance(event, Received):
+            self._on_message(event)
+        elif isinstance(event, Fired):
+            self._on_timer(event.timer)
+        elif isinstance(event, Connected):
+            self._on_linked(event.peer.module)
+        elif isinstance(event, Lost):
+            self._on_unlinked(event.peer)
+        elif isinstance(event, Started):
+            self._context.on_started(event.incarnation)
+            self.member.cold_start.on_started(event.persisted)
+        elif isinstance(event, Wall):
+            self._context.on_wall_clock(event.offset_ms)
+        else:
+            assert isinstance(event, Stopping), f"unexpected {event!r}"
+            self._drop_dc("crmd is exiting")  # resources keep running
+            self.member.election.resign()
+            self._is_exiting = True
+
+    def _on_message(self, event: Received) -> None:
+        sender, message = event.sender, event.message
+        if isinstance(sender, Remote):
+            assert sender.module == "crmd", f"{sender.module} of another node sent a message to crmd"
+            self._on_peer_message(sender.node, message)
+        elif isinstance(sender, Client):
+            self._on_program_message(sender, message)
+        else:
+            assert isinstance(sender, Local), f"the crmd has no network medium: {sender}"
+            self._on_worker_message(sender.module, message)
+
+    def _on_worker_message(self, worker: str, message: Message) -> None:
+        key = (worker, type(message))
+        is_known = key in _WORKER_TO_MEMBER or key in _WORKER_TO_DC or key in _WORKER_TO_BOTH
+        assert is_known, f"protocol error: {type(message).__name__} from {worker}"
+        if self.member.fsm.has_terminated and worker != "rmd":
+            return
+        if key in _WORKER_TO_MEMBER:
+            _WORKER_TO_MEMBER[key](self.member, message)
+        elif key in _WORKER_TO_BOTH:
+            _WORKER_TO_BOTH[key](self, message)
+        elif self.dc is not None:
+            _WORKER_TO_DC[key](self.dc, message)
+
+    def _on_peer_message(self, node: str, message: Message) -> None:
+        member, kind = self.member, type(message)
+        if node != self._context.node and node not in member.membership.nodes:
+            self._context.log("warning", f"dropped {kind.__name__} from unknown node {node}")
+            return
+        if member.fsm.has_terminated:
+            return
+        if node != self._context.node:
+            member.membership.on_peer_up(node)
+        if isinstance(message, msg.Relay):
+            self._serve(member.router.on_relay(node, message))
+        elif kind in _PEER_TO_MEMBER:
+            _PEER_TO_MEMBER[kind](member, node, message)
+        elif kind not in _PEER_TO_DC:
+            self._context.log("warning", f"dropped unexpected message {kind.__name__} from {node}")
+        elif self.dc is not None:
+            _PEER_TO_DC[kind](self.dc, node, message)
+
+    def _on_program_message(self, client: Client, message: Message) -> None:
+        """Serve a program. The socket admits only root, hacluster and group haclient, who may make any request."""
+        if isinstance(message, Request):
+            self._serve(self.member.router.on_request(client, message))
+        else:
+            self._context.log("warning", f"dropped unexpected message {type(message).__name__} from {client.program}")
+
+    def _on_timer(self, timer: str) -> None:
+        owner = timer.partition("/")[0]
+        assert owner in _MEMBER_TIMERS or owner in DC_TIMERS, f"a timer that nobody armed: {timer}"
+        if owner in _MEMBER_TIMERS:
+            _MEMBER_TIMERS[owner](self.member, timer)
+        elif self.dc is not None:
+            self.dc.on_timer(timer)
+
+    def _on_linked(self, worker: str) -> None:
+        self._context.on_linked(worker)
+        if self.member.fsm.has_terminated:
+            self.member.shutdown.announce_to(worker)
+            return
+        if self.dc is not None:
+            self.dc.on_linked(worker)
+        self.member.on_linked(worker)
+
+    def _on_unlinked(self, peer: Local | Client) -> None:
+        if isinstance(peer, Client):
+            self.member.router.on_client_closed(peer)
+            return
+        self._context.on_unlinked(peer.module)
+        self.member.lease.on_unlinked(peer.module)
+        if self.dc is not None:
+            self.dc.on_unlinked(peer.module)
+        if peer.module in ENGINES:
+            self.member.engines.start()
+
+    # The DC role -----------------------------------------------------------------------------------------------------
+
+    def _on_role_change(self, change: RoleChange) -> None:
+        if isinstance(change, Elected):
+            self._on_elected()
+        elif isinstance(change, Deposed):
+            self._drop_dc(change.reason)
+        elif isinstance(change, Following):
+            assert self.dc is None, "a follower has the state of a DC"
+            self.member.follow(change.dc)
+        elif isinstance(change, DcLost):
+            self._context.log("notice", f"no DC: {change.reason}")
+            self.member.fsm.become("S_PENDING", change.reason)
+        else:
+            assert self.dc is not None, "only the DC lets members join"
+            self.dc.on_join_request(change.node, change.request)
+
+    def _on_elected(self) -> None:
+        view = self.member.membership.required_view().id.instance
+        self.member.fsm.become("S_INTEGRATION", f"DC of view {view}", DcElected(view))
+        if self.dc is None:
+            self.dc = Dc(self.member)
+        self.dc.on_elected()
+        self.member.engines.start()
+        self.member.reports.resend()
+
+    def _drop_dc(self, reason: str) -> None:
+        if self.dc is not None:
+            self._context.log("notice", f"no longer the DC: {reason}")
+            self.dc.close(reason)
+            self.dc = None
+            self.member.engines.stop()
+
+    def _terminate_if_left(self) -> None:
+        member = self.member
+        if member.shutdown.has_left and not member.fsm.has_terminated:
+            self._drop_dc(member.shutdown.reason)
+            member.election.resign()
+            member.fsm.become("S_STOPPING", member.shutdown.reason)
+            member.fsm.become("S_TERMINATE", member.shutdown.reason)
+
+    # Events that concern both the member and the DC ------------------------------------------------------------------
+
+    def _on_membership_event(self, event: MembershipEvent) -> None:
+        member, membership = self.member, self.member.membership
+        member.lease.on_membership_event()
+        if event.event == "NOT_PRIMARY":
+            membership.on_doubt()
+            member.timeline.on_doubt()
+            return
+        was_in_doubt = membership.is_in_doubt
+        membership.on_agreement()
+        if event.view is None:
+            self._on_eviction(event.event)
+        elif event.view.id != membership.view_id:
+            self._on_new_view(event.view)
+        else:
+            if event.view.quorate != membership.required_view().quorate:
+                membership.on_quorum_change(event.view)
+                if self.dc is not None:
+                    self.dc.on_quorum_change()
+            if was_in_doubt and self.dc is not None:
+                self.dc.dispatcher.resend_all()
+        member.timeline.on_agreement()
+
+    def _on_new_view(self, view: View) -> None:
+        """Enter a view.
+
+        The timeline comes first, because it notes what the lost nodes ran before any part drops that. The election
+        comes last, because a node that is alone wins at once, and must by then have forgotten the old view.
+        """
+        member, dc = self.member, self.dc
+        if lost := [node for node in view.lost if node not in view.left]:
+            member.timeline.on_nodes_lost(lost, view)
+        stayed = member.membership.on_new_view(view, was_dc=dc is not None)
+        if dc is not None:
+            dc.on_new_view(view, stayed)
+        member.losses.on_view(view, self._context.now)
+        member.cold_start.on_view(view)
+        member.executor.on_new_view()
+        member.shutdown.on_new_view()
+        restarted = member.confirmations.on_view(view, has_new_members=stayed != set(view.names()))
+        if dc is not None:
+            dc.fencing.on_new_view(view, restarted)
+        member.confirmations.resend_after_view()
+        member.timeline.on_view(view)
+        if self._context.node not in view.names():
+            self._on_eviction("not a member")
+            return
+        if dc is not None and (reason := dc.hurry_recovery(has_lost_nodes=bool(lost))):
+            self._drop_dc(reason)
+        member.election.on_new_view()
+
+    def _on_eviction(self, reason: str) -> None:
+        self._drop_dc(reason)
+        self.member.membership.on_eviction()
+        self.member.election.on_new_view()
+        if self.member.fsm.state != "S_STARTING":
+            self.member.fsm.become("S_PENDING", f"no view: {reason}")
+
+    def _on_fencing_result(self, result: Fenced) -> None:
+        """Handle a result of stonithd, whoever requested it.
+
+        A fenced node is first marked as down in the status. Then ccm may leave it out of the quorum count, and only
+        then does tengine continue with the actions that were waiting.
+        """
+        member, node = self.member, result.target
+        if member.role.is_dc:
+            member.alerts.on_fencing_result(result)
+        outcome, device = member.confirmations.outcome_of(result), shown_device(result.device)
+        if outcome is FencingOutcome.SELF_SURVIVED:
+            # The device cuts only the storage, or hit another machine. This is Pacemaker's fence-reaction=stop.
+            text = f"this node was fenced by {device or 'another node'} but is still running; leaving the cluster"
+            self._context.log("critical", text)
+            member.shutdown.leave("the other nodes treat this node as fenced", is_clean=False)
+            return
+        if outcome is FencingOutcome.REJOINED:
+            self._context.log("notice", f"{node} was fenced, and rejoined before the result arrived")
+        elif outcome is FencingOutcome.DOWN:
+            how = result.action + (f" by {device}" if result.device else "")
+            member.timeline.on_status(self.dc.status.copy.nodes if self.dc is not None else {}, fenced=node)
+            member.timeline.on_fenced(node, f"fenced {node} ({how}) in {result.exec_ms} ms")
+            self._context.log("notice", f"{node} is fenced ({how})", NodeFenced(node))
+            if self.dc is not None:
+                self.dc.on_fenced(node)
+            member.confirmations.confirm(node)
+        if self.dc is not None:
+            self.dc.fencing.on_result(result, outcome)
+
+    def _on_cib_answer(self, answer: Answer) -> None:
+        if answer.request_id == QUERY_ID:
+            self.member.shutdown.on_configuration(answer)
+        elif self.dc is not None:
+            self.dc.on_cib_answer(answer)
+
+    def _on_cib_change(self, message: Changed) -> None:
+        self.member.subscription.on_changed(message)
+        if self.dc is not None:
+            self.dc.follower.on_changed(message)
+
+    def _on_history(self, history: History) -> None:
+        self.member.on_history(history, is_transition_running=self.dc is not None and self.dc.dispatcher.is_busy)
+
+    def _on_node_list_change(self, message: NodesChanged) -> None:
+        if self.member.node_list.on_ccm_answer(message) and self.dc is not None:
+            self.dc.node_requests.complete_deletions()
+
+    def _on_sbd_status(self, message: SbdStatus) -> None:
+        if self.member.sbd.on_status(message) and self.dc is not None:
+            self.dc.triggers.request_run("a node has reported whether sbd runs there")
+
+    def _on_self_fencing_option(self, message: SelfFencingOption) -> None:
+        if self.member.lease.set_used_in_cluster(message.in_force) and self.dc is not None:
+            self.dc.on_configuration_change()
+        self.member.lease.on_option(message.wait_ms)
+
+    # Requests of programs --------------------------------------------------------------------------------------------
+
+    def _serve(self, call: Call | None) -> None:
+        """Answer a call that the router has left to this crmd."""
+        if call is None:
+            return
+        router, request = self.member.router, call.request
+        if isinstance(request, msg.GetState):
+            router.answer(call, self.state(request.request_id))
+        elif isinstance(request, msg.WatchTimeline):
+            router.answer(call, msg.Timeline(request_id=request.request_id, phases=list(self.member.timeline.phases)))
+        else:
+            assert self.dc is not None, "the router sends other requests to the DC"
+            if (done := self.dc.serve(call)) is not None:
+                router.answer(call, done)
+
+    def state(self, request_id: str = "") -> msg.State:
+        """Return the state that crmadmin and `ha status` show."""
+        member, dc, now = self.member, self.dc, self._context.now
+        return msg.State(
+            request_id=request_id,
+            node=self._context.node,
+            fsm=member.fsm.state,
+            dc=member.role.dc_node,
+            idle=dc is not None and dc.is_idle,
+            transition_id=member.transitions.latest,
+            version=member.subscription.version,
+            waits=dc.waits.describe(now) if dc is not None and dc.cib.is_ready else (),
+            restart_loops=dc.restarts.loops(now) if dc is not None else (),
+            is_backing_off=dc is not None and dc.triggers.demand is Demand.BACKING_OFF,
+            view=member.membership.view_id,
+        )
+
+
+_WORKER_TO_MEMBER: dict[tuple[str, type], Callable[[Member, Any], None]] = {
+    ("heartbeat", ModuleStatus): Member.on_peer_status,
+    ("heartbeat", NodeStatus): lambda member, m: None,  # heartbeat sends these two to every worker
+    ("heartbeat", LinkStatus): lambda member, m: None,
+    ("lrmd", OperationResult): lambda member, m: member.executor.on_result(m),
+    ("lrmd", Cancelled): lambda member, m: member.executor.on_request_done(m.user_data),
+    ("lrmd", Forgotten): lambda member, m: member.executor.on_forgotten(m),
+    ("lrmd", Metadata): lambda member, m: member.metadata.on_metadata(m),
+    ("lrmd", AgentChanged): lambda member, m: member.metadata.on_agent_changed(m),
+    ("stonithd", ResetYourself): lambda member, m: member.lease.reset_node(m.reason),
+    ("rmd", WatchdogArmed): Member.on_watchdog,
+    ("rmd", LeaseKept): lambda member, m: member.lease.on_stored(),
+    ("rmd", LeaveCluster): lambda member, m: member.shutdown.on_request(member.configuration.current),
+}
+
+_WORKER_TO_DC: dict[tuple[str, type], Callable[[Dc, Any], None]] = {
+    ("cib", Leading): lambda dc, m: dc.follower.on_leading(m),
+    ("cib", Written): lambda dc, m: dc.follower.on_written(m),
+    ("attrd", Updated): lambda dc, m: dc.fail_counts.on_updated(m),
+    ("pengine", Scheduled): Dc.on_scheduled,
+    ("tengine", RequestAction): lambda dc, m: dc.graph.on_request(m),
+    ("tengine", TransitionDone): Dc.on_transition_done,
+}
+
+_WORKER_TO_BOTH: dict[tuple[str, type], Callable[[Controller, Any], None]] = {
+    ("ccm", MembershipEvent): Controller._on_membership_event,
+    ("ccm", NodesChanged): Controller._on_node_list_change,
+    ("cib", Answer): Controller._on_cib_answer,
+    ("cib", Changed): Controller._on_cib_change,
+    ("lrmd", History): Controller._on_history,
+    ("stonithd", Fenced): Controller._on_fencing_result,
+    ("stonithd", SbdStatus): Controller._on_sbd_status,
+    ("stonithd", SelfFencingOption): Controller._on_self_fencing_option,
+}
+
+_PEER_TO_MEMBER: dict[type, Callable[[Member, str, Any], None]] = {
+    msg.AskLeader: lambda member, node, m: member.election.on_question(node, m),
+    msg.LeaderIs: lambda member, node, m: member.election.on_answer(node, m),
+    msg.FeatureSetIs: lambda member, node, m: member.election.on_feature_set(node, m),
+    msg.JoinOffer: lambda member, node, m: member.election.on_offer(node, m),
+    msg.JoinRequest: lambda member, node, m: member.election.on_vote(node, m),
+    msg.JoinRelease: lambda member, node, m: member.election.on_release(node, m),
+    msg.JoinRefuse: lambda member, node, m: member.election.on_refusal(node, m),
+    msg.JoinAck: Member.on_join_ack,
+    msg.Order: Member.on_action,
+    msg.ReportSeen: lambda member, node, m: member.reports.on_acknowledged(m),
+    msg.SetAlerts: Member.on_alerts_section,
+    msg.Relayed: lambda member, node, m: member.router.on_relayed_answer(m),
+}
+
+_PEER_TO_DC: dict[type, Callable[[Dc, str, Any], None]] = {
+    msg.JoinConfirm: Dc.on_join_confirmation,
+    msg.OrderSeen: lambda dc, node, m: dc.on_action_acknowledged(node, m.transition_key),
+    msg.OrderDone: Dc.on_action_done,
+    msg.Report: lambda dc, node, m: dc.results.on_report(node, m),
+    msg.AlertsHeld: lambda dc, node, m: dc.alerts.on_member_digest(node, m.digest),
+}
+
+_MEMBER_TIMERS: dict[str, Callable[[Member, str], None]] = {
+    "cold-start": lambda member, timer: member.cold_start.on_timer(),
+    "election": lambda member, timer: member.election.on_timer(timer),
+    "engines": lambda member, timer: member.engines.start(),
+    "lease": lambda member, timer: member.lease.renew(),
+    "node-list": lambda member, timer: member.node_list.on_timer(timer),
+    "reports": lambda member, timer: member.reports.resend(),
+    "requests": lambda member, timer: member.router.on_timer(timer),
+    "shutdown": lambda member, timer: member.shutdown.on_timer(timer),
+}

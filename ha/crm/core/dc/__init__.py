@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What only the DC does. `dc.Dc` creates the parts, and is dropped with all of them when the node loses the role.
+
+The CIB
+    cib_session         makes the local cib the CIB primary, and tracks the DC's writes and queries
+    cib_follower        reacts to changes that others make
+    status_writer       the DC's copy of the status section
+    node_states         writes which nodes are members; `history` writes the results of operations
+    cluster_properties  writes quorum, the DC and the node list
+    fail_counts         fail counts and other attributes, through attrd
+
+Nodes
+    joins               which members have sent their history
+    fencing             fencing requests
+    recovery            what happens to a node that is not in the view; `departures` carries that out
+    commitments         records stop commitments
+    alert_distribution  sends the alerts section to the members
+
+Resources
+    triggers            whether a scheduler run is due; `scheduler` requests it and starts the transition
+    transition          the state of the transition in tengine; `aborts` ends one without waiting for slow actions
+    graph_actions       decides what to do with each action of the graph; `start_guard` refuses unsafe starts
+    dispatcher          sends actions to the nodes, and matches their results; `pending_actions` is its table
+    results             processes the members' reports
+    migrations          live migrations
+    cleanups            deletions of history outside a transition
+
+Operators
+    operator_requests   cleanup, simulated failures and the removal of nodes
+    restarts, waits     resources that keep restarting, and what the DC is waiting for
+"""

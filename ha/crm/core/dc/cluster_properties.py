@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Writes what the DC maintains outside the status: quorum, the DC's id, the node list and three cluster options."""
+
+from __future__ import annotations
+
+from xml.sax.saxutils import quoteattr
+
+from lxml import etree
+
+import ha
+from ha.crm.core.dc.cib_session import CibSession
+from ha.crm.core.dc.status_writer import StatusWriter
+from ha.crm.core.dc.triggers import Triggers
+from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.member.membership import Membership
+from ha.crm.core.member.watchdog_lease import WatchdogLease
+from ha.crm.model import COMPATIBLE_WITH
+
+DC_VERSION = f"{COMPATIBLE_WITH}-heartbeat{ha.__version__}"
+
+
+class ClusterProperties:
+    def __init__(
+        self, node: str, membership: Membership, configuration: KnownConfiguration, lease: WatchdogLease,
+        cib: CibSession, status: StatusWriter, triggers: Triggers,
+    ) -> None:  # fmt: skip
+        self._node, self._membership, self._configuration, self._lease = node, membership, configuration, lease
+        self._cib, self._status, self._triggers = cib, status, triggers
+        self._root_attributes: dict[str, str] = {}
+
+    def load(self, cib: etree._Element) -> None:
+        self._root_attributes = {name: cib.get(name, "") for name in ("have-quorum", "dc-uuid")}
+
+    def write(self) -> None:
+        """Write the values that differ from the CIB. Without quorum the configuration cannot be changed."""
+        view = self._membership.required_view()
+        wanted = {"have-quorum": "1" if view.quorate else "0", "dc-uuid": self._status.node_id(self._node)}
+        if wanted != self._root_attributes:
+            self._root_attributes = wanted
+            text = "".join(f" {name}={quoteattr(value)}" for name, value in wanted.items())
+            self._cib.write("modify", xpath="/cib", xml=f"<cib{text}/>")
+            self._triggers.request_run(f"have-quorum={wanted['have-quorum']}")
+        if view.quorate:
+            self._add_missing_nodes()
+            self._write_options()
+
+    def _add_missing_nodes(self) -> None:
+        missing = [node for node in self._membership.members if node not in self._configuration.current.node_ids]
+        nodes = "".join(f"<node id={quoteattr(self._status.node_id(n))} uname={quoteattr(n)}/>" for n in missing)
+        if nodes:
+            self._cib.write("modify", scope="nodes", xml=f"<nodes>{nodes}</nodes>")
+
+    def _write_options(self) -> None:
+        """Write dc-version and cluster-infrastructure for clients, and have-watchdog for the scheduler."""
+        options, uses_watchdog = self._configuration.current.options, self._lease.is_used_in_cluster
+        wanted = {"dc-version": DC_VERSION, "cluster-infrastructure": "heartbeat"}
+        if uses_watchdog or (uses_watchdog is False and "have-watchdog" in options):
+            wanted["have-watchdog"] = "true" if uses_watchdog else "false"
+        pairs = "".join(
+            f'<nvpair id="cib-bootstrap-options-{name}" name="{name}" value={quoteattr(value)}/>'
+            for name, value in wanted.items()
+            if options.get(name) != value
+        )
+        if pairs:
+            property_set = f'<cluster_property_set id="cib-bootstrap-options">{pairs}</cluster_property_set>'
+            self._cib.write("modify", scope="crm_config", xml=f"<crm_config>{property_set}</crm_config>")

@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Records stop commitments while the DC has quorum, and enforces them while it has none. See `takeover.commitments`."""
+
+from __future__ import annotations
+
+from ha.ccm.msg import ViewId
+from ha.crm.core.dc.cib_session import CibSession
+from ha.crm.core.dc.node_states import NodeStates
+from ha.crm.core.dc.status_writer import StatusWriter
+from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.member.context import Context
+from ha.crm.core.member.membership import Membership
+from ha.crm.core.takeover.commitments import commitments_for
+from ha.crm.model.status import NodeRecord
+from ha.pe.model.pledges import in_force
+
+
+class Commitments:
+    def __init__(
+        self, context: Context, membership: Membership, configuration: KnownConfiguration, cib: CibSession,
+        status: StatusWriter, nodes: NodeStates,
+    ) -> None:  # fmt: skip
+        self._context, self._membership, self._configuration = context, membership, configuration
+        self._cib, self._status, self._nodes = cib, status, nodes
+        self._reviewed_writes: int | None = None
+        """The status writer's count at the last review of a committed status. None if a review is due anyway."""
+        self._warned_in: ViewId | None = None
+
+    def review(self, *, is_status_committed: bool = False) -> None:
+        """Record or enforce the commitments, after a change of the configuration, the members or quorum."""
+        view, records = self._membership.required_view(), self._status.copy.nodes
+        self._reviewed_writes = self._status.write_count if is_status_committed else None
+        members = [records[node] for node in view.names() if node in records and records[node].in_cluster]
+        if not view.quorate:
+            self._enforce(members)
+        elif self._configuration.is_restricted:
+            self._configuration.end_restriction()
+            self._cib.query("configuration")
+        else:
+            due = commitments_for(members, self._configuration.current, with_new_failures=is_status_committed)
+            for node, commitment in due.items():
+                self._nodes.set_commitment(node, commitment)
+
+    def follow_status(self) -> None:
+        """Review after the status has changed and is committed, because a failure can block a resource."""
+        configuration, view = self._configuration.current, self._membership.view
+        if configuration.stonith_enabled and not (configuration.blocking or configuration.keeps_removed):
+            return
+        has_changed = self._reviewed_writes != self._status.write_count
+        if has_changed and view is not None and view.quorate and self._cib.all_writes_published():
+            self.review(is_status_committed=True)
+            self._status.flush()
+
+    def _enforce(self, members: list[NodeRecord]) -> None:
+        configuration = self._configuration.current
+        recorded = {each.name: commitment for each in members if (commitment := each.commitment) is not None}
+        if not (binding := in_force(recorded, configuration.stonith_enabled)):
+            return
+        due = commitments_for([each for each in members if each.name in binding], configuration, with_new_failures=True)
+        changed = ", ".join(node for node, each in binding.items() if each.binds and not each.covers(due[node]))
+        if changed and self._warned_in != self._membership.view_id:
+            self._warned_in = self._membership.view_id
+            self._context.log(
+                "warning",
+                f"the nodes with quorum may have missed a change of which resources stay running on {changed}; "
+                "stopping every resource that they might take over",
+            )
+        self._configuration.restrict(binding.values())

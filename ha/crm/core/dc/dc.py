@@ -1,0 +1,403 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The state of the DC. This is the one place that knows in which order its parts must see an event."""
+
+from __future__ import annotations
+
+from lxml import etree
+
+from ha.ccm.msg import View
+from ha.cib.msg import Answer
+from ha.crm.core.dc.aborts import Aborts
+from ha.crm.core.dc.alert_distribution import AlertDistribution
+from ha.crm.core.dc.cib_follower import CibFollower
+from ha.crm.core.dc.cib_session import CibSession
+from ha.crm.core.dc.cleanups import Cleanups
+from ha.crm.core.dc.cluster_properties import ClusterProperties
+from ha.crm.core.dc.commitments import Commitments
+from ha.crm.core.dc.courier import Courier
+from ha.crm.core.dc.departures import Departures
+from ha.crm.core.dc.dispatcher import Dispatcher
+from ha.crm.core.dc.fail_counts import FailCounts
+from ha.crm.core.dc.fencing import Fencing
+from ha.crm.core.dc.graph_actions import GraphActions
+from ha.crm.core.dc.history import HistoryRecorder
+from ha.crm.core.dc.joins import Joins
+from ha.crm.core.dc.migrations import Migrations
+from ha.crm.core.dc.node_states import NodeStates
+from ha.crm.core.dc.operator_requests import NodeRequests, ResourceRequests
+from ha.crm.core.dc.pending_actions import PendingActions
+from ha.crm.core.dc.recovery import Recovery
+from ha.crm.core.dc.restarts import Restarts
+from ha.crm.core.dc.results import Results
+from ha.crm.core.dc.scheduler import Scheduler
+from ha.crm.core.dc.start_guard import StartGuard
+from ha.crm.core.dc.status_writer import StatusWriter
+from ha.crm.core.dc.transition import Transition
+from ha.crm.core.dc.triggers import Demand, Triggers
+from ha.crm.core.dc.waits import Waits
+from ha.crm.core.member.member import Member
+from ha.crm.core.member.request_router import RC_NO_DC, Call
+from ha.crm.core.takeover.quorum_loss import is_frozen_unfenced, must_stop_in_time
+from ha.crm.msg import AddNode, Cleanup, Done, FailResource, JoinConfirm, JoinRequest, OrderDone, RemoveNode
+from ha.pe.msg import Scheduled
+from ha.te.msg import TransitionDone
+
+TIMERS = ("actions", "alerts", "cib", "cleanups", "fail-counts", "fencing", "grace", "join", "schedule", "transition")
+"""The first words of the names of the DC's timers."""
+
+
+class Dc:
+    """Exists from winning an election until another node is the DC, or this one gives up the role.
+
+    It survives a change of view in which this node is elected again. During that election `role.is_dc` is false, and
+    the parts neither write the CIB nor send actions.
+    """
+
+    def __init__(self, member: Member) -> None:
+        self._member = member
+        self._create_cib_parts(member)
+        self._create_action_parts(member)
+        self._create_deciding_parts(member)
+
+    # Each part is created after the parts that it uses, so no part can call one that uses it.
+
+    def _create_cib_parts(self, m: Member) -> None:
+        self.actions = PendingActions()
+        self.transition = Transition(m.context, m.membership, m.transitions)
+        self.triggers = Triggers(m.context, m.role, self.transition)
+        self.cib = CibSession(m.context, m.membership, m.role, m.subscription)
+        self.status = StatusWriter(m.membership, m.configuration, self.cib, self.actions)
+        self.nodes = NodeStates(m.context, m.membership, m.configuration, self.status, m.alerts)
+        self.history = HistoryRecorder(m.context, self.status)
+        self.fail_counts = FailCounts(m.context, m.configuration)
+        self.commitments = Commitments(m.context, m.membership, m.configuration, self.cib, self.status, self.nodes)
+        self.properties = ClusterProperties(
+            m.context.node, m.membership, m.configuration, m.lease, self.cib, self.status, self.triggers
+        )
+
+    def _create_action_parts(self, m: Member) -> None:
+        self.joins = Joins(m.context, m.membership, m.role)
+        courier = Courier(m.context, m.membership, m.role, self.joins)
+        self.alerts = AlertDistribution(m.context, m.membership, m.role, m.alerts, self.cib, self.joins)
+        self.migrations = Migrations(m.membership, self.status, self.joins, self.triggers)
+        self.cleanups = Cleanups(m.context, courier, self.history, self.migrations)
+        self.restarts = Restarts()
+        self.dispatcher = Dispatcher(
+            m.context, m.membership, m.configuration, m.timeline, self.cib, self.status, self.history, self.nodes,
+            courier, self.transition, self.migrations, self.actions,
+        )  # fmt: skip
+        self.results = Results(
+            m.context, m.role, m.configuration, m.timeline, self.cib, self.joins, self.history, self.actions,
+            self.dispatcher, self.fail_counts, self.restarts, self.triggers,
+        )  # fmt: skip
+        self.fencing = Fencing(
+            m.context, m.membership, m.configuration, m.losses, m.confirmations, m.timeline, self.status,
+            self.transition, self.triggers, self.fail_counts,
+        )  # fmt: skip
+        self.aborts = Aborts(
+            m.context, m.membership, m.configuration, self.transition, self.triggers, self.actions, self.dispatcher,
+            self.fencing,
+        )  # fmt: skip
+        self.departures = Departures(
+            m.context, self.status, self.history, self.nodes, self.triggers, self.dispatcher, self.migrations,
+            self.cleanups, self.fail_counts,
+        )  # fmt: skip
+
+    def _create_deciding_parts(self, m: Member) -> None:
+        self.follower = CibFollower(
+            m.context, self.cib, self.status, m.configuration, self.triggers, self.departures, m.alerts
+        )
+        self.recovery = Recovery(
+            m.context, m.membership, m.configuration, m.losses, m.cold_start, m.lease, self.status, self.history,
+            self.triggers, self.migrations, self.departures,
+        )  # fmt: skip
+        guard = StartGuard(m.membership, m.configuration, m.cold_start, m.sbd, self.status, self.joins, self.recovery)
+        self.graph = GraphActions(
+            m.context, m.membership, m.role, m.configuration, m.timeline, self.status, self.history, self.nodes,
+            self.transition, self.dispatcher, self.migrations, guard, self.fencing, self.fail_counts,
+        )  # fmt: skip
+        self.scheduler = Scheduler(
+            m.context, m.fsm, m.configuration, m.cold_start, m.timeline, m.scheduler_runs, self.status, self.triggers,
+            self.transition, self.graph, self.fencing, self.recovery,
+        )  # fmt: skip
+        self.resource_requests = ResourceRequests(
+            m.context, self.status, self.history, self.joins, self.triggers, self.migrations, self.cleanups,
+            self.fail_counts, self.restarts, self.results,
+        )  # fmt: skip
+        self.node_requests = NodeRequests(
+            m.membership, m.configuration, m.node_list, self.cib, self.status, self.triggers
+        )
+        self.waits = Waits(
+            m.membership, m.cold_start, self.status, self.joins, self.recovery, self.fencing, self.triggers, guard,
+            self.actions,
+        )  # fmt: skip
+
+    # The role --------------------------------------------------------------------------------------------------------
+
+    def on_elected(self) -> None:
+        self.scheduler.on_elected()
+        self.joins.on_elected()
+        self.cib.on_elected()
+
+    def close(self, reason: str) -> None:
+        """Abort the transition and cancel the timers, before this object is dropped."""
+        self.transition.abort(reason)
+        for part in (
+            self.scheduler, self.dispatcher, self.aborts, self.joins, self.fail_counts, self.fencing, self.recovery,
+            self.cleanups, self.alerts, self.cib,
+        ):  # fmt: skip
+            part.close()
+
+    def finish_step(self) -> None:
+        """Write what the step has changed, and only then send the actions and start the run that depend on it."""
+        self.status.flush()
+        self.dispatcher.send_recorded()
+        self.commitments.follow_status()
+        if self.scheduler.is_run_due and self._is_ready_to_schedule():
+            self.scheduler.run(self._member.subscription.generation)
+
+    def _is_ready_to_schedule(self) -> bool:
+        """Return True if the CIB shows everything that the DC knows, and nothing is about to change it."""
+        member = self._member
+        may_change_a_verdict = bool(member.losses.by_node and self.cib.pending_queries)
+        return (
+            not member.membership.is_in_doubt
+            and member.context.is_linked("pengine", "tengine")
+            and self.cib.all_writes_published()
+            and self.joins.is_complete()
+            and not (self.dispatcher.is_busy or self.fail_counts.delays_scheduling or self.cleanups.delays_scheduling)
+            and not (self.fencing.is_deciding_quorum or may_change_a_verdict)
+        )
+
+    @property
+    def is_idle(self) -> bool:
+        has_work = self.triggers.demand is not Demand.NONE or self.actions.detached or self.recovery.deadlines
+        return self._member.fsm.state == "S_IDLE" and not has_work and self.cib.all_writes_published()
+
+    # Views -----------------------------------------------------------------------------------------------------------
+
+    def on_new_view(self, view: View, stayed: set[str]) -> None:
+        """Drop what depended on nodes that have left. They are recovered after the election, when the CIB is loaded.
+
+        The source of a migration also joins again. That cancels a migrate_to that has not begun, whose target may have
+        rebooted.
+        """
+        self._member.timeline.on_status(self.status.copy.nodes)
+        self.transition.abort("a new view")
+        self.dispatcher.on_new_view(stayed)
+        sources = {each.source for each in self.migrations.in_flight()}
+        self.joins.drop(node for node in self.joins.joiners if node not in stayed or node in sources)
+        self.recovery.on_new_view(view)
+
+    def hurry_recovery(self, *, has_lost_nodes: bool) -> str:
+        """Keep pending actions from delaying the reaction to a new view.
+
+        If they cannot be detached, return the reason to give up the DC role, and otherwise "". The next DC, which may
+        be this node, then learns about them from the members' histories.
+        """
+        view, configuration = self._member.membership.view, self._member.configuration.current
+        if must_stop_in_time(view, configuration):
+            return "no quorum and no fencing: stopping resources without waiting for pending actions"
+        if is_frozen_unfenced(view, configuration) and self.dispatcher.is_busy:
+            # A start may be waiting for its record, which would now be committed without the other side knowing it.
+            return "no quorum and no fencing: discarding the actions that were scheduled earlier"
+        if has_lost_nodes and self.transition.id is not None:
+            if self.aborts.can_detach():
+                self.aborts.end_transition()
+            elif self.actions.has_operations():
+                return "restarting the election so that pending actions do not delay the recovery"
+        return ""
+
+    def on_quorum_change(self) -> None:
+        """React to quorum changing within a view, because the peer was fenced or a tie-breaker has decided."""
+        if self.cib.is_ready:
+            self.commitments.review()
+            self.properties.write()
+            self._review_fencing()
+
+    # The CIB ---------------------------------------------------------------------------------------------------------
+
+    def on_cib_answer(self, answer: Answer) -> None:
+        if (root := self.cib.on_answer(answer)) is None:
+            return
+        configuration = root if root.tag == "configuration" else root.find("configuration")
+        if configuration is not None:
+            self.follower.load_configuration(configuration)
+            self.alerts.load(configuration)
+            self.on_configuration_change()
+        if root.tag == "cib":
+            assert answer.version is not None, "cib sends the version with every answer"
+            self.cib.mark_loaded(answer.version)
+            self._on_cib_loaded(root)
+
+    def on_configuration_change(self) -> None:
+        """Review what depends on the options. Commitments come first, because without quorum they override options."""
+        if self.cib.is_ready:
+            self.commitments.review()
+            self.properties.write()
+            self.recovery.review()
+
+    def _on_cib_loaded(self, cib: etree._Element) -> None:
+        """Bring a freshly loaded CIB up to what this node knows.
+
+        Commitments are reviewed before any decision that reads the options. Confirmed fencing comes before recovery, so
+        that a fenced node gets no takeover grace. A member's history comes before its later reports.
+        """
+        joined = self.joins.confirmed_members()
+        self.status.load(cib, joined)
+        self.properties.load(cib)
+        self.follower.load_attribute_names(cib)
+        self._member.timeline.on_status(self.status.copy.nodes)
+        for node in joined:
+            self.nodes.set_member(node)
+        self.commitments.review()
+        self.properties.write()
+        self._review_fencing()
+        self.recovery.review()
+        for node in sorted(name for name, record in self.status.copy.nodes.items() if record.is_lost):
+            self.departures.cancel_shutdown_of_lost(node)  # the previous DC may have died before it did that
+        for node, confirmation in self.joins.take_deferred():
+            self.on_join_confirmation(node, confirmation)
+        self.node_requests.complete_deletions()
+        self.results.process_early_reports()
+        self.alerts.send()
+        if not self.follower.has_requested_run:  # changes during a restart of cib come without a notification
+            self.triggers.request_run("the CIB was reloaded")
+
+    # Members ---------------------------------------------------------------------------------------------------------
+
+    def on_join_request(self, node: str, request: JoinRequest) -> None:
+        self.alerts.on_member_digest(node, request.alerts)
+        if self.joins.on_request(node, request):  # it had joined in the previous view
+            self.dispatcher.resend_to(node)
+            self.alerts.send()
+            if self.cib.is_loaded and self.nodes.set_member(node):
+                self.triggers.request_run(f"{node} is back")
+
+    def on_join_confirmation(self, node: str, message: JoinConfirm) -> None:
+        """Take in a member's history. Cleanups and actions come after it, because they correct the new history."""
+        if not self.joins.on_confirmation(node, message, is_cib_loaded=self.cib.is_loaded):
+            return
+        text = f"{node} has joined: {len(message.results)} results, {len(message.running)} pending"
+        self._member.context.log("info", text)
+        new_failures = self.history.replace_history(node, message.results, message.running)
+        self.nodes.set_member(node)
+        self.commitments.review()
+        if not message.leaving:
+            self.departures.cancel_shutdown(node)  # the last node to shut down had no DC to delete the attribute
+        for result in new_failures:
+            self.fail_counts.count(node, result)
+        self.cleanups.on_rejoined(node)
+        self.dispatcher.on_rejoined(node, message)
+        self.alerts.send()
+        self.triggers.request_run(f"{node} has joined")
+
+    def _show_slow_members_as_joining(self) -> None:
+        """Mark the members that have not joined in time. One that was a member before keeps its state and resources."""
+        for node in self._member.membership.members:
+            record = self.status.copy.nodes.get(node)
+            if not self.joins.is_confirmed(node) and (record is None or not record.joined):
+                self.nodes.set_joining(node)
+
+    def on_fenced(self, node: str) -> None:
+        self.joins.drop([node])  # it stays in the view until ccm misses it
+        if self.cib.is_ready:
+            self._mark_fenced(node)
+
+    def _mark_fenced(self, node: str) -> None:
+        self.recovery.end_grace(node)
+        self.departures.on_fenced(node)
+
+    def _review_fencing(self) -> None:
+        """Record the fencing that was confirmed under another DC, and request the one that no graph can contain."""
+        for node in sorted(self._member.confirmations.fenced):
+            record = self.status.copy.nodes.get(node)
+            if record is not None and (record.in_cluster or record.attributes.get("expected") != "down"):
+                self._mark_fenced(node)
+        self.fencing.fence_lost_peer()
+
+    # Transitions -----------------------------------------------------------------------------------------------------
+
+    def on_scheduled(self, message: Scheduled) -> None:
+        member = self._member
+        may_act = member.role.is_dc and not member.membership.is_in_doubt and member.context.is_linked("tengine")
+        if self.scheduler.on_scheduled(message, may_act=may_act):
+            member.election.step_aside(message.error)
+
+    def on_action_acknowledged(self, node: str, key: str) -> None:
+        self.cleanups.on_acknowledged(key)
+        if self.dispatcher.on_acknowledged(node, key) and not self.dispatcher.is_busy:
+            self._member.shutdown.leave_if_allowed()
+
+    def on_action_done(self, node: str, message: OrderDone) -> None:
+        self.cleanups.on_done(message.transition_key)
+        self.dispatcher.on_done(node, message)
+
+    def on_transition_done(self, message: TransitionDone) -> None:
+        """End the transition. If this node is shutting down, it has waited for that, and now leaves."""
+        if message.transition_id != self.transition.id:
+            return
+        self.aborts.on_transition_ended()
+        self._member.shutdown.leave_if_allowed()
+        if self._member.shutdown.has_left or not self._member.role.is_dc:
+            return  # the next DC schedules
+        if self.history.has_missing_monitor():
+            self.triggers.request_run("a recurring operation has ended with a change of role")
+        self.scheduler.on_transition_done(message)
+
+    # Programs, local workers and timers ------------------------------------------------------------------------------
+
+    def serve(self, call: Call) -> Done | None:
+        """Return the answer to an operator's request, or None if it is answered later."""
+        request = call.request
+        if not self.cib.is_loaded:
+            return Done(request_id=request.request_id, rc=RC_NO_DC, reason="the DC is newly elected; try again")
+        if isinstance(request, AddNode | RemoveNode):
+            return self.node_requests.change(call, request)
+        if isinstance(request, Cleanup):
+            return self.resource_requests.clean_up(request)
+        assert isinstance(request, FailResource), request
+        return self.resource_requests.fail(request)
+
+    def on_linked(self, worker: str) -> None:
+        if worker == "cib":
+            self.cib.on_linked()
+        elif worker == "stonithd" and self._member.role.is_dc:
+            self.fencing.resend()
+        elif worker == "attrd":
+            self.fail_counts.resend()
+
+    def on_unlinked(self, worker: str) -> None:
+        if worker == "pengine":
+            self.scheduler.on_pengine_lost()
+        elif worker == "tengine":
+            self.aborts.on_tengine_lost()
+        elif worker == "cib":
+            self.follower.on_unlinked()
+
+    def on_timer(self, timer: str) -> None:
+        owner = timer.partition("/")[0]
+        if owner == "cib":
+            self.follower.on_timer(timer)
+        elif owner == "actions":
+            self.dispatcher.on_timer(timer)
+        elif owner == "transition":
+            self.aborts.on_timer()
+        elif owner == "fail-counts":
+            self.fail_counts.on_timer(timer)
+        elif owner == "cleanups":
+            self.cleanups.on_timer()
+        elif owner == "alerts":
+            self.alerts.send()
+        elif not self._member.role.is_dc:
+            return  # winning the election restarts the work of the remaining timers
+        elif owner == "schedule":
+            self.scheduler.on_timer(timer)
+        elif owner == "fencing":
+            self.fencing.on_timer(timer, is_cib_loaded=self.cib.is_loaded)
+        elif timer == "join/ack":
+            self.joins.resend_acks()
+        elif timer == "join/wait" and self.cib.is_loaded:
+            self._show_slow_members_as_joining()
+        elif owner == "grace" and self.cib.is_loaded:
+            self.recovery.review()

@@ -1,0 +1,276 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Sends actions to the nodes, and passes their outcomes to tengine.
+
+An action is pending until its result is known. It waits while its node has not joined, and fails when the node is lost.
+After a change of view it is sent again, and the node recognises a duplicate by the transition key.
+
+Problem. A node may be lost after it has received a start and before it has answered. No DC may then start the resource
+elsewhere (guarantee: single instance).
+
+Rule. Fencing ensures that. Without fencing, the action is recorded in the CIB before it is sent. A migrate_to is always
+recorded first, because fencing its source does not stop the resource on its target.
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from ha.ccm.msg import ViewId
+from ha.cib.language.history import OK, RUNNING_PROMOTED, operation_key
+from ha.crm.core.dc.cib_session import CibSession
+from ha.crm.core.dc.courier import Courier
+from ha.crm.core.dc.history import HistoryRecorder
+from ha.crm.core.dc.migrations import Migrations
+from ha.crm.core.dc.node_states import NodeStates
+from ha.crm.core.dc.pending_actions import MAKES_ACTIVE, ActionPhase, Content, PendingAction, PendingActions
+from ha.crm.core.dc.status_writer import StatusWriter
+from ha.crm.core.dc.transition import Transition
+from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.member.context import Context
+from ha.crm.core.member.membership import Membership
+from ha.crm.core.member.timeline import Timeline
+from ha.crm.core.takeover.quorum_loss import must_stop_in_time
+from ha.crm.model.history import is_failure
+from ha.crm.model.operations import operation_for
+from ha.crm.msg import JoinConfirm, Leave, OrderDone
+from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, RunOperation
+from ha.te.msg import RequestAction
+
+ACTION_RETRY_MS = 500
+ORPHAN_TIMEOUT_MS = 120_000
+"""After tengine has exited, scheduling waits at most this long for the actions that it had requested."""
+RETRY_TIMER, ORPHAN_TIMER = "actions/retry", "actions/orphans"
+
+
+class Dispatcher:
+    def __init__(
+        self, context: Context, membership: Membership, configuration: KnownConfiguration, timeline: Timeline,
+        cib: CibSession, status: StatusWriter, history: HistoryRecorder, nodes: NodeStates, courier: Courier,
+        transition: Transition, migrations: Migrations, actions: PendingActions,
+    ) -> None:  # fmt: skip
+        self._context, self._membership, self._configuration = context, membership, configuration
+        self._timeline, self._cib, self._status, self._history, self._nodes = timeline, cib, status, history, nodes
+        self._courier, self._transition, self._migrations, self._actions = courier, transition, migrations, actions
+        self.has_probe_found_active = False
+        """A probe of the current transition has found its resource active, as happens after a refresh."""
+
+    @property
+    def is_busy(self) -> bool:
+        """True while a transition runs or an action is pending."""
+        return self._transition.id is not None or bool(self._actions.by_key)
+
+    def on_transition_start(self) -> None:
+        assert not self.is_busy, "the previous transition has not ended"
+        self.has_probe_found_active = False
+
+    def close(self) -> None:
+        self._context.disarm(RETRY_TIMER)
+        self._context.disarm(ORPHAN_TIMER)
+
+    # Sending ---------------------------------------------------------------------------------------------------------
+
+    def run_operation(self, request: RequestAction, next_action: RequestAction | None = None) -> None:
+        """Dispatch the call of a resource agent. If it succeeds, `next_action` follows as part of the same action."""
+        is_urgent = request.task in ("stop", "demote") and self._must_stop_in_time
+        marks = self._migrations.meta_attributes_for(request)
+        self.dispatch(request, operation_for(request, marks, self._membership.view_id, urgent=is_urgent), next_action)
+
+    def dispatch(self, request: RequestAction, content: Content, next_action: RequestAction | None = None) -> None:
+        """Accept an action and send it as soon as that is allowed, or end it at once if its node cannot run it."""
+        node, record = request.node, self._status.copy.nodes.get(request.node)
+        if record is None and node not in self._membership.nodes:
+            self._transition.finish_action(request, False, f"unknown node {node}")
+            return
+        if node not in self._membership.members:
+            if request.task == "cancel" or self._must_stop_in_time:
+                self._transition.finish_action(request, True)  # this partition must not wait for the other one
+                return
+            if record is not None and record.is_pending_recovery:
+                self._transition.finish_action(request, False, f"{node} is unreachable")
+                return
+        if not self._actions.by_key:
+            self._context.arm_in(RETRY_TIMER, ACTION_RETRY_MS)
+        action = self._actions.by_key[request.transition_key] = PendingAction(request, content, next_action)
+        self._record_first_if_needed(action)
+        self._send(action)
+
+    @property
+    def _must_stop_in_time(self) -> bool:
+        return must_stop_in_time(self._membership.view, self._configuration.current)
+
+    def _record_first_if_needed(self, action: PendingAction) -> None:
+        content, configuration = action.content, self._configuration.current
+        if not isinstance(content, RunOperation) or content.operation not in MAKES_ACTIVE:
+            return
+        if content.operation == "migrate_to" or not (
+            configuration.stonith_enabled or configuration.takeover_grace_ms == 0
+        ):
+            action.phase, action.is_recorded, action.blocking_writes = ActionPhase.RECORDING, False, None
+            self._actions.recording[action.key] = action
+            self._record(action)
+
+    def _record(self, action: PendingAction) -> None:
+        content = action.content
+        if isinstance(content, RunOperation) and content.operation in MAKES_ACTIVE and not action.is_recorded:
+            action.is_recorded = True
+            self._history.record_pending(action.node, content)
+
+    def send_recorded(self) -> None:
+        """Send the actions whose pending entries are now committed."""
+        writes = self._cib.pending_writes
+        for key, action in list(self._actions.recording.items()):
+            if self._actions.by_key.get(key) is not action:
+                del self._actions.recording[key]
+                continue
+            if not self._cib.is_loaded:
+                action.blocking_writes = None  # after the reload, an uncommitted entry is written again
+            elif action.blocking_writes is None and not self._status.copy.has_changes:
+                action.blocking_writes = frozenset(writes)
+            if action.blocking_writes is not None and action.blocking_writes.isdisjoint(writes):
+                action.phase = ActionPhase.SENDING
+                del self._actions.recording[key]
+                self._send(action)
+
+    def _send(self, action: PendingAction) -> None:
+        if action.phase is ActionPhase.RECORDING or self._membership.is_in_doubt:
+            return
+        content = action.content
+        if isinstance(content, RunOperation) and content.view != self._membership.view_id:
+            content = replace(content, view=self._membership.view_id)
+        self._courier.send(action.node, action.key, content)
+
+    def _resend(self, actions: list[PendingAction]) -> None:
+        for action in actions:
+            if action.phase is ActionPhase.ACKNOWLEDGED:
+                action.phase = ActionPhase.SENDING
+            self._send(action)
+
+    def resend_to(self, node: str) -> None:
+        self._resend(self._actions.on_node(node))
+
+    def resend_all(self) -> None:
+        """Send the actions that were held back while the view was in doubt."""
+        self._resend(list(self._actions.by_key.values()))
+        if self._actions.by_key:
+            self._context.arm_in(RETRY_TIMER, ACTION_RETRY_MS)
+
+    def on_timer(self, timer: str) -> None:
+        actions = self._actions.by_key
+        if timer == ORPHAN_TIMER:
+            for key in [key for key, action in actions.items() if action.is_orphaned]:
+                del actions[key]
+        elif actions:
+            for action in actions.values():
+                self._record(action)  # so that status tools show a slow action
+                if action.phase is ActionPhase.SENDING:
+                    self._send(action)
+            self._context.arm_in(RETRY_TIMER, ACTION_RETRY_MS)
+
+    # Answers of the nodes --------------------------------------------------------------------------------------------
+
+    def _find(self, node: str, key: str) -> PendingAction | None:
+        action = self._actions.by_key.get(key)
+        return action if action is not None and action.node == node else None
+
+    def on_acknowledged(self, node: str, key: str) -> bool:
+        """Record that a node has received an action. Return True if that completes the node's shutdown."""
+        if (action := self._find(node, key)) is None:
+            return False
+        if action.phase is ActionPhase.SENDING:
+            action.phase = ActionPhase.ACKNOWLEDGED
+        if not isinstance(action.content, Leave):
+            return False
+        self._nodes.set_expected_down(node)  # its lrmd has confirmed that nothing unexpected runs there
+        self._end(action, True, "")
+        return True
+
+    def on_done(self, node: str, message: OrderDone) -> None:
+        """End an action that calls no agent."""
+        if (action := self._find(node, message.transition_key)) is None:
+            return
+        content = action.content
+        if message.ok and isinstance(content, CancelOperation):
+            entry_id = operation_key(content.resource_id, content.operation, content.interval_ms)
+            self._status.copy.drop_operation(node, content.resource_id, entry_id)
+        elif message.ok and isinstance(content, ForgetResource):
+            self._status.copy.drop_resource(node, content.resource_id)
+        self._end(action, message.ok, message.reason)
+
+    def on_result(self, node: str, result: OperationResult) -> bool:
+        """End the action that has this result. Return True if tengine was expecting the result."""
+        self._actions.end_detached(node, result)
+        action = self._find(node, result.user_data)
+        if action is None or not isinstance(action.content, RunOperation):
+            return False
+        ok = not is_failure(result) and result.status != "cancelled"
+        reason = "" if ok else f"rc {result.rc}, {result.status}, expected rc {action.request.target_rc}"
+        self.has_probe_found_active |= action.is_probe and result.rc in (OK, RUNNING_PROMOTED)
+        self._end(action, ok, f"{reason} ({result.exit_reason})" if result.exit_reason else reason)
+        if ok:
+            self._timeline.on_success(action.request)
+        return not action.is_orphaned
+
+    def on_rejoined(self, node: str, history: JoinConfirm) -> None:
+        """End the actions that a rejoined node has finished, and resend the others."""
+        self._actions.drop_detached({node})
+        for result in history.results:
+            self.on_result(node, result)
+        running = {operation.user_data for operation in history.running}
+        for action in self._actions.on_node(node):
+            if action.key in running:
+                continue
+            if action.request.task == "migrate_to":
+                self._end(action, False, f"{node} rejoined before the action began")
+            else:
+                self._record_first_if_needed(action)  # the node's history has replaced the pending entry
+        self.resend_to(node)
+
+    def on_node_lost(self, node: str) -> None:
+        for action in self._actions.on_node(node):
+            self._end(action, isinstance(action.content, Leave), f"{node} is lost")
+
+    def on_new_view(self, stayed: set[str]) -> None:
+        """Fail the actions of all nodes that have left the view, even if they are back: they may have rebooted."""
+        self._actions.drop_detached({node for node, _, _ in self._actions.detached} - stayed)
+        for node in sorted({action.node for action in self._actions.by_key.values()} - stayed):
+            self.on_node_lost(node)
+
+    def _end(self, action: PendingAction, ok: bool, reason: str) -> None:
+        del self._actions.by_key[action.key]
+        if not self._actions.by_key:
+            self.close()
+        if action.is_orphaned:
+            return
+        if ok and action.next_action is not None and isinstance(action.content, RunOperation):
+            self._begin_migration(action.next_action, action.content.view)
+        else:
+            self._transition.finish_action(action.request, ok, reason)
+
+    def _begin_migration(self, request: RequestAction, probed_in: ViewId | None) -> None:
+        """Send a migrate_to whose target has been probed, unless the cluster has changed meanwhile."""
+        is_current = request.transition_id == self._transition.id and probed_in == self._membership.view_id
+        if is_current and self._migrations.may_begin(request):
+            self.run_operation(request)
+        else:
+            self._transition.finish_action(request, False, "the cluster changed while the migration target was probed")
+
+    # The end of a transition -----------------------------------------------------------------------------------------
+
+    def drop_unanswerable(self) -> None:
+        """Drop the actions of nodes outside the view, which tengine has stopped waiting for."""
+        for action in list(self._actions.by_key.values()):
+            if action.node not in self._membership.members and not isinstance(action.content, Leave):
+                del self._actions.by_key[action.key]
+
+    def orphan_all(self) -> None:
+        for action in self._actions.by_key.values():
+            action.is_orphaned = True
+        self._context.arm_in(ORPHAN_TIMER, ORPHAN_TIMEOUT_MS)
+
+    def detach_all(self) -> None:
+        """Stop waiting for the pending operations, and record them in the status for the next scheduler run."""
+        for action in self._actions.by_key.values():
+            assert isinstance(action.content, RunOperation), "only operations can be detached"
+            self._history.record_detached(action.node, action.content)
+        self._actions.detach_all()
+        self.close()

@@ -1,0 +1,217 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The DC's fencing requests: those of the transition graph, and the one for the peer in a two-node cluster.
+
+In a two-node cluster the scheduler may not fence without quorum, and the survivor has no quorum until its peer is
+fenced. So the DC requests that fencing itself, and retries it until it succeeds.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ha.ccm.msg import View
+from ha.crm.core.dc.fail_counts import FailCounts
+from ha.crm.core.dc.status_writer import StatusWriter
+from ha.crm.core.dc.transition import Transition
+from ha.crm.core.dc.triggers import Triggers
+from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.member.confirmations import Confirmations, FencingOutcome
+from ha.crm.core.member.context import Context
+from ha.crm.core.member.losses import Losses
+from ha.crm.core.member.membership import Membership
+from ha.crm.core.member.timeline import Timeline
+from ha.crm.model.priorities import weight_of
+from ha.log_events import FencingFailed
+from ha.stonith.msg import FenceAction, Fenced, FenceNode
+from ha.te.msg import RequestAction
+
+DEFAULT_TIMEOUT_MS = 60_000
+RETRY_MS = 1_000
+MAX_RETRY_MS = 60_000
+RACE_DELAY_DEADTIMES = 2
+"""In a split of two nodes, the one that was not the DC waits this many deadtimes, so that they do not fence each other.
+stonithd ignores this delay if the devices have different delays for the two nodes."""
+REJOINED = "the node has rejoined meanwhile"
+
+
+class FencingRequest(Struct):
+    """A request that stonithd has not answered yet."""
+
+    message: FenceNode
+    action: RequestAction | None
+    """The action of the graph that waits for it. None for the peer in a two-node cluster."""
+
+
+class Fencing:
+    def __init__(
+        self, context: Context, membership: Membership, configuration: KnownConfiguration, losses: Losses,
+        confirmations: Confirmations, timeline: Timeline, status: StatusWriter, transition: Transition,
+        triggers: Triggers, fail_counts: FailCounts,
+    ) -> None:  # fmt: skip
+        self._context, self._membership, self._configuration = context, membership, configuration
+        self._losses, self._confirmations, self._timeline, self._status = losses, confirmations, timeline, status
+        self._transition, self._triggers, self._fail_counts = transition, triggers, fail_counts
+        self.requests: dict[str, FencingRequest] = {}
+        self.failed_attempts: dict[str, int] = {}
+        """How often the fencing of the peer in a two-node cluster has failed."""
+        self._causes: Mapping[str, str] = {}
+
+    @property
+    def is_deciding_quorum(self) -> bool:
+        """True during the first attempt to fence the peer in a two-node cluster, whose result decides on quorum."""
+        waiting = self.requests.values()
+        return any(each.action is None and each.message.target not in self.failed_attempts for each in waiting)
+
+    @property
+    def may_still_gain_quorum(self) -> bool:
+        return self.is_deciding_quorum or bool(self.failed_attempts)
+
+    def set_causes(self, causes: Mapping[str, str]) -> None:
+        """Store why the scheduler wants each node fenced, for the log and the fencing history."""
+        self._causes = causes
+
+    def on_request(self, action: RequestAction) -> None:
+        word = action.meta.get("stonith_action", "reboot")
+        kind: FenceAction = "on" if word == "on" else "off" if word in ("off", "poweroff") else "reboot"
+        delay_ms = int(action.meta.get("priority-fencing-delay", "0")) * 1000
+        self._request(action.node, kind, action.timeout_ms, action, self._causes.get(action.node, ""), delay_ms)
+
+    def _request(
+        self, target: str, kind: FenceAction, timeout_ms: int, action: RequestAction | None, cause: str,
+        delay_ms: int = 0, race_delay_ms: int = 0,
+    ) -> None:  # fmt: skip
+        """Send a request to stonithd. If an equal one is pending, its result answers this one too."""
+        for pending in self.requests.values():
+            if (pending.message.target, pending.message.action) == (target, kind):
+                pending.action = action or pending.action
+                return
+        message = FenceNode(
+            request_id=self._context.new_request_id(), target=target, action=kind,
+            timeout_ms=max(timeout_ms, DEFAULT_TIMEOUT_MS), delay_ms=delay_ms, race_delay_ms=race_delay_ms,
+            view=self._membership.view_id, cause=cause,
+        )  # fmt: skip
+        self.requests[message.request_id] = FencingRequest(message, action)
+        self._timeline.on_fencing(target, kind)
+        self._context.log("warning", f"fencing {target} ({kind})" + (f": {cause}" if cause else ""))
+        self._context.send_to_worker("stonithd", message)
+
+    def resend(self) -> None:
+        """Resend the requests to a stonithd that has restarted, with the same ids and the current view."""
+        for pending in self.requests.values():
+            pending.message = replace(pending.message, view=self._membership.view_id)
+            self._context.send_to_worker("stonithd", pending.message)
+
+    def on_result(self, result: Fenced, outcome: FencingOutcome) -> None:
+        """End the request that has this result. A result that another node or a person requested triggers a run."""
+        pending = self.requests.pop(result.request_id, None)
+        if pending is None:
+            if result.ok:
+                self._triggers.request_run(f"{result.target} was fenced")
+            return
+        if result.ok:
+            self.failed_attempts.pop(result.target, None)
+            if result.action == "on":
+                self._record_unfencing(result, pending.action)
+        else:
+            event = None if result.action == "on" else FencingFailed(result.target)
+            self._context.log("error", f"fencing {result.target} failed: {result.reason}", event)
+        has_rejoined = outcome is FencingOutcome.REJOINED
+        if pending.action is not None:
+            self._finish(pending.action, result.ok and not has_rejoined, REJOINED if has_rejoined else result.reason)
+        elif has_rejoined or not result.ok:
+            attempts = self.failed_attempts.get(result.target, 0)
+            self.failed_attempts[result.target] = attempts + 1
+            self._context.arm_in(f"fencing/{result.target}", min(MAX_RETRY_MS, RETRY_MS << min(attempts, 10)))
+
+    def _finish(self, action: RequestAction, ok: bool, reason: str) -> None:
+        if action.transition_id == self._transition.id:
+            self._transition.finish_action(action, ok, reason)
+        else:
+            self._triggers.request_run(f"the fencing of {action.node} by an earlier transition has ended")
+
+    def _record_unfencing(self, result: Fenced, action: RequestAction | None) -> None:
+        """Store when the node was unfenced, and with which device definitions. A changed definition unfences again."""
+        self._fail_counts.set_attribute(result.target, "#node-unfenced", str(result.at_s or self._context.unix_s()))
+        for name, attribute in (("digests_all", "#digests-all"), ("digests_secure", "#digests-secure")):
+            if action is not None and name in action.meta:
+                self._fail_counts.set_attribute(result.target, attribute, action.meta[name])
+
+    def on_new_view(self, view: View, restarted: set[str]) -> None:
+        """Stop waiting for the fencing of nodes that are back, because a fence agent may hang for minutes."""
+        for request_id, pending in list(self.requests.items()):
+            if pending.message.target in (view.names() if pending.action is None else restarted):
+                del self.requests[request_id]
+                if pending.action is not None:
+                    self._finish(pending.action, False, REJOINED)
+        for node in view.names():
+            self.failed_attempts.pop(node, None)
+            self._context.disarm(f"fencing/{node}")
+
+    def fence_lost_peer(self) -> None:
+        """In a two-node cluster without quorum, request the fencing of the lost peer."""
+        for node in sorted(self._losses.by_node):
+            self._fence_if_peer(node)
+
+    def _fence_if_peer(self, node: str) -> None:
+        if not self._must_fence_for_quorum(node):
+            return
+        configuration = self._configuration.current
+        if configuration.maintenance_mode:
+            text = f"not fencing lost node {node}: maintenance-mode is set. To fence it, run: ha fencing fence {node}"
+            self._context.log("warning", text)
+            return
+        kind: FenceAction = "off" if configuration.fences_off else "reboot"
+        cause = "the peer of a two-node cluster is lost"
+        self._request(node, kind, configuration.fencing_timeout_ms, None, cause, *self._delays_ms(node))
+
+    def _must_fence_for_quorum(self, node: str) -> bool:
+        """Return True if `node` is the lost peer of a two-node cluster, and its fencing has not been requested yet.
+
+        With a tie-breaker, the node without quorum must not fence the one that has it. A node that has not met its peer
+        since it booted must not either, because the peer may be running the resources.
+        """
+        nodes, loss = self._membership.nodes, self._losses.by_node[node]
+        is_requested = node in self.failed_attempts or any(
+            each.message.target == node for each in self.requests.values()
+        )
+        return (
+            len(nodes) == 2
+            and {self._context.node, node} <= set(nodes)
+            and not self._context.settings.has_tie_breaker
+            and not self._membership.required_view().quorate
+            and self._configuration.current.stonith_enabled
+            and not (loss.was_clean or loss.is_inferred)
+            and not (is_requested or node in self._confirmations.fenced)
+        )
+
+    def _delays_ms(self, peer: str) -> tuple[int, int]:
+        """Return the priority delay and the race delay. The race delay applies only if priorities do not decide."""
+        configuration, nodes = self._configuration.current, self._status.copy.nodes
+        own_weight, peer_weight = (
+            weight_of(nodes[each].resources, configuration.priorities) if each in nodes else 0
+            for each in (self._context.node, peer)
+        )
+        if configuration.priority_fencing_delay_ms and own_weight != peer_weight:
+            return (configuration.priority_fencing_delay_ms if peer_weight > own_weight else 0), 0
+        return 0, (0 if self._membership.was_dc_before else RACE_DELAY_DEADTIMES * self._context.settings.deadtime_ms)
+
+    def on_timer(self, timer: str, *, is_cib_loaded: bool) -> None:
+        """Retry the fencing of the peer."""
+        node = timer.partition("/")[2]
+        if node not in self.failed_attempts:
+            return
+        if not is_cib_loaded:
+            self._context.arm_in(timer, RETRY_MS)
+            return
+        attempts = self.failed_attempts.pop(node)
+        if node in self._losses.by_node:
+            self._fence_if_peer(node)
+            self.failed_attempts[node] = attempts
+
+    def close(self) -> None:
+        """Stop retrying. stonithd completes the requests that it already has."""
+        for node in sorted(self.failed_attempts):
+            self._context.disarm(f"fencing/{node}")

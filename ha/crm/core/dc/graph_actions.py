@@ -1,0 +1,143 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Decides what to do with each action that tengine requests: send it to a node, do it on the DC, or refuse it."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from ha.crm.core.dc.dispatcher import Dispatcher
+from ha.crm.core.dc.fail_counts import FailCounts
+from ha.crm.core.dc.fencing import Fencing
+from ha.crm.core.dc.history import HistoryRecorder
+from ha.crm.core.dc.migrations import Migrations, target_probe
+from ha.crm.core.dc.node_states import NodeStates
+from ha.crm.core.dc.start_guard import StartGuard
+from ha.crm.core.dc.status_writer import StatusWriter
+from ha.crm.core.dc.transition import Transition
+from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.member.context import Context
+from ha.crm.core.member.membership import Membership
+from ha.crm.core.member.role import Role
+from ha.crm.core.member.timeline import Timeline
+from ha.crm.core.takeover.quorum_loss import must_stop_in_time
+from ha.crm.model.operations import cancellation_for
+from ha.crm.msg import Leave
+from ha.lrm.msg import ForgetResource
+from ha.te.msg import RequestAction
+
+NO_LIMIT = 1 << 30
+"""The batch-limit of a partition that must stop all its resources within the takeover grace."""
+
+
+class GraphActions:
+    def __init__(
+        self, context: Context, membership: Membership, role: Role, configuration: KnownConfiguration,
+        timeline: Timeline, status: StatusWriter, history: HistoryRecorder, nodes: NodeStates, transition: Transition,
+        dispatcher: Dispatcher, migrations: Migrations, guard: StartGuard, fencing: Fencing, fail_counts: FailCounts,
+    ) -> None:  # fmt: skip
+        self._context, self._membership, self._role, self._configuration = context, membership, role, configuration
+        self._timeline, self._status, self._history, self._nodes = timeline, status, history, nodes
+        self._transition, self._dispatcher, self._migrations = transition, dispatcher, migrations
+        self._guard, self._fencing, self._fail_counts = guard, fencing, fail_counts
+
+    def start(self, graph: str) -> None:
+        """Start a transition."""
+        assert self._role.is_dc, "only the DC starts transitions"
+        self._dispatcher.on_transition_start()
+        self._migrations.on_transition_start()
+        self._guard.on_transition_start()
+        configuration = self._configuration.current
+        is_urgent = must_stop_in_time(self._membership.view, configuration)
+        self._transition.start(graph, NO_LIMIT if is_urgent else configuration.batch_limit)
+
+    def on_request(self, request: RequestAction) -> None:
+        if request.transition_id != self._transition.id:
+            return
+        request = self._with_history_name(request)
+        self._timeline.on_request(request)
+        self._migrations.on_request(request)
+        if request.kind == "crm_event":
+            self._on_cluster_action(request)
+        elif request.router and request.router != request.node:
+            self._refuse(request, "remote nodes are not supported")
+        elif request.task == "migrate_to":
+            self._migrate(request)
+        elif objection := self._guard.check(request):
+            self._refuse(request, objection)
+        elif request.task == "cancel":
+            self._dispatcher.dispatch(request, cancellation_for(request))
+        elif request.task == "delete":
+            self._delete_history(request)
+        else:
+            self._dispatcher.run_operation(request)
+
+    def _on_cluster_action(self, request: RequestAction) -> None:
+        """Handle an action that calls no resource agent."""
+        if not self._role.is_dc:
+            self._refuse(request, "an election is in progress")
+        elif request.task == "stonith":
+            self._fencing.on_request(request)
+        elif request.task in ("do_shutdown", "shutdown"):
+            self._allow_shutdown(request)
+        elif request.task == "clear_failcount":
+            self._fail_counts.clear(request.resource.get("id", ""), request.node)
+            self._history.clear_failure(request.node, request.resource.get("id", ""))
+            self._transition.finish_action(request, True)
+        elif request.task == "lrm_delete":  # a shutdown lock has expired, and its node may be down
+            self._status.copy.drop_resource(request.node, request.resource["id"])
+            self._transition.finish_action(request, True)
+        elif request.task == "delete":
+            self._delete_history(request)
+        elif request.task == "probe_complete":
+            self._transition.finish_action(request, True)
+        else:
+            self._refuse(request, f"unknown event {request.task!r}")
+
+    def _migrate(self, request: RequestAction) -> None:
+        """Probe the target and then migrate. If this migration is already in flight, wait for it under its own key."""
+        in_flight = self._migrations.in_flight(request.resource["id"], source=request.node)
+        if not in_flight:
+            self._dispatcher.run_operation(target_probe(request), next_action=request)
+        elif in_flight[0].target == request.meta.get("migrate_target"):
+            self._dispatcher.run_operation(replace(request, transition_key=in_flight[0].transition_key))
+        else:
+            self._refuse(request, "the resource is migrating to another node")  # its result triggers a new run
+
+    def _delete_history(self, request: RequestAction) -> None:
+        name = request.resource["id"]
+        if self._migrations.involves(request.node, name):
+            self._refuse(request, "the resource is migrating")
+        else:
+            self._dispatcher.dispatch(request, ForgetResource(resource_id=name, user_data=request.transition_key))
+
+    def _allow_shutdown(self, request: RequestAction) -> None:
+        """Let a node leave, unless a resource is migrating to it or its resources are not all probed."""
+        node, record = request.node, self._status.copy.nodes.get(request.node)
+        incoming = [each for each in self._migrations.in_flight(target=node) if each.source in self._membership.members]
+        if incoming:
+            name = incoming[0].resource_id
+            self._context.log("notice", f"the shutdown of {node} waits until {name} has migrated there and stopped")
+            self._refuse(request, f"{name} is migrating to that node")  # the migration's result triggers a new run
+        elif request.node_is_probed or (record is not None and record.has_pending_probe()):
+            # The scheduler orders a shutdown only after stops. After a refresh, lrmd does not know what runs either.
+            self._refuse(request, "the node's resources have not been probed yet")
+        else:
+            self._nodes.record_left_running(node)
+            active = self._status.copy.nodes[node].active_resources()
+            self._dispatcher.dispatch(request, Leave(active, self._nodes.is_in_maintenance(node)))
+
+    def _with_history_name(self, request: RequestAction) -> RequestAction:
+        """Return the request with the resource id under which the node runs the resource.
+
+        An instance that was started while its clone was globally-unique keeps its numbered id until it has stopped.
+        """
+        name, numbered = request.resource.get("id", ""), request.resource.get("long-id", "")
+        if not numbered.startswith(f"{name}:"):
+            return request
+        status = self._status.copy
+        if status.is_active(request.node, name) or not status.is_active(request.node, numbered):
+            return request
+        return replace(request, resource={**request.resource, "id": numbered})
+
+    def _refuse(self, request: RequestAction, reason: str) -> None:
+        self._transition.finish_action(request, False, reason)

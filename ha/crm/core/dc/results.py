@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Processes the results of operations that members report."""
+
+from __future__ import annotations
+
+from ha.crm.core.dc.cib_session import CibSession
+from ha.crm.core.dc.dispatcher import Dispatcher
+from ha.crm.core.dc.fail_counts import FailCounts
+from ha.crm.core.dc.history import HistoryRecorder
+from ha.crm.core.dc.joins import Joins
+from ha.crm.core.dc.pending_actions import PendingActions
+from ha.crm.core.dc.restarts import Restarts
+from ha.crm.core.dc.triggers import Triggers
+from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.member.context import Context
+from ha.crm.core.member.role import Role
+from ha.crm.core.member.timeline import Timeline
+from ha.crm.model.history import is_failure
+from ha.crm.msg import AgentTraits, Report
+from ha.lrm.msg import OperationResult
+
+MAX_EARLY_REPORTS = 10_000
+"""The number of reports that are kept while the CIB is loading. Further ones are dropped, and their senders retry."""
+
+
+class Results:
+    def __init__(
+        self, context: Context, role: Role, configuration: KnownConfiguration, timeline: Timeline, cib: CibSession,
+        joins: Joins, history: HistoryRecorder, actions: PendingActions, dispatcher: Dispatcher,
+        fail_counts: FailCounts, restarts: Restarts, triggers: Triggers,
+    ) -> None:  # fmt: skip
+        self._context, self._role, self._configuration, self._timeline = context, role, configuration, timeline
+        self._cib, self._joins, self._history, self._actions = cib, joins, history, actions
+        self._dispatcher, self._fail_counts, self._restarts, self._triggers = (
+            dispatcher,
+            fail_counts,
+            restarts,
+            triggers,
+        )
+        self._early: list[tuple[str, Report]] = []
+
+    def on_report(self, node: str, report: Report) -> None:
+        if not self._role.is_dc or node not in self._joins.joiners:
+            return
+        if not self._cib.is_loaded:
+            if len(self._early) < MAX_EARLY_REPORTS:
+                self._early.append((node, report))
+        elif self._joins.accept_report(node, report):
+            self.process(node, report.result, report.traits)
+
+    def process_early_reports(self) -> None:
+        early, self._early = self._early, []
+        for node, report in early:
+            self.on_report(node, report)
+
+    def process(self, node: str, result: OperationResult, metadata: AgentTraits | None = None) -> None:
+        """Record a result, end its action, count a failure, and request a scheduler run if it was not expected.
+
+        The result is recorded first, so that an action that follows from it sees the new status.
+        """
+        name, has_failed = result.resource.id, is_failure(result)
+        is_new = self._history.record_result(node, result, metadata)
+        was_expected = self._dispatcher.on_result(node, result)
+        for operation in self._actions.detached_activations(node, name):
+            self._history.record_pending(node, operation)  # the result may have replaced its pending entry
+        if is_new:
+            self._restarts.on_result(node, result, self._context.now, self._configuration.current.recheck_interval_ms)
+        if is_new and has_failed:
+            self._timeline.on_failure(node, result)
+            self._fail_counts.count(node, result)
+        if has_failed and (is_new or was_expected):
+            self._triggers.request_run(f"{name} {result.operation} on {node} returned {result.rc}")
+        elif is_new and (result.deleted or not was_expected):
+            self._triggers.request_run(f"unexpected result of {name} {result.operation} on {node}")

@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Refuses starts and promotions that the status makes look safe, but that could cause multiple active instances.
+
+* With no-quorum-policy=freeze, a partition without quorum may restart its own resources. The scheduler includes all
+  that may be active there, such as one whose probe has failed or that has migrated to the other side.
+* With fencing, an action is not recorded before it is sent. A member whose crmd or lrmd is down has not joined and is
+  not fenced either. It may have started anything for the previous DC, except what a joined member is running.
+* Without fencing, an action is recorded first, but only in memory if most disks have failed. So after a cold start, a
+  node that is in its takeover grace may also be running anything.
+* A node may lack the sbd daemon that its fence device needs (`member.sbd_guard`).
+"""
+
+from __future__ import annotations
+
+from ha.crm.core.dc.joins import Joins
+from ha.crm.core.dc.recovery import Recovery
+from ha.crm.core.dc.status_writer import StatusWriter
+from ha.crm.core.member.cold_start import ColdStart
+from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.member.membership import Membership
+from ha.crm.core.member.sbd_guard import SbdGuard
+from ha.crm.model.history import is_held, is_promoted
+from ha.crm.model.status import NodeRecord
+from ha.te.msg import RequestAction
+
+
+class StartGuard:
+    def __init__(
+        self, membership: Membership, configuration: KnownConfiguration, cold_start: ColdStart, sbd: SbdGuard,
+        status: StatusWriter, joins: Joins, recovery: Recovery,
+    ) -> None:  # fmt: skip
+        self._membership, self._configuration, self._cold_start, self._sbd = membership, configuration, cold_start, sbd
+        self._status, self._joins, self._recovery = status, joins, recovery
+        self.refusals: list[str] = []
+        """What was refused in the last transition, as sentences for the operator."""
+        self._unreported: list[str] = []
+        """The nodes that may be running resources that the status does not show."""
+        self._permitted: set[tuple[str, str]] = set()
+        """Pairs of "start" or "promote" and a resource that a joined member has had in that role meanwhile."""
+        self._maybe_elsewhere: set[str] = set()
+        """In a frozen partition: the resources that count as active here, but that no member certainly runs."""
+
+    def on_transition_start(self) -> None:
+        view, configuration = self._membership.required_view(), self._configuration.current
+        unreported = [node for node in view.names() if configuration.stonith_enabled and self._has_not_rejoined(node)]
+        unreported += filter(self._cold_start.has_never_met, sorted(self._recovery.deadlines))
+        is_frozen = not view.quorate and configuration.freezes
+        held = self._held_by_joined_members() if unreported or is_frozen else set()
+        self._permitted = held | self._permitted if unreported and unreported == self._unreported else held
+        self._unreported, self.refusals = unreported, []
+        records = self._records(list(view.names()) if is_frozen else [])
+        active = (name for record in records for name in record.active_resources())
+        self._maybe_elsewhere = {name for name in active if ("start", name) not in held}
+
+    def check(self, request: RequestAction) -> str:
+        """Return why the operation must not be sent, or "" if it may be."""
+        if reason := self._objection(request):
+            self.refusals.append(f"{request.task} of {request.resource['id']} on {request.node} is held back: {reason}")
+        return reason
+
+    def _objection(self, request: RequestAction) -> str:
+        name = request.resource["id"]
+        if request.task not in ("start", "promote") or request.resource.get("class") == "stonith":
+            return ""
+        if name in self._maybe_elsewhere:
+            return "there is no quorum, and it may be active on a lost node"
+        if self._unreported and (request.task, name) not in self._permitted:
+            return f"{self._unreported[0]} has not reported its resources yet"
+        configuration, joiner = self._configuration.current, self._joins.joiners.get(request.node)
+        if request.task == "start" and configuration.stonith_enabled and joiner is not None and joiner.reports_sbd:
+            return self._sbd.objection(request.node, configuration.sbd_devices)
+        return ""
+
+    def _has_not_rejoined(self, node: str) -> bool:
+        """Return True if the node had joined an earlier DC and has not joined this one."""
+        record = self._status.copy.nodes.get(node)
+        return record is not None and record.joined and not record.is_down and not self._joins.is_confirmed(node)
+
+    def _records(self, nodes: list[str]) -> list[NodeRecord]:
+        return [self._status.copy.nodes[node] for node in nodes if node in self._status.copy.nodes]
+
+    def _held_by_joined_members(self) -> set[tuple[str, str]]:
+        return {
+            (task, name)
+            for record in self._records(self._joins.confirmed_members())
+            for name in record.active_resources()
+            for task, has_role in (("start", is_held), ("promote", is_promoted))
+            if has_role(record.resources[name].operations.values())
+        }

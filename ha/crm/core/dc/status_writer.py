@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The DC's copy of the CIB's status section, and the writes that bring the CIB up to it.
+
+For members that have joined, the copy is authoritative. After the CIB is reloaded, whatever it lacks is written again.
+
+Most of the status is not synced to disk, because every node sends its history again when it joins. Three things are
+synced, because the single instance guarantee needs them for a node that does not return after a power cut: that it had
+joined, its stop commitment, and any action that must be recorded before it is sent.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterable
+
+from lxml import etree
+
+from ha.crm.core.dc.cib_session import CibSession
+from ha.crm.core.dc.pending_actions import PendingActions
+from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.member.membership import Membership
+from ha.crm.model.status import NodeRecord, Status
+
+MAX_WRITES_IN_FLIGHT = 2
+"""Further results wait and are written together. Each write costs every node a few milliseconds."""
+
+
+class StatusWriter:
+    def __init__(
+        self, membership: Membership, configuration: KnownConfiguration, cib: CibSession, actions: PendingActions
+    ) -> None:
+        self._membership, self._configuration, self._cib, self._actions = membership, configuration, cib, actions
+        self.copy = Status()
+        self.write_count = 0
+        """The number of writes so far, by which other parts notice that the status has changed."""
+        self._is_urgent = False
+        self._needs_sync = False
+
+    def load(self, cib: etree._Element, joined: Iterable[str]) -> None:
+        """Replace the copy by the status of `cib`, but keep the history of the `joined` members, which is newer."""
+        previous, self.copy = self.copy, Status.read(cib.find("status"))
+        for node in joined:
+            if (newer := previous.nodes.get(node)) is None:
+                continue
+            loaded = self.record_of(node).resources
+            for name in [name for name in loaded if name not in newer.resources]:
+                self.copy.drop_resource(node, name)
+            for name, kept in newer.resources.items():
+                operations = loaded[name].operations if name in loaded else {}
+                for entry_id in [entry_id for entry_id in operations if entry_id not in kept.operations]:
+                    self.copy.drop_operation(node, name, entry_id)
+                self.copy.put(node, kept.resource, kept.operations.values())
+                self.copy.set_lock(node, name, kept.lock)
+
+    def record_of(self, node: str) -> NodeRecord:
+        """Return the record of a node, and create it if there is none."""
+        return self.copy.node(node, self.node_id(node))
+
+    def node_id(self, node: str) -> str:
+        """Return the node's id from the nodes section, else from the status, else a new number.
+
+        The id must be a number, because crmsh finds nodes in the CIB by the numeric ids of `crm_node -l`.
+        """
+        node_id = self._configuration.current.node_ids.get(node)
+        if node_id is None:
+            self._number_nodes(node)
+            node_id = self.copy.nodes[node].id
+        return node_id
+
+    def _number_nodes(self, node: str) -> None:
+        """Give ids to `node` and to all members without one, by name, so that the order of calls does not matter."""
+        configured = self._configuration.current.node_ids
+        taken = {*configured.values(), *(record.id for record in self.copy.nodes.values())}
+        numbers = (str(n) for n in itertools.count(1) if str(n) not in taken)
+        for name in sorted({*self._membership.members, node}):
+            if name not in configured and name not in self.copy.nodes:
+                self.copy.node(name, next(numbers))
+
+    def node_name(self, node_id: str) -> str:
+        """Return the name of the node with this id, or the id itself if no configured node has it."""
+        return next((name for name, each in self._configuration.current.node_ids.items() if each == node_id), node_id)
+
+    def make_urgent(self) -> None:
+        """Make the next flush write at once, as a change of a node's state requires."""
+        self._is_urgent = True
+
+    def make_durable(self) -> None:
+        """Make the nodes sync the next write to disk."""
+        self._needs_sync = True
+
+    def flush(self, *, may_batch: bool = True) -> None:
+        """Write the changes of the copy. With `may_batch`, results wait while too many writes are in flight."""
+        if not self._cib.is_ready:
+            return
+        if may_batch and not self._is_urgent and len(self._cib.pending_writes) >= MAX_WRITES_IN_FLIGHT:
+            return
+        durable = self._needs_sync or bool(self._actions.recording)
+        self._is_urgent = self._needs_sync = False
+        for write in self.copy.take_writes():
+            self.write_count += 1
+            if write.operation == "delete-all":
+                self._cib.write("delete-all", xpath=write.xpath)
+            else:
+                self._cib.write("modify", scope="status", xml=write.xml, durable=durable)

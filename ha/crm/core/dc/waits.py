@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Describes for an operator what the DC is waiting for (guarantee: explanation).
+
+The CIB shows what should happen, but not why it has not happened yet. Waits that always end within a moment, such as a
+scheduler run or a write, are left out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import chain, islice
+
+from ha.crm.core.dc.fencing import Fencing
+from ha.crm.core.dc.joins import Joins
+from ha.crm.core.dc.pending_actions import PendingActions
+from ha.crm.core.dc.recovery import Recovery
+from ha.crm.core.dc.start_guard import StartGuard
+from ha.crm.core.dc.status_writer import StatusWriter
+from ha.crm.core.dc.triggers import Demand, Triggers
+from ha.crm.core.member.cold_start import ColdStart
+from ha.crm.core.member.membership import Membership
+from ha.lrm.msg import RunOperation
+from ha.machine import Instant
+
+MAX_WAITS = 10
+
+
+class Waits:
+    def __init__(
+        self, membership: Membership, cold_start: ColdStart, status: StatusWriter, joins: Joins, recovery: Recovery,
+        fencing: Fencing, triggers: Triggers, guard: StartGuard, actions: PendingActions,
+    ) -> None:  # fmt: skip
+        self._membership, self._cold_start, self._status, self._joins = membership, cold_start, status, joins
+        self._recovery, self._fencing, self._triggers = recovery, fencing, triggers
+        self._guard, self._actions = guard, actions
+
+    def describe(self, now: Instant) -> tuple[str, ...]:
+        """Return one sentence for each of the first MAX_WAITS waits, with causes before their consequences."""
+        found = chain(self._for_nodes(now), self._for_fencing(), self._for_retry(), self._for_agents())
+        first = tuple(islice(found, MAX_WAITS))
+        return (*first, "and more") if next(found, "") else first
+
+    def _for_nodes(self, now: Instant) -> Iterator[str]:
+        if wait_ms := self._cold_start.remaining_ms(self._status.copy.nodes):
+            names = ", ".join(self._cold_start.unseen_nodes(self._status.copy.nodes))
+            yield f"{names} may still be starting: nothing is decided for up to {_seconds(wait_ms)} (initdead)"
+        for node, deadline in sorted(self._recovery.deadlines.items()):
+            yield f"the takeover grace of {node} ends in {_seconds(deadline - now)}"
+        for node in self._membership.members:
+            if now >= self._joins.deadline and not self._joins.is_confirmed(node):
+                yield f"{node} is a member but has not joined the DC: run `ha status` there"
+
+    def _for_fencing(self) -> Iterator[str]:
+        targets = {each.message.target: each.message.action for each in self._fencing.requests.values()}
+        for node, action in targets.items():
+            yield f"{node} is being {'unfenced' if action == 'on' else 'fenced'}"
+        for node in sorted(self._fencing.failed_attempts.keys() - targets.keys()):
+            yield f"fencing of {node} failed and is being retried"
+
+    def _for_retry(self) -> Iterator[str]:
+        if self._triggers.demand is Demand.BACKING_OFF:
+            yield from self._guard.refusals or [f"{self._triggers.reason}; it is tried again"]
+
+    def _for_agents(self) -> Iterator[str]:
+        detached = ((node, each) for (node, _, _), each in self._actions.detached.items())
+        pending = ((action.node, action.content) for action in self._actions.by_key.values())
+        for node, each in chain(detached, pending):
+            if isinstance(each, RunOperation):
+                yield f"{each.operation} of {each.resource.id} on {node} (timeout {_seconds(each.timeout_ms)})"
+
+
+def _seconds(time_ms: int) -> str:
+    """Format a time in whole seconds, rounded up, so that a running wait never shows as 0 s."""
+    return f"{-(-time_ms // 1000)} s"

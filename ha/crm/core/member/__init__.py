@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What the crmd of every node does, whether or not the node is the DC. `member.Member` creates the parts.
+
+context         the outbox, with this node's name, clocks and links
+membership      the current view, and which peer crmds are up
+fsm             the state that tools show
+role            who the DC is
+election        how the DC is chosen; `feature_sets` decides among nodes of different releases
+join            sends this node's operation history to a new DC
+executor        has lrmd run the DC's actions; `reports` returns the results; `agent_metadata` caches metadata
+engines         starts and stops pengine and tengine
+alerts          calls alert agents
+shutdown        a clean shutdown of this node
+watchdog_lease  watchdog self-fencing
+sbd_guard       which nodes run sbd
+request_router  forwards the requests of programs; `node_list` has ccm add and delete nodes
+timeline        the phases of a recovery
+
+A node may become the DC at any time, so every node also keeps what a new DC must know: `losses`, `confirmations`,
+`cold_start`, `configuration` and `dc_memory`.
+"""

@@ -1,0 +1,165 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Creates the parts that every crmd has, each after the parts that it uses."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from ha.cib.msg import Follow
+from ha.crm.core.member.agent_metadata import MetadataCache
+from ha.crm.core.member.alerts import Alerts
+from ha.crm.core.member.cold_start import ColdStart
+from ha.crm.core.member.configuration import KnownConfiguration
+from ha.crm.core.member.confirmations import Confirmations
+from ha.crm.core.member.context import Context, Settings
+from ha.crm.core.member.dc_memory import CibSubscription, Counter
+from ha.crm.core.member.election import Election
+from ha.crm.core.member.engines import ENGINES, Engines
+from ha.crm.core.member.executor import Executor
+from ha.crm.core.member.feature_sets import FeatureSets
+from ha.crm.core.member.fsm import Fsm
+from ha.crm.core.member.join import Join
+from ha.crm.core.member.losses import Losses
+from ha.crm.core.member.membership import Membership
+from ha.crm.core.member.node_list import NodeListChanges
+from ha.crm.core.member.ranking import Ranking
+from ha.crm.core.member.reports import Reports
+from ha.crm.core.member.request_router import RequestRouter
+from ha.crm.core.member.role import Role
+from ha.crm.core.member.role_changes import RoleChange
+from ha.crm.core.member.sbd_guard import SbdGuard
+from ha.crm.core.member.shutdown import Phase, Shutdown
+from ha.crm.core.member.timeline import Timeline
+from ha.crm.core.member.voter import Voter
+from ha.crm.core.member.watchdog_lease import WatchdogLease
+from ha.crm.msg import JoinAck, Leave, Order, SetAlerts
+from ha.heartbeat.msg import ModuleStatus
+from ha.lrm.msg import GetHistory, History
+from ha.rmd.msg import WatchdogArmed
+
+
+class Member:
+    """The parts of a member, and the handlers of events that concern several of them but not the DC."""
+
+    def __init__(self, settings: Settings, on_role_change: Callable[[RoleChange], None]) -> None:
+        self.context = context = Context(settings)
+        self.membership = membership = Membership(context)
+        self.role = role = Role(membership)
+        self.fsm = Fsm(context)
+        self.timeline = Timeline(context, membership)
+        self.engines = Engines(context, role)
+        self.alerts = Alerts(context)
+        self.sbd = SbdGuard(context)
+        self.reports = Reports(context, role)
+        self.metadata = MetadataCache(context)
+        self.executor = Executor(context, role, self.reports, self.metadata, self.alerts)
+        self.join = Join(context, membership, role, self.reports)
+        self.lease = WatchdogLease(context, membership, self.executor)
+        self.shutdown = Shutdown(context, role, self.executor, self.lease)
+        self.router = RequestRouter(context, membership, role)
+        self.node_list = NodeListChanges(context, self.router)
+        feature_sets = FeatureSets(context)
+        ranking = Ranking(context.node, membership, feature_sets, self.shutdown)
+        voter = Voter(context, membership, role, self.reports, self.shutdown, self.alerts)
+        self.election = Election(context, membership, self.fsm, role, feature_sets, ranking, voter, on_role_change)
+
+        self.losses = Losses()
+        self.confirmations = Confirmations(context, membership)
+        self.cold_start = ColdStart(context, membership, self.losses)
+        self.configuration = KnownConfiguration()
+        self.subscription = CibSubscription(context)
+        self.scheduler_runs, self.transitions = Counter(), Counter()
+
+    def on_linked(self, worker: str) -> None:
+        """Resend what a local worker that has started or restarted cannot know."""
+        if worker == "cib":
+            self.subscription.on_cib_linked()
+            self._make_cib_follow()
+            self.shutdown.query_configuration()
+        elif worker == "lrmd":
+            self.executor.resend()
+            self.metadata.resend()
+            if self.join.owes_history:
+                self.join.request_history()
+            elif self.role.dc_node:
+                self.context.send_to_worker("lrmd", GetHistory())  # it has the results that were missed meanwhile
+        elif worker == "stonithd":
+            self.lease.on_stonithd_linked()
+        elif worker == "attrd":
+            self.shutdown.resend_attribute()
+            self._publish_attributes()
+        elif worker == "ccm":
+            self.confirmations.on_ccm_linked()
+        elif worker == "rmd":
+            self.engines.start()
+            self.lease.renew()
+        elif worker in ENGINES:
+            self.engines.stop_leftovers(worker)
+        self.alerts.flush()
+
+    def follow(self, dc: str) -> None:
+        """Become a member under another node, which has won the election."""
+        if self.fsm.state == "S_STARTING":
+            self.fsm.become("S_PENDING", "joined the view")
+        self.fsm.become("S_NOT_DC", f"{dc} is DC")
+        self.engines.stop_leftovers(*ENGINES)
+        self.timeline.close()
+        self._make_cib_follow()
+        self.reports.resend()
+
+    def _make_cib_follow(self) -> None:
+        view = self.membership.view
+        if view is not None and self.role.dc_node and not self.role.is_dc:
+            self.context.send_to_worker("cib", Follow(view=view.id, writer=self.role.dc_node))
+
+    def _publish_attributes(self) -> None:
+        self.join.publish_feature_set()
+        self.sbd.publish()
+
+    def on_peer_status(self, message: ModuleStatus) -> None:
+        if message.module != "crmd" or message.node == self.context.node:
+            return
+        if message.up:
+            self.membership.on_peer_up(message.node)
+            self.election.on_peer_up(message.node)
+        elif not self.membership.is_reported_down(message.node):
+            self.membership.on_peer_down(message.node)
+            self.election.on_peer_down()
+
+    def on_join_ack(self, sender: str, message: JoinAck) -> None:
+        if self.election.accept_join_ack(sender, message.view, message.term):
+            self.join.on_ack()
+
+    def on_action(self, sender: str, action: Order) -> None:
+        """Carry out an action, unless it comes from another DC, view or term (guarantee: single DC)."""
+        key = action.transition_key
+        if not self.role.is_from_dc(sender, action.view, action.term):
+            self.context.log("warning", f"rejected action {key}: {sender} is not the DC of this view and term")
+        elif isinstance(action.what, Leave):
+            self.shutdown.on_permission(key, action.what)
+        else:
+            self.executor.execute(key, action.what)
+
+    def on_alerts_section(self, sender: str, message: SetAlerts) -> None:
+        if self.role.is_from_dc(sender, message.view, message.term):
+            self.alerts.on_section_from_dc(sender, message.xml)
+
+    def on_history(self, history: History, *, is_transition_running: bool) -> None:
+        """Give lrmd's history to all parts that may have asked for it.
+
+        Missed results are reported first, so that the DC knows them before this node leaves or confirms its join.
+        """
+        self.executor.on_history(history, goes_to_dc=self.join.owes_history)
+        self.shutdown.on_history(history, is_transition_running=is_transition_running)
+        if self.shutdown.has_left:
+            return
+        if self.join.confirm(history, is_leaving=self.shutdown.is_requested):
+            self._publish_attributes()
+        self.lease.on_history(history)
+
+    def on_watchdog(self, message: WatchdogArmed) -> None:
+        self.lease.on_watchdog(message)
+        if not self.shutdown.has_left:
+            self.lease.review()
+        elif self.shutdown.phase is Phase.LEFT_CLEANLY:
+            self.lease.release()

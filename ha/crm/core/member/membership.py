@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The membership view that ccm has reported, and which peer crmds heartbeat reports as up."""
+
+from __future__ import annotations
+
+from ha.ccm.msg import View, ViewId
+from ha.crm.core.member.context import Context
+from ha.machine import Instant, Message
+
+ABSENT_MS = 2_000
+"""An election does not wait for a crmd that has been down for this long. rmd replaces a frozen one within 1 s."""
+
+
+class Membership:
+    """The current view and the liveness of peer crmds."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self.view: View | None = None
+        self.was_dc_before = False
+        """This node was the DC when the current view arrived."""
+        self._misses_member = False
+        """ccm has lost contact with a member, so a new view is likely to follow."""
+        self._is_peer_up: dict[str, bool] = {}
+        self._peer_down_since: dict[str, Instant] = {}
+
+    @property
+    def members(self) -> tuple[str, ...]:
+        """The nodes of the view, the longest-standing member first."""
+        return self.view.names() if self.view is not None else ()
+
+    @property
+    def other_members(self) -> list[str]:
+        return [node for node in self.members if node != self._context.node]
+
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """All configured nodes, whether or not they are members."""
+        return tuple(self.view.votes) if self.view is not None and self.view.votes else self._context.settings.nodes
+
+    @property
+    def view_id(self) -> ViewId | None:
+        return self.view.id if self.view is not None else None
+
+    @property
+    def is_in_doubt(self) -> bool:
+        """True while quorum may be about to be lost, so that no new action may begin.
+
+        A partition that already lacks quorum is never in doubt, because it must continue to stop its resources.
+        """
+        return self._misses_member and (self.view is None or self.view.quorate)
+
+    @property
+    def may_be_partitioned(self) -> bool:
+        """True if a silent member may be alive in another partition: ccm misses one, or the cluster layer is down."""
+        return self._misses_member or not self._context.is_linked("ccm", "heartbeat")
+
+    def required_view(self) -> View:
+        """Return the view, for a caller that can run only while there is one."""
+        assert self.view is not None, "this node is in no view"
+        return self.view
+
+    def is_absent(self, node: str) -> bool:
+        """Return True if the crmd of a node has been down for at least ABSENT_MS."""
+        if node == self._context.node or self._is_peer_up.get(node, False):
+            return False
+        since = self._peer_down_since.get(node)
+        return since is not None and self._context.now - since >= ABSENT_MS
+
+    def is_reported_down(self, node: str) -> bool:
+        """Return True if heartbeat's latest report is that the crmd of the node is down."""
+        return self._is_peer_up.get(node) is False
+
+    def send_to_others(self, message: Message) -> None:
+        """Send a message to the crmd of every other member."""
+        for node in self.other_members:
+            self._context.send_to_peer(node, message)
+
+    def on_doubt(self) -> None:
+        self._misses_member = True
+
+    def on_agreement(self) -> None:
+        self._misses_member = False
+
+    def on_quorum_change(self, view: View) -> None:
+        assert view.id == self.view_id, "only the quorum of the current view can change"
+        self.view = view
+
+    def on_new_view(self, view: View, *, was_dc: bool) -> set[str]:
+        """Enter a view. Return the members that were in the previous view with the same incarnation."""
+        assert self.view is None or view.id > self.view.id, "ccm went back to an older view"
+        before = self.view.members if self.view is not None else ()
+        self.view, self.was_dc_before = view, was_dc
+        stayed = {member.node for member in view.members if member in before}
+        for node in view.names():
+            if node not in stayed:
+                self._peer_down_since.pop(node, None)  # that was an earlier incarnation; wait for the new one
+            if node != self._context.node and not self._is_peer_up.get(node, False):
+                self._peer_down_since.setdefault(node, self._context.now)
+        return stayed
+
+    def on_eviction(self) -> None:
+        self.view = None
+
+    def on_peer_up(self, node: str) -> None:
+        self._is_peer_up[node] = True
+        self._peer_down_since.pop(node, None)
+
+    def on_peer_down(self, node: str) -> None:
+        self._is_peer_up[node] = False
+        self._peer_down_since[node] = self._context.now

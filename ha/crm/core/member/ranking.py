@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Which member should stand for election."""
+
+from __future__ import annotations
+
+from ha.crm.core.member.feature_sets import FeatureSets
+from ha.crm.core.member.membership import Membership
+from ha.crm.core.member.shutdown import Shutdown
+
+
+class Ranking:
+    """Orders the members by their claim to be the DC: the oldest feature set first, then by seniority."""
+
+    def __init__(self, node: str, membership: Membership, feature_sets: FeatureSets, shutdown: Shutdown) -> None:
+        self._node, self._membership, self._feature_sets, self._shutdown = node, membership, feature_sets, shutdown
+        self._skipped: set[str] = set()
+        """Members that failed to stand, or withdrew, in this view."""
+        self._steps_aside = False
+
+    def on_new_view(self) -> None:
+        self._skipped, self._steps_aside = set(), False
+
+    def favourite(self, preferred: str = "") -> str:
+        """Return the member that should stand, or "". `preferred` goes first among those with one feature set."""
+        best, members = "", self._membership.members
+        for node in (preferred, *members):
+            if node in members and self._is_eligible(node) and (not best or self._feature_sets.is_older(node, best)):
+                best = node
+        return best
+
+    def outranks(self, node: str, other: str) -> bool:
+        """Return True if `other` must withdraw when both members stand."""
+        if self._feature_sets.is_older(node, other) or self._feature_sets.is_older(other, node):
+            return self._feature_sets.is_older(node, other)
+        return self._membership.members.index(node) < self._membership.members.index(other)
+
+    def is_skipped(self, node: str) -> bool:
+        return node in self._skipped
+
+    def skip(self, node: str) -> None:
+        self._skipped.add(node)
+
+    def readmit(self, node: str) -> None:
+        self._skipped.discard(node)
+
+    def skip_silent_favourite(self) -> str:
+        """Skip the favourite and return it. Once all other members are skipped, they all get another chance."""
+        favourite = self.favourite()
+        self._skipped.add(favourite)
+        if self._skipped.issuperset(self._membership.other_members):
+            self._skipped = {favourite}
+        return favourite
+
+    def step_aside(self) -> bool:
+        """Prefer members with a newer feature set for the rest of this view. Return False if there is none."""
+        has_newer_member = self._has_newer_member()
+        self._steps_aside |= has_newer_member
+        return has_newer_member
+
+    def _is_eligible(self, node: str) -> bool:
+        if node == self._node:
+            return not self._shutdown.has_left and not (self._steps_aside and self._has_newer_member())
+        return node not in self._skipped and not self._membership.is_reported_down(node)
+
+    def _has_newer_member(self) -> bool:
+        members = self._membership.members
+        return any(self._feature_sets.is_older(self._node, node) and self._is_eligible(node) for node in members)

@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""This node's vote in an election."""
+
+from __future__ import annotations
+
+from ha.crm.core.member.alerts import Alerts
+from ha.crm.core.member.context import Context
+from ha.crm.core.member.membership import Membership
+from ha.crm.core.member.reports import Reports
+from ha.crm.core.member.role import Role
+from ha.crm.core.member.shutdown import Shutdown
+from ha.crm.msg import JoinRequest
+
+
+class Voter:
+    """Builds this node's vote, which also carries what the winner needs in order to let the node join."""
+
+    def __init__(
+        self, context: Context, membership: Membership, role: Role, reports: Reports, shutdown: Shutdown, alerts: Alerts
+    ) -> None:
+        self._context, self._membership, self._role = context, membership, role
+        self._reports, self._shutdown, self._alerts = reports, shutdown, alerts
+
+    def vote(self) -> JoinRequest:
+        return JoinRequest(
+            view=self._membership.required_view().id,
+            term=self._role.term,
+            incarnation=self._context.incarnation,
+            feature_set=self._context.settings.feature_set,
+            taken=self._reports.acknowledged_up_to,
+            to_established=bool(self._role.dc_node),
+            leaving=self._shutdown.is_requested,
+            alerts=self._alerts.digest,
+        )

@@ -1,0 +1,224 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Watchdog self-fencing: the watchdog is fed only while this node is allowed to keep running.
+
+Problem. Without a fence device, the peers of a lost node wait for `stonith-watchdog-timeout` and then start its
+resources. By then the node must have stopped them or been reset, or there is a split brain.
+
+Rule. The crmd renews a lease with rmd, and the watchdog is fed only while the lease is valid. Each renewal lasts for
+LEASE_MS. The crmd renews while the node is in a view with quorum that ccm has no doubt about, or while lrmd reports
+that no resource is active. A dead crmd, a ccm in doubt and a hung lrmd therefore all let the lease expire.
+
+* There is no lease if the peers would not wait long enough for this watchdog, or if killing apphbd would stop it.
+* Peers rely on the lease only after rmd has stored it and stonithd has announced it.
+* A node that keeps running releases its lease only after all peers have learned not to rely on it.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+
+from ha.apphbd.msg import LEASE_MS
+from ha.ccm.msg import ViewId
+from ha.crm.core.member.context import Context
+from ha.crm.core.member.executor import Executor
+from ha.crm.core.member.membership import Membership
+from ha.crm.model.history import may_change_state
+from ha.crm.model.self_fencing import least_wait_ms, wait_of
+from ha.crm.model.takeover import HUNG_WORKER_MS
+from ha.lrm.msg import GetHistory, History
+from ha.machine import Instant
+from ha.rmd.msg import ReleaseLease, RenewLease, ResetNode, WatchdogArmed
+from ha.stonith.msg import FencesItself, GetSelfFencingOption
+
+RENEW_MS = 1_000
+ANNOUNCEMENT_DEADTIMES = 3
+"""After this many deadtimes, every node has either received an announcement or been removed from the view."""
+TIMER = "lease/renew"
+
+
+class Lease(Enum):
+    """The state of the lease. Each value is a pair: the configuration calls for a lease, and rmd has stored one."""
+
+    OFF = (False, False)
+    REQUESTED = (True, False)
+    ACTIVE = (True, True)
+    RELEASING = (False, True)
+
+    @property
+    def is_wanted(self) -> bool:
+        return self.value[0]
+
+    @property
+    def is_stored(self) -> bool:
+        return self.value[1]
+
+
+class WatchdogLease:
+    def __init__(self, context: Context, membership: Membership, executor: Executor) -> None:
+        self._context, self._membership, self._executor = context, membership, executor
+        self.state = Lease.OFF
+        self.watchdog: WatchdogArmed | None = None
+        """This node's watchdog as rmd has described it."""
+        self.is_used_in_cluster: bool | None = None
+        """Some node has a lease: the value of the cluster option have-watchdog. None until stonithd has reported it."""
+        self._option_ms: int | None = None
+        """stonith-watchdog-timeout. None until stonithd has reported it."""
+        self._is_view_current = False
+        """ccm has reported since it connected. A restarted ccm may not know its view yet."""
+        self._history_requested_at: Instant | None = None
+        self._logged_problem = ""
+        self._announced_ms: int | None = None
+        """The wait that stonithd last received for announcement; 0 means that peers must not rely on the lease."""
+        self._announced_in: tuple[ViewId | None, Instant] = (None, 0)
+        """The view in which that announcement has been spreading, and since when."""
+
+    @property
+    def watchdog_timeout_ms(self) -> int:
+        return self.watchdog.timeout_ms if self.watchdog is not None else 0
+
+    def on_watchdog(self, watchdog: WatchdogArmed) -> None:
+        """Store rmd's description of the watchdog, which includes a lease that an earlier crmd has left."""
+        self.watchdog = watchdog
+        self.state = Lease((self.state.is_wanted, self.state.is_stored or watchdog.leased))
+
+    def review(self) -> None:
+        """Ask stonithd for the option again, and decide with what is known so far."""
+        self._request_option()
+        self._decide()
+
+    def on_stonithd_linked(self) -> None:
+        self._announced_ms = None
+        self._request_option()
+        self._announce()
+
+    def _request_option(self) -> None:
+        if self.watchdog_timeout_ms:
+            self._context.send_to_worker("stonithd", GetSelfFencingOption())
+
+    def set_used_in_cluster(self, is_used: bool | None) -> bool:
+        """Store whether any node has a lease. Return True if that has changed."""
+        was_used, self.is_used_in_cluster = self.is_used_in_cluster, is_used
+        return was_used != is_used
+
+    def on_option(self, wait_ms: int) -> None:
+        self._option_ms = wait_ms
+        self._decide()
+
+    def on_membership_event(self) -> None:
+        self._is_view_current = True
+
+    def on_unlinked(self, worker: str) -> None:
+        if worker == "ccm":
+            self._is_view_current = False
+        elif worker == "lrmd":
+            self._history_requested_at = None
+
+    def _decide(self) -> None:
+        """Begin or end the lease, once both the option and the watchdog are known."""
+        if self._option_ms is None or self.watchdog is None:
+            return
+        was_wanted = self.state.is_wanted
+        self.state = Lease((self._is_usable(self._option_ms, self.watchdog), self.state.is_stored))
+        self._announce()
+        if self.state is Lease.RELEASING:
+            self.renew()
+        elif self.state is Lease.OFF:
+            self._context.disarm(TIMER)
+            self.release()
+        elif not was_wanted:
+            text = "watchdog self-fencing is active: this node resets if it loses quorum with active resources"
+            self._context.log("notice", text)
+            self.renew()
+
+    def _is_usable(self, option_ms: int, watchdog: WatchdogArmed) -> bool:
+        """Return True if self-fencing is configured and safe with this watchdog. Log each new problem once."""
+        timeout_ms, settings = watchdog.timeout_ms, self._context.settings
+        if not (wait_ms := wait_of(option_ms, timeout_ms)):
+            return False
+        least_ms = least_wait_ms(
+            settings.deadtime_ms, timeout_ms, settings.tie_breaker_wait_ms, settings.least_deadtime_ms
+        )
+        problem = ""
+        if watchdog.stops_on_close:
+            problem = (
+                "this node's watchdog lacks magic close, so it stops if apphbd is killed: no self-fencing; "
+                "use another watchdog or a fence device"
+            )
+        elif wait_ms < least_ms:
+            problem = (
+                f"stonith-watchdog-timeout is {wait_ms} ms, but this node may run for {least_ms} ms after its peers "
+                f"have lost it (watchdog timeout {timeout_ms} ms): no self-fencing; set it to {least_ms} ms or more"
+            )
+        if problem and problem != self._logged_problem:
+            self._context.log("error", problem)
+        self._logged_problem = problem
+        return not problem
+
+    def renew(self) -> None:
+        """Renew the lease if this node has quorum, or else ask lrmd whether anything is active. Runs every RENEW_MS."""
+        if self.state is Lease.RELEASING and self._do_all_peers_know():
+            self.release()
+        if self.state is Lease.OFF:
+            return
+        self._context.arm_in(TIMER, RENEW_MS)
+        if self._has_certain_quorum:
+            self._renew_from(self._context.now)
+        elif self._history_requested_at is None and self._context.is_linked("lrmd"):
+            self._history_requested_at = self._context.now
+            self._context.send_to_worker("lrmd", GetHistory())
+
+    @property
+    def _has_certain_quorum(self) -> bool:
+        view = self._membership.view
+        if view is None or self._membership.is_in_doubt:
+            return False
+        is_ccm_current = self._is_view_current and self._context.is_linked("ccm")
+        return is_ccm_current and view.quorate and self._context.node in view.names()
+
+    def on_history(self, history: History) -> None:
+        """Without quorum, renew the lease if no resource is active and no operation could make one active."""
+        requested_at, self._history_requested_at = self._history_requested_at, None
+        if requested_at is None or self.state is Lease.OFF:
+            return
+        is_changing = any(map(may_change_state, (*history.running, *self._executor.pending_operations)))
+        if not is_changing and history.leaves_nothing_active:
+            self._renew_from(requested_at)
+
+    def _renew_from(self, since: Instant) -> None:
+        self._context.send_to_worker("rmd", RenewLease(until=since + LEASE_MS))
+
+    def on_stored(self) -> None:
+        """Announce the lease, now that rmd has stored it durably."""
+        if not self.state.is_stored:
+            self.state = Lease((self.state.is_wanted, True))
+            self._announce()
+
+    def _announce(self) -> None:
+        """Have stonithd announce to all nodes whether they can rely on this node's watchdog."""
+        if self._option_ms is None or self.watchdog is None or not self._context.is_linked("stonithd"):
+            return
+        wait_ms = wait_of(self._option_ms, self.watchdog.timeout_ms) if self.state is Lease.ACTIVE else 0
+        if wait_ms != self._announced_ms:
+            self._announced_ms, self._announced_in = wait_ms, (self._membership.view_id, self._context.now)
+            self._context.send_to_worker("stonithd", FencesItself(wait_ms=wait_ms))
+
+    def _do_all_peers_know(self) -> bool:
+        """Return True once the end of the lease has been announced for long enough in one view with quorum."""
+        view, since = self._announced_in
+        if not self._has_certain_quorum or self._announced_ms != 0:
+            return False
+        if view != self._membership.view_id:
+            self._announced_in = (self._membership.view_id, self._context.now)
+            return False
+        return self._context.now - since >= ANNOUNCEMENT_DEADTIMES * self._context.settings.deadtime_ms + HUNG_WORKER_MS
+
+    def reset_node(self, reason: str) -> None:
+        """Have rmd reset this node, because the peers are fencing it through its watchdog."""
+        self._context.log("critical", f"this node is being fenced ({reason}); asking rmd to reset it")
+        self._context.send_to_worker("rmd", ResetNode(reason=f"fenced by its peers: {reason}"))
+
+    def release(self) -> None:
+        """Have rmd drop the lease. The caller knows that nothing runs here, or that no peer relies on the lease."""
+        self.state = Lease((self.state.is_wanted, False))
+        if self.watchdog_timeout_ms:
+            self._context.send_to_worker("rmd", ReleaseLease())

@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What the DC writes down of a resource."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from ha.lrm.msg import History, OperationResult, Resource, RunOperation
+from tests.unit.crm.test_controller import crmd, view
+
+VM = Resource(id="vm", agent_class="ocf", agent_type="Dummy", provider="heartbeat")
+
+
+def ended(operation: str, call_id: int, key: str, **meta: str) -> OperationResult:
+    return OperationResult(
+        resource=VM, operation=operation, interval_ms=0, call_id=call_id, rc=0, status="done", user_data=key,
+        last_rc_change_s=call_id, meta=meta,
+    )  # fmt: skip
+
+
+def recorder():
+    machine = crmd()
+    view(machine, "n1")
+    machine.dc.status.copy.node("n2", "2")
+    return machine.dc.history, machine.dc.status
+
+
+def test_a_migration_that_was_given_back_for_a_stop_is_on_its_way_no_more() -> None:
+    """After a change of view nobody tells of it, and its target could never leave."""
+    history, status = recorder()
+    history.record_result("n2", ended("start", 5, "1:1:0:dc"))
+    where = {"migrate_source": "n2", "migrate_target": "n3"}
+    order = RunOperation(resource=VM, operation="migrate_to", timeout_ms=1, user_data="2:2:0:dc", meta=where)
+    history.record_pending("n2", order)
+    assert [each.target for each in status.copy.migrations()] == ["n3"]
+    history.record_result("n2", ended("stop", 7, "3:3:0:dc"))
+    assert not status.copy.migrations()
+
+
+def test_a_lock_ends_with_the_start_also_when_the_option_is_off_by_then() -> None:
+    history, status = recorder()
+    history.record_result("n2", ended("stop", 5, "1:1:0:dc", shutdown_lock="1700000000"))
+    assert status.copy.nodes["n2"].resources["vm"].is_locked
+    history.record_result("n2", ended("start", 6, "2:2:0:dc"))
+    assert not status.copy.nodes["n2"].resources["vm"].is_locked
+
+
+@pytest.mark.parametrize(("codes", "left"), [((0, 7), []), ((0, 7, 0), ["vm_monitor_1000"])])
+def test_a_monitor_that_still_fails_when_that_expires_is_begun_anew(codes: tuple[int, ...], left: list[str]) -> None:
+    """Else its last success would stand for a service that is dead."""
+    history, status = recorder()
+    for rc in codes:
+        history.record_result("n2", replace(ended("monitor", 5, "1:1:0:dc"), interval_ms=1_000, rc=rc))
+    history.clear_failure("n2", "vm")
+    assert list(status.copy.nodes["n2"].resources["vm"].operations) == left
+
+
+def test_what_is_expected_counts_as_active_until_the_next_operation() -> None:
+    """For the DC, and for the node's own shutdown and watchdog."""
+    history, status = recorder()
+    for result, active in (
+        (ended("stop", 5, "1:1:0:dc", arrives_from="n1"), {"vm"}),
+        (ended("stop", 6, "2:2:0:dc"), set()),
+    ):
+        history.record_result("n2", result)
+        assert (
+            set(status.copy.nodes["n2"].active_resources()) == History(results=[result], running=[]).active() == active
+        )
