@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The crmd worker: takes the nodes and timings from ha.cf and runs the machine."""
+"""The crmd process. It reads the nodes and timeouts from ha.cf, and runs the controller."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from ha.root import Root
 from ha.shell import PROFILE_BEATS, run_worker
 
 EXIT_CONFIG = 78
-"""ha.cf is unusable (EX_CONFIG of sysexits.h)."""
+"""The exit code for an unusable ha.cf (EX_CONFIG in sysexits.h)."""
 
 
 def main(root: Root) -> int:

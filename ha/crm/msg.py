@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What crmds say to one another (election, join, orders) and what programs may ask of one."""
+"""The messages between crmds (election, join, actions and reports), and the requests that programs send to a crmd.
+
+Class and field names are part of the protocol between releases. `Order` and `Leader` in them mean an action and the DC.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ from ha.cib.msg import Version
 from ha.lrm.msg import CancelOperation, ForgetResource, OperationResult, RunOperation
 
 MAX_VOTES = 1_000
-"""As ha.cf's node_weight."""
+"""The most votes that a node can have, as for node_weight in ha.cf."""
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"crm.{name}"):
@@ -21,7 +24,7 @@ class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"
 
 
 class GetState(Message, frozen=True, kw_only=True):
-    """From a program (crmadmin -S, -D): answer with State, of this node, of `node`, or of the DC (`node` "dc")."""
+    """A program asks for the State of this node's crmd, of the crmd on `node`, or of the DC if `node` is "dc"."""
 
     request_id: str
     node: str = ""
@@ -39,19 +42,21 @@ class RestartLoop(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class State(Message, frozen=True, kw_only=True):
-    """`fsm` is S_IDLE, S_TRANSITION_ENGINE ...; `dc` is "" when there is none; `idle` when nothing is left to do.
-
-    `version` is the newest CIB this crmd has taken into account. `waits`: what keeps a DC from being idle, for people.
-    """
+    """The state of a crmd, in answer to GetState."""
 
     request_id: str
     node: str
     fsm: str
+    """The state under Pacemaker's name, such as S_IDLE."""
     dc: str = ""
+    """The name of the DC, or "" if there is none."""
     idle: bool = False
+    """This crmd is the DC and has nothing left to do."""
     transition_id: int = 0
     version: Version | None = None
+    """The latest version of the CIB that this crmd has been notified of."""
     waits: tuple[str, ...] = ()
+    """What keeps the DC from being idle, as sentences for the operator."""
     restart_loops: tuple[RestartLoop, ...] = ()
     is_backing_off: bool = False
     """Transitions have failed several times in a row, and the DC pauses before the next try."""
@@ -60,9 +65,9 @@ class State(Message, frozen=True, kw_only=True):
 
 
 class Cleanup(Message, frozen=True, kw_only=True):
-    """From crm_resource: forget history and failures of a resource ("" = all) on a node ("" = all), then re-probe.
+    """A program asks to delete a resource's history and failures on a node, and to probe it again. Answered by Done.
 
-    `only_failed` keeps successful history (cleanup), else everything goes (refresh). Answered by Done.
+    An empty `resource_id` or `node` means all. With `only_failed`, only histories with a failure are deleted.
     """
 
     request_id: str
@@ -74,7 +79,7 @@ class Cleanup(Message, frozen=True, kw_only=True):
 
 
 class FailResource(Message, frozen=True, kw_only=True):
-    """From crm_resource --fail: pretend its monitor failed on `node`. Answered by Done."""
+    """`crm_resource --fail` asks to simulate a failed monitor of the resource on `node`. Answered by Done."""
 
     request_id: str
     resource_id: str
@@ -82,7 +87,7 @@ class FailResource(Message, frozen=True, kw_only=True):
 
 
 class AddNode(Message, frozen=True, kw_only=True):
-    """From ha node add: `node` is one of the cluster's from now on, with so many `votes`. Answered by Done."""
+    """`ha node add` asks to add a node with this number of votes to the cluster. Answered by Done."""
 
     request_id: str
     node: str
@@ -90,8 +95,7 @@ class AddNode(Message, frozen=True, kw_only=True):
 
 
 class RemoveNode(Message, frozen=True, kw_only=True):
-    """From crm_node -R and ha node delete: forget a node that is down, and let it not come back by itself. Answered by
-    Done."""
+    """A program asks to delete a node that is down, which then cannot rejoin by itself. Answered by Done."""
 
     request_id: str
     node: str
@@ -104,18 +108,20 @@ class Done(Message, frozen=True, kw_only=True):
 
 
 class WatchTimeline(Message, frozen=True, kw_only=True):
-    """From a program: the phases of recent recoveries known to this crmd. Answered by Timeline."""
+    """A program asks for the phases of recent recoveries. Answered by Timeline."""
 
     request_id: str
 
 
 class Phase(ha.machine.Message, frozen=True, kw_only=True, tag="crm.Phase"):
-    """`at_ms` is Unix time in milliseconds; `what` is one of loss-seen, view-agreed, fencing, fenced, decided,
-    start-ordered, started, done; `detail` says it in words."""
+    """One phase of a recovery."""
 
     at_ms: int
+    """The Unix time in milliseconds."""
     what: str
+    """One of loss-seen, view-agreed, fencing, fenced, decided, start-ordered, started and done."""
     detail: str
+    """A description for people."""
 
 
 class Timeline(Message, frozen=True, kw_only=True):
@@ -125,12 +131,12 @@ class Timeline(Message, frozen=True, kw_only=True):
 
 # Between crmds -------------------------------------------------------------------------------------------------------
 #
-# `view` and `term` name a DC's time in office: the view it was elected in, and which election of that view it was.
-# Everything a DC sends carries both; a receiver whose view, term or DC is another refuses it (P2).
+# `view` and `term` identify the election that a DC has won: the view, and the number of the election within it.
+# A DC's messages carry both. A receiver with another view, term or DC rejects them (guarantee: single DC).
 
 
 class AskLeader(Message, frozen=True, kw_only=True):
-    """From a crmd that has just started in `view` and knows nothing of its elections. Answered by LeaderIs."""
+    """A crmd that has just started asks a member how it has voted in `view`. Answered by LeaderIs."""
 
     view: ViewId
     incarnation: str
@@ -138,7 +144,7 @@ class AskLeader(Message, frozen=True, kw_only=True):
 
 
 class LeaderIs(Message, frozen=True, kw_only=True):
-    """`dc` is whom the sender has promised `term` of `view` to ("" nobody); `established` when that one is DC."""
+    """The sender has voted for `dc` ("" for nobody) in this view and term. `established` means that `dc` has won."""
 
     view: ViewId
     term: int
@@ -148,13 +154,15 @@ class LeaderIs(Message, frozen=True, kw_only=True):
 
 
 class FeatureSetIs(Message, frozen=True, kw_only=True):
-    """To one who has asked or offered with another feature set than the sender's, in whatever view."""
+    """The sender's feature set, in reply to an election message that carried a different one."""
 
     feature_set: str
 
 
 class JoinOffer(Message, frozen=True, kw_only=True):
-    """ "Let me lead `view`", and once `established`, "I do: join me". Answered by JoinRequest or JoinRefuse."""
+    """The sender stands for election in `view`, or has already won if `established`. Answered by JoinRequest or
+    JoinRefuse.
+    """
 
     view: ViewId
     term: int
@@ -164,31 +172,29 @@ class JoinOffer(Message, frozen=True, kw_only=True):
 
 
 class JoinRequest(Message, frozen=True, kw_only=True):
-    """A promise to follow the sender of the offer and nobody else in this view, until it is known to be gone.
-
-    `to_established`: the offer said that its sender is DC; until it hears this, the DC goes on saying so.
-    `alerts`: the digest of the alerts section that the sender holds, "" for none.
-    `taken`: the results reported up to this number are a DC's, of this view or of another one.
-    """
+    """A vote for the sender of a JoinOffer. The voter follows no other node in this view while that one lives."""
 
     view: ViewId
     term: int
     incarnation: str
     feature_set: str
     taken: int = 0
+    """The serial up to which a DC, possibly of another view, has acknowledged the voter's reports."""
     to_established: bool = False
+    """The voter knows that the receiver has won. The DC repeats its offer until this is true."""
     leaving: bool = False
     alerts: str = ""
+    """The digest of the voter's alerts section, or "" if it has none."""
 
 
 class JoinRelease(Message, frozen=True, kw_only=True):
-    """From one who offered to lead and gave up for another: promises to it are void."""
+    """A candidate or the DC withdraws, which cancels all votes for it."""
 
     view: ViewId
 
 
 class JoinRefuse(Message, frozen=True, kw_only=True):
-    """The offer came too late: the view is promised to `dc`, or `term` is the least that may be offered."""
+    """A member refuses an offer, because it has voted for `dc` or because the offer's term is below `term`."""
 
     view: ViewId
     term: int
@@ -196,15 +202,14 @@ class JoinRefuse(Message, frozen=True, kw_only=True):
 
 
 class JoinAck(Message, frozen=True, kw_only=True):
-    """From the DC: you are in; say what runs on your node. Repeated until JoinConfirm."""
+    """The DC accepts a member and asks for its operation history. The DC resends it until JoinConfirm arrives."""
 
     view: ViewId
     term: int
 
 
 class JoinConfirm(Message, frozen=True, kw_only=True):
-    """A member's LRM history and the operations under way. Results that come later follow as Reports, in order, the
-    first with a serial one above `reported`. `leaving`: it was asked to leave the cluster."""
+    """A member's operation history and its running operations, in answer to JoinAck."""
 
     view: ViewId
     term: int
@@ -212,26 +217,29 @@ class JoinConfirm(Message, frozen=True, kw_only=True):
     results: list[OperationResult]
     running: list[RunOperation]
     reported: int = 0
+    """The serial of the last report that the history includes. Later results follow as Reports."""
     leaving: bool = False
+    """The member is shutting down."""
     reports_sbd: bool = False
     """The member reports whether sbd runs there. Release 0.1.0 does not."""
 
 
 class Leave(msgspec.Struct, frozen=True, tag_field="t", tag="crm.Leave"):
-    """An order's content: resources are gone from your node, leave the cluster.
+    """An action that allows a node to shut down, because its resources have been moved away.
 
-    `active` are those the DC knows to stay (unmanaged ones); None: it did not say. Answered by OrderSeen when it is so,
-    by OrderDone that is not ok when the LRM has others. `in_maintenance`: nothing was stopped there.
+    The node answers with OrderSeen, or with a failed OrderDone if it has active resources that are not in `active`.
     """
 
     active: tuple[str, ...] | None = None
+    """The unmanaged resources that the DC knows to stay active there. None disables the check."""
     in_maintenance: bool = False
+    """The node is in maintenance, so nothing was stopped there."""
 
 
 class Order(Message, frozen=True, kw_only=True):
-    """From the DC to a member: do this on your node. Repeatable: an order is known by its transition key.
+    """The DC asks a member to run an action. A duplicate is recognised by its transition key.
 
-    Answered by OrderSeen at once; a RunOperation ends in a Report, the others in OrderDone.
+    The member answers with OrderSeen at once. A RunOperation then ends with a Report, and other actions with OrderDone.
     """
 
     view: ViewId
@@ -241,31 +249,35 @@ class Order(Message, frozen=True, kw_only=True):
 
 
 class OrderSeen(Message, frozen=True, kw_only=True):
+    """A member acknowledges that it has received an action."""
+
     transition_key: str
 
 
 class OrderDone(Message, frozen=True, kw_only=True):
+    """A member reports the end of an action that calls no agent."""
+
     transition_key: str
     ok: bool = True
     reason: str = ""
 
 
 class AgentTraits(msgspec.Struct, frozen=True):
-    """What an agent's meta-data says of its parameters: which may change by reload, which are secret."""
+    """The part of an agent's metadata that digests need: its parameters, and which are reloadable or private."""
 
     reloadable: tuple[str, ...] = ()
     private: tuple[str, ...] = ()
     parameters: tuple[str, ...] = ()
     reloads: bool = False
     old_reload: bool = False
-    """Its action is called `reload`, as before OCF 1.1."""
+    """The agent's reload action is called `reload`, as before OCF 1.1."""
 
 
 class Report(Message, frozen=True, kw_only=True):
-    """From a member to the DC: a result of the LRM. Repeated until ReportSeen with the same serial.
+    """A member reports the result of an operation to the DC, and resends it until ReportSeen has the same serial.
 
-    Serials of an incarnation count by one, and the DC takes them in order only: an old result that was repeated must
-    not overwrite a newer one.
+    Each crmd numbers its reports consecutively. The DC accepts them only in order, so that a resent old result cannot
+    overwrite a newer one.
     """
 
     incarnation: str
@@ -280,7 +292,7 @@ class ReportSeen(Message, frozen=True, kw_only=True):
 
 
 class SetAlerts(Message, frozen=True, kw_only=True):
-    """From the DC: the CIB's alerts section as text, "" when nobody is to be alerted. Answered by AlertsHeld."""
+    """The DC sends the alerts section of the CIB, or "" if no alert is configured. Answered by AlertsHeld."""
 
     view: ViewId
     term: int
@@ -288,13 +300,13 @@ class SetAlerts(Message, frozen=True, kw_only=True):
 
 
 class AlertsHeld(Message, frozen=True, kw_only=True):
-    """From a member: the digest of what it holds."""
+    """A member reports the digest of the alerts section that it now has."""
 
     digest: str
 
 
 class Relay(Message, frozen=True, kw_only=True):
-    """A program's request, passed to the crmd that can answer it. Answered by Relayed with the same serial."""
+    """A crmd forwards a program's request to the crmd that can answer it. Answered by Relayed with the same serial."""
 
     serial: int
     request: GetState | Cleanup | FailResource | AddNode | RemoveNode | WatchTimeline

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Whatever a peer's crmd or a program says, however senseless, the crmd goes on (P7) and says only what codecs take."""
+"""No message from a peer or a program makes the crmd crash (guarantee: safe input)."""
 
 from __future__ import annotations
 

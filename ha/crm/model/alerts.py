@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Alerts: what is configured in the CIB's `alerts` section, and what an event variables to an alert agent.
+"""Reads the alerts section of the CIB, and builds the variables that an alert agent gets for an event.
 
-Source of names and meanings: Pacemaker Explained, "Alerts". An agent is called once for each recipient, once without
-one when there are none. Without <select> it hears of nodes, fencing and resources; of attributes only when asked to.
+Names and meanings are those of "Alerts" in Pacemaker Explained. An agent is called once for each recipient, or once if
+it has none. Without <select> it gets node, fencing and resource events, but no attribute events.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ SELECTORS: Mapping[str, Kind] = {
 DEFAULT_TIMEOUT_MS = 30_000
 DEFAULT_TIMESTAMP_FORMAT = "%H:%M:%S.%06N"
 MAX_AGENTS = 100
-"""Calls that one event may lead to: alerts times recipients. What is configured beyond is left out."""
+"""The most calls for one event, counting each recipient of each alert. Further ones are skipped."""
 
 RC_WORDS: Mapping[int, str] = {
     0: "ok",
@@ -61,19 +61,18 @@ STATUS_WORDS: Mapping[str, str] = {
 
 
 class AlertAgent(Struct, frozen=True):
-    """One call that an event leads to. `attributes` None: any; `recipient` None: the alert has none.
-
-    `parameters` are the instance attributes, which become environment variables of the same name.
-    """
+    """One alert agent with one of its recipients."""
 
     alert: str
     path: str
     kinds: frozenset[Kind] = DEFAULT_KINDS
     attributes: frozenset[str] | None = None
+    """The names of the attributes whose changes it gets, or None for all."""
     recipient: str | None = None
     timeout_ms: int = DEFAULT_TIMEOUT_MS
     timestamp_format: str = DEFAULT_TIMESTAMP_FORMAT
     parameters: Mapping[str, str] = {}
+    """Its instance attributes, which become environment variables with the same names."""
 
     def wants(self, event: AlertEvent) -> bool:
         if event.kind not in self.kinds:
@@ -84,18 +83,17 @@ class AlertAgent(Struct, frozen=True):
 
 
 class AlertEvent(Struct, frozen=True):
-    """`variables`: what becomes CRM_alert_*, names without that prefix. `at_ms` is Unix time."""
+    """An event that alert agents may be called for."""
 
     kind: Kind
     at_ms: int
+    """The Unix time of the event."""
     variables: Mapping[str, str]
+    """The CRM_alert_* environment variables, without that prefix."""
 
 
 def read_alerts(section: Element, now_s: int) -> tuple[AlertAgent, ...]:
-    """The calls that the <alerts> element asks for, in its order; those that are switched off (`enabled`) left out.
-
-    A value that is none (an older CIB may hold it) counts as not given.
-    """
+    """Return the enabled agents and recipients of an <alerts> element, in order. An invalid value counts as not set."""
     document = Document(section)
     found: list[AlertAgent] = []
     for alert in section.iterfind("alert"):
@@ -113,7 +111,7 @@ def read_alerts(section: Element, now_s: int) -> tuple[AlertAgent, ...]:
 
 
 def _blocks(document: Document, holders: list[Element], now_s: int) -> tuple[dict[str, str], dict[str, str]]:
-    """Meta and instance attributes; what an earlier holder variables goes before a later one's."""
+    """Return the meta attributes and the instance attributes of these elements. An earlier element takes precedence."""
     meta: dict[str, str] = {}
     parameters: dict[str, str] = {}
     given = RuleInput(now_s, document.resolve)
@@ -140,7 +138,7 @@ def _agent(
     )
 
 
-# What events say -----------------------------------------------------------------------------------------------------
+# Events --------------------------------------------------------------------------------------------------------------
 
 
 def node_event(node: str, node_id: str, desc: Literal["member", "lost"], at_ms: int) -> AlertEvent:
@@ -156,12 +154,14 @@ def fencing_event(message: Fenced, at_ms: int) -> AlertEvent:
 
 
 def attribute_event(node: str, name: str, value: str, at_ms: int) -> AlertEvent:
-    """`value` "" when the attribute was removed."""
+    """Return the event for a changed attribute. `value` is "" if the attribute was deleted."""
     return AlertEvent("attribute", at_ms, {"node": node, "attribute_name": name, "attribute_value": value})
 
 
 def resource_event(node: str, result: OperationResult, at_ms: int) -> AlertEvent | None:
-    """None for what nobody is alerted of: probes that find what was expected, and what did not run."""
+    """Return the event for a result, or None for an operation that did not run and for a probe with the expected
+    result.
+    """
     if result.status in ("pending", "cancelled") or result.call_id == 0:
         return None
     wanted = target_rc(result)

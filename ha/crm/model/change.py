@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a published change of the CIB means to the DC: whether the cluster has to be scheduled anew."""
+"""Classifies a published change of the CIB: what the DC must read again, and whether the scheduler must run."""
 
 from __future__ import annotations
 
@@ -18,15 +18,15 @@ _NODE = re.compile(r"/cib/configuration/nodes/node\[@id=")
 _STATE_ID = re.compile(r"""/cib/status/node_state\[@id=(['"])(.*?)\1\]""")
 
 AGENTS_NOTE = "_REPL_INFO"
-"""So ends the name of the option in which agents of MariaDB, MySQL and Redis note whom they promote, while they do so:
-the address that waits for the promotion would have to wait for the end of the whole transition."""
+"""The suffix of the cluster option in which the MariaDB, MySQL and Redis agents store the promoted node.
+
+They write it during the promotion. Aborting the transition for it would delay the resources that wait for the
+promotion.
+"""
 
 
 class AttributeChange(Struct, frozen=True):
-    """A transient attribute that was written, or removed: the nvpair `pair_id` of the node with the id `node_id`.
-
-    Of a removed one the diff tells no name: both `name` and `value` are "".
-    """
+    """A transient attribute that was written or deleted. For a deletion, the diff has neither `name` nor `value`."""
 
     node_id: str
     pair_id: str
@@ -35,18 +35,22 @@ class AttributeChange(Struct, frozen=True):
 
 
 class ChangeImpact(Struct, frozen=True):
-    """`configuration`: cluster options or nodes may differ. `history`: somebody else touched node states or history.
-    `attributes`: transient attributes differ. `shutdowns`: ids of the nodes whose attribute `shutdown` was written.
-    `text`: the first thing that changed, for the log. `written`: the transient attributes one by one. `emptied`:
-    ids of the nodes of which a whole set of them was removed."""
+    """The parts of the CIB that a change has touched."""
 
     configuration: bool = False
+    """The configuration has changed."""
     history: bool = False
+    """A writer other than this DC has changed node states or operation history."""
     attributes: bool = False
+    """A transient attribute that the scheduler reads has changed."""
     text: str = ""
+    """The first relevant change, for the log."""
     shutdowns: tuple[str, ...] = ()
+    """The ids of the nodes whose attribute `shutdown` was written."""
     written: tuple[AttributeChange, ...] = ()
+    """Each transient attribute that was written or deleted."""
     emptied: tuple[str, ...] = ()
+    """The ids of the nodes that have lost a whole set of transient attributes."""
 
     @property
     def needs_scheduling(self) -> bool:
@@ -63,11 +67,12 @@ def impact_of(
     gone: Collection[str] = (),
     is_heeded: Callable[[AttributeChange], bool] = _always,
 ) -> ChangeImpact:
-    """`own`: the crmd of this node wrote it, and knows what it did to the status. `gone`: ids of nodes that are out,
-    whose transient attributes matter to nobody. `is_heeded`: whether a node's attribute can change a decision.
+    """Return what a change has touched, from its diff in the v2 patch format. A change without a diff touches
+    everything.
 
-    A change without a diff may be anything. The diff's form is the cib's v2 patch: `change` elements with an
-    `operation` and a `path` such as /cib/status/node_state[@id='1']/transient_attributes[@id='1'].
+    `own` means that this crmd made the change, and so already knows its effect on the status. `gone` are the ids of
+    nodes outside the cluster, whose attributes are irrelevant. `is_heeded` returns True for an attribute that the
+    scheduler reads.
     """
     if not changed.diff:
         return ChangeImpact(configuration=True, history=True, attributes=True, text="the CIB was replaced")
@@ -133,11 +138,10 @@ def _kind(path: str, change: etree._Element) -> str:
 
 
 def _are_notes(path: str, change: etree._Element, is_heeded: Callable[[AttributeChange], bool]) -> bool:
-    """Whether only attributes of nodes were written or removed, of which none can change a decision, or only an option
-    that is none.
+    """Return True if the change touches only node attributes that the scheduler ignores, or only an agent's own option.
 
-    Agents keep notes there, PostgreSQL's in permanent attributes. A rule may give others their value, a capacity counts
-    whatever its name, and with the whole state of a node comes its history.
+    Agents keep private state in attributes, and PostgreSQL's agent uses permanent ones. A change that includes a rule,
+    a utilization value or a whole node_state always counts.
     """
     if "/utilization" in path or next(change.iter("rule", "utilization", "node_state"), None) is not None:
         return False

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the crmd itself needs of the configuration: a dozen cluster options, node ids, the longest chain of stops."""
+"""The part of the configuration that the crmd needs: some cluster options, node ids, and facts about stopping
+resources.
+"""
 
 from __future__ import annotations
 
@@ -26,64 +28,69 @@ from ha.stonith.model.configuration import parse_configuration
 from ha.stonith.model.sbd import sbd_devices
 
 OTHER_SECTIONS = ("crm_config", "nodes", "alerts", "acls")
-"""They have no say in what order resources stop, and which ones do."""
+"""The sections that do not affect which resources stop, or in which order."""
 AUTO = -1
 DEFAULT_RECHECK_MS = 15 * 60_000
 DEFAULT_SHUTDOWN_ESCALATION_MS = 20 * 60_000
 
 
 class Configuration(Struct, frozen=True):
-    """`takeover_grace_ms` None means auto. `node_ids` maps node names to their ids in the nodes section.
-
-    Option names: Pacemaker's, and `takeover-grace` (ours, promise P1 of the design).
-    """
+    """The settings that the crmd reads from <configuration>."""
 
     stonith_enabled: bool = True
     fences_off: bool = False
-    """stonith-action: who is fenced stays off."""
+    """stonith-action is off, so a fenced node is not rebooted."""
     fencing_timeout_ms: int = 0
-    """stonith-timeout; 0: not set."""
+    """stonith-timeout, or 0 if it is not set."""
     start_failure_is_fatal: bool = True
     takeover_grace_ms: int | None = None
+    """takeover-grace, or None for auto."""
     recheck_interval_ms: int = DEFAULT_RECHECK_MS
     shutdown_escalation_ms: int = DEFAULT_SHUTDOWN_ESCALATION_MS
     batch_limit: int = 0
     stop_chain_ms: int = 0
+    """The sum of the timeouts along the longest chain of ordered stops."""
     probe_ms: int = 0
+    """The longest timeout of a probe."""
     watchdog_wait_ms: int = 0
-    """stonith-watchdog-timeout; negative: twice the watchdog's timeout; 0: nodes do not fence themselves."""
+    """stonith-watchdog-timeout. A negative value means twice the watchdog's timeout, and 0 disables self-fencing."""
     sbd_devices: frozenset[str] = frozenset()
     """The fence devices that need an sbd daemon on their targets."""
     options: Mapping[str, str] = {}
     node_ids: Mapping[str, str] = {}
+    """The id of each node in the nodes section, by name."""
     in_maintenance: frozenset[str] = frozenset()
     referenced_attributes: frozenset[str] = frozenset()
-    """The attributes of nodes that rules and constraints ask for."""
+    """The node attributes that rules and constraints refer to."""
     priority_fencing_delay_ms: int = 0
-    """For how long the half with the less important resources waits before it shoots the other one."""
+    """In a split of two nodes, the one with the lower resource priority waits this long before it fences the other."""
     priorities: Mapping[str, int] = {}
-    """Of the primitives that have one."""
+    """The meta attribute `priority` of each primitive that has one."""
     left_running: frozenset[str] = frozenset()
-    """Primitives that no node stops by itself, because they, or what they hang together with, are not managed."""
+    """The primitives that a node without quorum does not stop, because they are unmanaged or connected to such a one.
+    """
     tied: Mapping[str, frozenset[str]] = {}
-    """For each primitive: itself, and all that hang together with it."""
+    """For each primitive, all primitives that groups and constraints connect it to, including itself."""
     blocking: frozenset[tuple[str, str]] = frozenset()
-    """Primitives and their operations that have on-fail=block; "" for any."""
+    """The primitive id and name of each operation with on-fail=block. The name "" stands for all operations."""
     stops_that_may_fail: frozenset[str] = frozenset()
     bundles: tuple[str, ...] = ()
     may_manage_nothing: bool = False
+    """maintenance-mode is true, or a rule could make it true."""
     mildest_policy: str = POLICIES[0]
-    """maintenance-mode and no-quorum-policy as rules may have them: only the scheduler knows whether they do."""
+    """Of the values that rules could give to no-quorum-policy, the one that stops the fewest resources."""
 
     @property
     def quorum_loss_settings(self) -> tuple[object, ...]:
-        """What a node that is cut off goes by."""
+        """The settings that determine what a partitioned node stops and how long that takes, for comparison."""
         words = (self.options.get(name) for name in ("no-quorum-policy", "maintenance-mode"))
         blocks = (set(self.tied.values()), self.blocking, self.stops_that_may_fail)  # each tie is compared once
         return (*words, *blocks, self.in_maintenance, self.left_running, self.stop_chain_ms)
 
     def blocked_by(self, failures: Iterable[tuple[str, str]]) -> frozenset[str]:
-        """Primitives that are left running after these failures, each a primitive and its operation."""
+        """Return the primitives that these failures keep from being stopped. A failure is a primitive id and an
+        operation.
+        """
         blocked = (
             name
             for name, task in failures
@@ -93,21 +100,24 @@ class Configuration(Struct, frozen=True):
         return frozenset[str]().union(*{self.tied.get(name, frozenset([name])) for name in blocked})
 
     def has(self, primitive_id: str) -> bool:
-        """Those that a bundle implies are named after it."""
+        """Return True if the primitive is configured, or is implied by a bundle, whose id is then its prefix."""
         return primitive_id in self.tied or any(primitive_id.startswith(f"{bundle}-") for bundle in self.bundles)
 
     @property
     def keeps_removed(self) -> bool:
-        """What is deleted from the configuration runs on."""
+        """True if a resource that is deleted from the configuration keeps running."""
         return not boolean(option_value(self.options, "stop-removed-resources"))
 
     @property
     def no_quorum_policy(self) -> str:
         return self.options.get("no-quorum-policy", "stop").lower()
 
-    def restricted_by(self, pledges: Iterable[Pledge]) -> Configuration:
-        """For a partition without quorum whose members have pledged that: others do not fence them, they wait."""
-        options = {**self.options, "no-quorum-policy": policy_within(self.no_quorum_policy, pledges)}
+    def restricted_by(self, commitments: Iterable[Pledge]) -> Configuration:
+        """Return the configuration that a partition without quorum must follow under these stop commitments.
+
+        Fencing counts as disabled, because the other partition does not fence these nodes but waits for them.
+        """
+        options = {**self.options, "no-quorum-policy": policy_within(self.no_quorum_policy, commitments)}
         return replace(self, stonith_enabled=False, options=options)
 
     @property
@@ -120,12 +130,12 @@ class Configuration(Struct, frozen=True):
 
     @property
     def maintenance_mode(self) -> bool:
-        """The operator works on the cluster: nobody is fenced, as by the policy engine."""
+        """True if the whole cluster is in maintenance. No node is fenced then."""
         return bool(boolean(self.options.get("maintenance-mode")))
 
     @property
     def locks_at_shutdown(self) -> bool:
-        """Then the policy engine reads also of nodes that are lost, and not fenced, what runs there."""
+        """True if shutdown-lock is set. The scheduler then also reads the history of lost nodes that are not fenced."""
         return bool(boolean(self.options.get("shutdown-lock")))
 
     def is_in_maintenance(self, node: str) -> bool:
@@ -133,7 +143,7 @@ class Configuration(Struct, frozen=True):
 
 
 class _Structure(NamedTuple):
-    """What resources and constraints come to. See Configuration."""
+    """The fields of Configuration that are computed from resources and constraints."""
 
     stop_chain_ms: int
     probe_ms: int
@@ -147,7 +157,7 @@ class _Structure(NamedTuple):
 
 
 def _structure_of(configuration: etree._Element) -> _Structure:
-    """Most changes are of other sections, and these are dear to read."""
+    """Return the computed fields. They are cached, because they are slow to compute and most changes are elsewhere."""
     sections = [section for section in configuration if section.tag not in OTHER_SECTIONS]
     cut_off = max(1, len(configuration.findall("nodes/node")) // 2)
     return _structure(b"".join(etree.tostring(section, with_tail=False) for section in sections), cut_off)
@@ -173,13 +183,13 @@ def _structure(sections: bytes, cut_off: int) -> _Structure:
 
 
 def read_configuration(configuration: etree._Element) -> Configuration:
-    """From a <configuration> element that the cib has validated. A value it lets pass but that is none is ignored."""
+    """Read a <configuration> element that cib has validated. An option with an invalid value gets its default."""
     if configuration.xpath("crm_config//@id-ref | nodes//@id-ref"):
         configuration = copy.deepcopy(configuration)
         spell_out(configuration)
     options = cluster_options(configuration)
     policies = {word.lower() for word in possible_values(configuration, "no-quorum-policy")}
-    flag, structure = _Flags(options), _structure_of(configuration)
+    flag, structure = _Options(options), _structure_of(configuration)
     return Configuration(
         stonith_enabled=bool(boolean(option_value(options, "fencing-enabled"))),
         fences_off=options.get("fencing-action", options.get("stonith-action")) in ("off", "poweroff"),
@@ -220,7 +230,7 @@ def read_configuration(configuration: etree._Element) -> Configuration:
     )
 
 
-class _Flags:
+class _Options:
     def __init__(self, options: Mapping[str, str]) -> None:
         self.options = options
 
@@ -229,7 +239,7 @@ class _Flags:
         return default if value is None else value
 
     def grace_ms(self) -> int | None:
-        """None for auto, and for what is no time: the safe reading of a mistake."""
+        """Return takeover-grace, or None for auto. An invalid value also means auto, which is the safe choice."""
         value = milliseconds(self.options.get("takeover-grace"))
         return value if value is not None and value >= 0 else None
 

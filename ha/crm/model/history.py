@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Results of the LRM as the status section keeps them: `lrm_rsc_op` elements, and what they say about a resource.
+"""Converts lrmd's results into `lrm_rsc_op` entries of the status, and reads a resource's state from such entries.
 
-The formats of their keys and digests are in `ha.cib.language`, which the scheduler reads them with.
+The formats of keys and digests are in `ha.cib.language`, which the scheduler also uses to read them.
 """
 
 from __future__ import annotations
@@ -55,19 +55,21 @@ COUNTED = ("start", "stop", "promote", "demote", "migrate_to", "migrate_from")
 RELOADS = ("reload", "reload-agent")
 INTERVAL_OF_ONCE = 0
 MAX_EXIT_REASON = 1_000
-"""Characters of an agent's text that the status keeps; the rest is in the log of its node."""
+"""The status keeps this many characters of an agent's exit reason. The node's log has the whole text."""
 
 _NOT_XML = re.compile(NOT_XML)
 
 
-def has_ended(order: RunOperation, result: OperationResult) -> bool:
-    """Whether an order is over when this result of the same resource comes from the same node, which does what it is
-    told in turn. The result may be that of an earlier order for the same operation."""
-    ordered, ended = parse_transition_key(order.user_data), parse_transition_key(result.user_data)
-    if ordered is None or ended is None:
-        return order.operation == result.operation
-    is_later = ended.te_uuid == ordered.te_uuid and ended.transition_id > ordered.transition_id
-    return is_later or ended == ordered
+def has_ended(request: RunOperation, result: OperationResult) -> bool:
+    """Return True if this result, for the same resource and node, shows that the requested operation is over.
+
+    A node runs a resource's operations in order, so a result of a later transition also ends the operation.
+    """
+    requested, ended = parse_transition_key(request.user_data), parse_transition_key(result.user_data)
+    if requested is None or ended is None:
+        return request.operation == result.operation
+    is_later = ended.te_uuid == requested.te_uuid and ended.transition_id > requested.transition_id
+    return is_later or ended == requested
 
 
 def may_change_state(operation: RunOperation) -> bool:
@@ -76,15 +78,15 @@ def may_change_state(operation: RunOperation) -> bool:
 
 
 def target_rc(result: OperationResult) -> int:
-    """What the transition key says was expected; without a key, what the operation means to reach."""
+    """Return the exit code that the transition key expects, or OK if there is no key."""
     key = parse_transition_key(result.user_data)
     return key.target_rc if key is not None else OK
 
 
 def is_failure(result: OperationResult) -> bool:
-    """Whether the outcome is not the expected one. A probe that finds a resource running is one too.
+    """Return True if the result differs from the expected one. That includes a probe that finds a resource running.
 
-    A notification cannot fail: a dead server that cannot be told of its demotion has to be demoted all the same.
+    A notification never counts as failed, because a dead server that cannot be notified must still be demoted.
     """
     if result.status in ("pending", "cancelled") or result.operation == "notify":
         return False
@@ -94,25 +96,24 @@ def is_failure(result: OperationResult) -> bool:
 
 
 def counts_as_failure(result: OperationResult) -> bool:
-    """Whether it raises the fail count. A probe's surprise does not."""
+    """Return True if the result raises the fail count. The unexpected result of a probe does not."""
     return is_failure(result) and (result.interval_ms > 0 or result.operation in COUNTED)
 
 
 def leaves_active(operations: Iterable[Mapping[str, str]]) -> bool:
-    """Whether the last of a resource's operations in the status leaves it running. One under way may, and one after
-    which it is expected."""
+    """Return True if the resource may be active. That includes a pending operation and an expected migration."""
     last = _last(operations)
     return bool(last) and (_outcome(last) not in FINDS_INACTIVE or last.get("crm-debug-origin") == ARRIVAL)
 
 
 def migrated_to(operations: Iterable[Mapping[str, str]]) -> str:
-    """The node to which the last of them has sent the resource; "" if it has not."""
+    """Return the target if the resource's last operation is a successful migrate_to, and otherwise ""."""
     last = _last(operations)
     return last.get("migrate_target", "") if _outcome(last) == ("migrate_to", OK) else ""
 
 
 def is_held(operations: Iterable[Mapping[str, str]]) -> bool:
-    """Whether the last of them shows that an active resource is this node's: it was begun here, or found running."""
+    """Return True if the last operation shows that this node has started the resource or has found it running."""
     operation, rc = _outcome(_last(operations))
     if operation == "monitor":
         return WITHOUT_DEGRADATION.get(rc, rc) in (OK, RUNNING_PROMOTED)
@@ -120,12 +121,14 @@ def is_held(operations: Iterable[Mapping[str, str]]) -> bool:
 
 
 def is_promoted(operations: Iterable[Mapping[str, str]]) -> bool:
-    """Whether the last of an active resource's operations leaves it promoted."""
+    """Return True if the last operation of an active resource leaves it promoted."""
     return _outcome(_last(operations)) in (("promote", OK), ("monitor", RUNNING_PROMOTED))
 
 
 def _last(operations: Iterable[Mapping[str, str]]) -> Mapping[str, str]:
-    """The newest that is not repeated, rather than its copy as the last failure; empty if there is none."""
+    """Return the latest non-recurring entry, or an empty mapping. The entry itself is preferred to its last_failure
+    copy.
+    """
     once = (entry for entry in operations if entry.get("interval", "0") == "0" and not is_ending(entry))
     return max(once, key=lambda entry: (call_id(entry), entry.get("id", "").endswith(LAST)), default={})
 
@@ -136,8 +139,11 @@ def _outcome(entry: Mapping[str, str]) -> tuple[str, int]:
 
 
 def lock_after(result: OperationResult) -> str:
-    """Since when the resource waits for its node's return (option shutdown-lock), "0" when it does no longer; "" when
-    the result says nothing of it. The policy engine gives the moment with the order. (Pacemaker's way.)"""
+    """Return the resource's new shutdown-lock: the Unix time of the lock, "0" to release it, or "" to leave it
+    unchanged.
+
+    As in Pacemaker, the scheduler passes the time in a meta attribute of the action.
+    """
     since = result.meta.get("shutdown_lock", "")
     is_stopped = (result.operation, result.rc) in (("stop", OK), ("monitor", NOT_RUNNING))
     return since if not since or (is_stopped and result.status == "done") else "0"
@@ -148,7 +154,7 @@ def call_id(entry: Mapping[str, str]) -> int:
 
 
 def changed_s(entry: Mapping[str, str]) -> int:
-    """When the result became what it is, in Unix seconds; 0 if the entry does not tell."""
+    """Return the Unix time at which the operation's result last changed, or 0 if the entry has none."""
     return _number(entry, "last-rc-change")
 
 
@@ -157,11 +163,11 @@ def _number(entry: Mapping[str, str], name: str) -> int:
     return int(text) if text.isdecimal() else 0
 
 
-def entries(result: OperationResult, node: str, traits: AgentTraits | None = None) -> list[dict[str, str]]:
-    """The `lrm_rsc_op` elements (as attributes, `id` first) that record a result; empty for what leaves no trace.
+def entries(result: OperationResult, node: str, metadata: AgentTraits | None = None) -> list[dict[str, str]]:
+    """Return the attributes of the `lrm_rsc_op` elements that record a result. Some operations are not recorded.
 
-    A success replaces `R_last_0`, or `R_OP_INTERVAL` for a recurring one. A failure is kept as `R_last_failure_0`
-    beside the last success of a recurring operation; a failed single one is the last operation as well.
+    A success replaces `R_last_0`, or `R_OP_INTERVAL` if it recurs. A failure is stored as `R_last_failure_0`, and also
+    as `R_last_0` if it does not recur.
     """
     name = result.resource.id
     if result.operation in ("notify", "meta-data", "validate-all") or result.status == "cancelled":
@@ -172,57 +178,64 @@ def entries(result: OperationResult, node: str, traits: AgentTraits | None = Non
         ids = [operation_key(name, result.operation, result.interval_ms)]
     else:
         ids = [name + LAST]
-    common = _attributes(result, node, traits)
+    common = _attributes(result, node, metadata)
     found = [{"id": each, **common} for each in ids]
     if ARRIVES_FROM in result.meta:
         found[-1]["crm-debug-origin"] = ARRIVAL
     return found
 
 
-def pending_entry(order: RunOperation, node: str, number: int, now_s: int) -> dict[str, str]:
-    """An operation that is or may be under way. One of a resource that is active does not take the place of what says
-    so."""
-    name = order.resource.id
-    key = operation_key(name, order.operation, order.interval_ms)
+def pending_entry(request: RunOperation, node: str, number: int, now_s: int) -> dict[str, str]:
+    """Return the entry for an operation that may be running.
+
+    A promote or a migrate_to gets an entry of its own, so that it does not replace the entry that shows the resource as
+    active.
+    """
+    name = request.resource.id
+    key = operation_key(name, request.operation, request.interval_ms)
     return {
-        "id": key if order.interval_ms or order.operation in ("promote", "migrate_to") else name + LAST,
+        "id": key if request.interval_ms or request.operation in ("promote", "migrate_to") else name + LAST,
         "operation_key": key,
-        "operation": order.operation,
+        "operation": request.operation,
         "crm-debug-origin": UNDER_WAY,
         "crm_feature_set": FEATURE_SET,
-        "transition-key": order.user_data,
-        "transition-magic": transition_magic(Execution.PENDING, UNKNOWN_RESULT, order.user_data),
+        "transition-key": request.user_data,
+        "transition-magic": transition_magic(Execution.PENDING, UNKNOWN_RESULT, request.user_data),
         "exit-reason": "",
         "on_node": node,
         "call-id": str(number),
         "rc-code": str(UNKNOWN_RESULT),
         "op-status": "-1",
-        "interval": str(order.interval_ms),
+        "interval": str(request.interval_ms),
         "last-rc-change": str(now_s),
         "exec-time": "0",
         "queue-time": "0",
         "op-digest": operation_digest(
-            digested_parameters(order.parameters, order.interval_ms, order.meta.get("timeout"))
+            digested_parameters(request.parameters, request.interval_ms, request.meta.get("timeout"))
         ),
-        **_migration(order.operation, order.meta),
+        **_migration(request.operation, request.meta),
     }
 
 
-def ending_entry(order: RunOperation, node: str, number: int, now_s: int) -> dict[str, str]:
-    """A stop or demote that is under way. The resource may still be what the entry beside it says (P1), but nothing is
-    to be built on that."""
-    entry = pending_entry(order, node, number, now_s)
+def ending_entry(request: RunOperation, node: str, number: int, now_s: int) -> dict[str, str]:
+    """Return the entry for a running stop or demote. It stands beside the last result, which still holds until it
+    succeeds.
+    """
+    entry = pending_entry(request, node, number, now_s)
     return {**entry, "id": entry["operation_key"]}
 
 
 def is_ending(entry: Mapping[str, str]) -> bool:
+    """Return True if the entry is that of a running stop or demote."""
     return entry.get("op-status") == "-1" and entry.get("id", "").endswith(("_stop_0", "_demote_0"))
 
 
 def recorded_task(result: OperationResult) -> str:
-    """The policy engine knows no reload: one that went well is as good as a start with the new parameters, and after
-    one that failed the resource is not what it should be, as after a monitor that failed. (Pacemaker's way.) But what
-    was promoted is still: else another instance would be promoted beside it."""
+    """Return the operation under which a result is recorded, because the scheduler does not read reloads.
+
+    As in Pacemaker, a successful reload is recorded as a start, and a failed one as a monitor. The reload of a promoted
+    instance is recorded as a promote, or the scheduler would promote a second instance.
+    """
     if result.operation not in RELOADS:
         return result.operation
     if result.promoted:
@@ -230,7 +243,7 @@ def recorded_task(result: OperationResult) -> str:
     return "monitor" if is_failure(result) else "start"
 
 
-def _attributes(result: OperationResult, node: str, traits: AgentTraits | None) -> dict[str, str]:
+def _attributes(result: OperationResult, node: str, metadata: AgentTraits | None) -> dict[str, str]:
     status = STATUS_CODES[result.status]
     task = recorded_task(result)
     parameters = digested_parameters(result.parameters, result.interval_ms, result.meta.get("timeout"))
@@ -252,7 +265,7 @@ def _attributes(result: OperationResult, node: str, traits: AgentTraits | None) 
         "queue-time": str(result.queue_ms),
         "op-digest": operation_digest(parameters),
         **_migration(result.operation, result.meta),
-        **_traits_digests(parameters, traits, result.interval_ms),
+        **_metadata_digests(parameters, metadata, result.interval_ms),
     }
 
 
@@ -263,19 +276,19 @@ def _migration(operation: str, meta: Mapping[str, str]) -> dict[str, str]:
     return {**ends, "crm-debug-origin": ANNOUNCED} if ANNOUNCED in meta else ends
 
 
-def _traits_digests(parameters: Mapping[str, str], traits: AgentTraits | None, interval_ms: int) -> dict[str, str]:
-    """op-restart-digest and op-secure-digest, which need the agent's meta-data.
+def _metadata_digests(parameters: Mapping[str, str], metadata: AgentTraits | None, interval_ms: int) -> dict[str, str]:
+    """Return op-restart-digest and op-secure-digest with their parameter lists. Both need the agent's metadata.
 
-    A recurring operation has no op-restart-digest: it is begun anew for any change, its timeout's included.
+    A recurring operation has no op-restart-digest, because any change restarts it.
     """
-    if traits is None:
+    if metadata is None:
         return {}
     found: dict[str, str] = {}
-    if traits.reloads and traits.reloadable and not interval_ms:
-        fixed = name_list(name for name in traits.parameters if name not in traits.reloadable)
+    if metadata.reloads and metadata.reloadable and not interval_ms:
+        fixed = name_list(name for name in metadata.parameters if name not in metadata.reloadable)
         found["op-force-restart"] = fixed
         found["op-restart-digest"] = operation_digest(restart_parameters(parameters, fixed))
-    if private := name_list(sorted({*traits.private, *(n for n in ALWAYS_SECRET if n in traits.parameters)})):
+    if private := name_list(sorted({*metadata.private, *(n for n in ALWAYS_SECRET if n in metadata.parameters)})):
         found["op-secure-params"] = private
         found["op-secure-digest"] = operation_digest(public_parameters(parameters, private))
     return found

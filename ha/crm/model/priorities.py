@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How important what a node runs is, by the meta attribute `priority` of its resources.
+"""The total priority of the resources on a node, for the option priority-fencing-delay.
 
-Source: Pacemaker's option priority-fencing-delay. As there, a promoted instance counts for one more.
+As in Pacemaker, a promoted instance counts one more than its meta attribute `priority`.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from ha.crm.model.status import ResourceRecord
 
 
 def priorities(configuration: etree._Element) -> dict[str, int]:
-    """Of the primitives that have one; rules are not looked at."""
+    """Return the priority of each primitive that has one other than 0. Rules are ignored."""
     known, defaults = templates(configuration), configuration.find("rsc_defaults")
     found = {}
     for top in outermost(configuration):
@@ -28,7 +28,7 @@ def priorities(configuration: etree._Element) -> dict[str, int]:
 
 
 def weight_of(resources: Mapping[str, ResourceRecord], priority: Mapping[str, int]) -> int:
-    """Of what is active among the resources of a node's history."""
+    """Return the sum of the priorities of the active resources in a node's history."""
     return sum(_weights(resources, priority))
 
 

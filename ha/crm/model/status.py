@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The status section as the DC keeps it: who is in, and what ran where.
+"""The DC's copy of the status section: the state and the operation history of each node.
 
-The DC is its only writer (but for transient attributes, which are attrd's), so it holds a copy, changes that, and
-writes what changed. Form: Pacemaker's `node_state`, as in the inputs of its scheduler cases.
+The DC is the only writer of the status, apart from attrd's transient attributes. So it changes its copy, and writes the
+differences to the CIB. The format is Pacemaker's `node_state`.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ JoinState = Literal["member", "pending", "down"]
 
 
 class StatusWrite(NamedTuple):
-    """One write to the cib: delete all that `xpath` selects, or merge `xml` into the status section."""
+    """One write to the CIB: either delete all elements that `xpath` selects, or merge `xml` into the status section."""
 
     operation: Literal["delete-all", "modify"]
     xpath: str
@@ -32,7 +32,7 @@ class StatusWrite(NamedTuple):
 
 
 class Migration(NamedTuple):
-    """A migrate_to that was ordered and has not ended; `entry_id` is that of its lrm_rsc_op."""
+    """A pending migrate_to. `entry_id` is the id of its lrm_rsc_op."""
 
     resource_id: str
     source: str
@@ -43,24 +43,27 @@ class Migration(NamedTuple):
 
 PATHS_AT_ONCE = 16
 PATHS_LENGTH = 4_000
-"""What one write deletes at most; the cib takes no longer XPath."""
+"""One deletion has at most PATHS_AT_ONCE paths with this total length, because cib rejects a longer XPath."""
 
 SHUTDOWN = "shutdown"
-"""The transient attribute by which a node asks to leave (Pacemaker's name)."""
+"""The transient attribute with which a node requests its shutdown, as in Pacemaker."""
 
 MAINTENANCE = "maintenance"
 
 GRACE = "takeover-grace"
-"""Why a node is awaited for a time only."""
+"""The value of the node_state attribute `awaited` while the node's takeover grace is running."""
 
 
 class ResourceRecord(Struct):
-    """`operations`: lrm_rsc_op id -> its attributes. Without any it ran there, and may run there still."""
+    """The history of one resource on one node."""
 
     resource: Resource
     operations: dict[str, dict[str, str]] = {}
+    """The attributes of each lrm_rsc_op, by id. If it is empty, the resource's state is unknown and it may be active.
+    """
     lock: str = ""
-    """Since when it waits for the node's return; "" or "0": it does not."""
+    """The Unix time since which shutdown-lock holds the resource for this node. "" and "0" mean that it is not locked.
+    """
 
     @property
     def is_locked(self) -> bool:
@@ -68,23 +71,26 @@ class ResourceRecord(Struct):
 
 
 class NodeRecord(Struct):
-    """`attributes`: those of node_state but id and uname. `unread`: its history as text, while nobody has asked for
-    its resources: a thousand of them on each of 32 nodes would take a second all at once."""
+    """The node_state of one node."""
 
     id: str
     name: str = ""
     attributes: dict[str, str] = {}
+    """The attributes of the element, except id and uname."""
     known: dict[str, ResourceRecord] = {}
     unread: bytes = b""
+    """The history as XML, until `resources` is first used. Parsing 1,000 resources on 32 nodes at once would take a
+    second.
+    """
     highest_call_id: int = 0
-    """No call id in its history is greater."""
+    """No entry in the history has a higher call id."""
     failed: set[str] = set()
-    """Resources among which all with a last failure are."""
+    """The resources that may have a last_failure entry."""
     transient: bool = False
     shutting_down: bool = False
-    """The attribute `shutdown` may be set: the policy engine takes such a node for one that leaves in good order."""
+    """The attribute `shutdown` may be set, which makes the scheduler assume that the node is shutting down cleanly."""
     maintenance: set[str] = set()
-    """Ids of the transient attributes that put it in maintenance."""
+    """The ids of the transient attributes that put the node in maintenance."""
 
     @property
     def resources(self) -> dict[str, ResourceRecord]:
@@ -122,8 +128,10 @@ class NodeRecord(Struct):
         )
 
     def failures(self) -> Iterator[tuple[str, str]]:
-        """Primitive and operation of those that are neither cleaned up nor recovered from. That a probe found something
-        running is none."""
+        """Yield the primitive id and operation of each failure that is neither cleaned up nor recovered from.
+
+        A probe that found its resource running is not a failure here.
+        """
         resources = self.resources
         for name in sorted(self.failed & resources.keys()):
             operations = resources[name].operations
@@ -143,12 +151,12 @@ class NodeRecord(Struct):
 
     @property
     def is_pending_recovery(self) -> bool:
-        """Out of reach, and what it ran is left where it is, for a time or until it is back."""
+        """True if the node is unreachable and its resources may not be started elsewhere yet."""
         return bool(self.attributes.get("awaited"))
 
     @property
     def is_down(self) -> bool:
-        """Out, and nothing runs there any more."""
+        """True if the node is outside the cluster and known to run nothing."""
         return self.attributes.get("expected") == "down" and not self.is_pending_recovery
 
     @property
@@ -158,7 +166,7 @@ class NodeRecord(Struct):
 
     @property
     def confirmation_reason(self) -> str:
-        """Why what it ran is touched by nobody until it is back or confirmed down; "" if that is not so."""
+        """Why the node's resources are not recovered until it rejoins or is confirmed down, or ""."""
         why = self.attributes.get("awaited", "")
         return "" if why == GRACE else why
 
@@ -168,12 +176,12 @@ class NodeRecord(Struct):
 
     @property
     def is_lost(self) -> bool:
-        """Out, and not known to have left or to be down."""
+        """True if the node is outside the cluster, and has neither shut down cleanly nor been fenced."""
         return not self.in_cluster and self.attributes.get("expected") == "member"
 
 
 def _recovers(entry: Mapping[str, str], failure: Mapping[str, str]) -> bool:
-    """A later start or stop that has succeeded, or the recurring operation itself."""
+    """Return True if the entry is a later success of a start, of a stop, or of the recurring operation that failed."""
     is_the_same = failure.get("interval", "0") != "0" and entry["id"] == failure.get("operation_key")
     return (
         (is_the_same or entry.get("operation") in ("start", "stop"))
@@ -184,18 +192,22 @@ def _recovers(entry: Mapping[str, str], failure: Mapping[str, str]) -> bool:
 
 
 class Status:
-    """A changeable copy; `take_writes` hands out what has to be written to make the cib's equal to it."""
+    """A copy of the status section that tracks its changes. `take_writes` returns the writes that apply them to the
+    CIB.
+    """
 
     def __init__(self) -> None:
         self.nodes: dict[str, NodeRecord] = {}
         self._changed: dict[str, dict[str, set[str]]] = {}
         self._deleted: dict[str, None] = {}
         self._migrating: set[tuple[str, str]] = set()
-        """Nodes and resources among which all migrations are: every probe and stop asks for them."""
+        """The pairs of node and resource that may have a migrate_to. This index spares each probe and stop a full
+        search.
+        """
 
     @classmethod
     def read(cls, section: etree._Element | None) -> Status:
-        """From a <status> element that the cib has validated; None is an empty one."""
+        """Read a <status> element that cib has validated. None gives an empty status."""
         status = cls()
         for state in section.iterfind("node_state") if section is not None else ():
             uname = state.get("uname") or state.get("id") or ""
@@ -218,32 +230,34 @@ class Status:
         return status
 
     def migration_sources(self) -> list[tuple[str, ResourceRecord]]:
-        """The histories that have a migrate_to, ended or not, with their nodes."""
+        """Return the node and the history of each resource that has a migrate_to entry, pending or finished."""
         found = [
-            (node, mine)
+            (node, stored)
             for node, name in sorted(self._migrating)
-            if (mine := self.find(node, name)) is not None
-            and any(entry.get("operation") == "migrate_to" for entry in mine.operations.values())
+            if (stored := self.find(node, name)) is not None
+            and any(entry.get("operation") == "migrate_to" for entry in stored.operations.values())
         ]
-        self._migrating = {(node, mine.resource.id) for node, mine in found}
+        self._migrating = {(node, stored.resource.id) for node, stored in found}
         return found
 
     def migrations(self) -> list[Migration]:
         return [
-            Migration(mine.resource.id, node, entry.get("migrate_target", ""), entry.get("transition-key", ""), number)
-            for node, mine in self.migration_sources()
-            for number, entry in mine.operations.items()
+            Migration(
+                stored.resource.id, node, entry.get("migrate_target", ""), entry.get("transition-key", ""), entry_id
+            )
+            for node, stored in self.migration_sources()
+            for entry_id, entry in stored.operations.items()
             if (entry.get("operation"), entry.get("op-status")) == ("migrate_to", "-1")
         ]
 
     def node(self, uname: str, node_id: str) -> NodeRecord:
-        """The record of a node, made when there is none."""
+        """Return the record of a node, and create it if there is none."""
         if uname not in self.nodes:
             self.nodes[uname] = NodeRecord(id=node_id, name=uname)
         return self.nodes[uname]
 
     def set_state(self, uname: str, attributes: Mapping[str, str]) -> bool:
-        """Whether anything changed."""
+        """Set attributes of a node_state. Return True if any has changed."""
         record = self.nodes[uname]
         if all(record.attributes.get(name) == value for name, value in attributes.items()):
             return False
@@ -252,28 +266,28 @@ class Status:
         return True
 
     def put(self, uname: str, resource: Resource, entries: Iterable[Mapping[str, str]]) -> bool:
-        """Record operations; whether any is new or different."""
+        """Store lrm_rsc_op entries. Return True if any is new or different."""
         record = self.nodes[uname]
-        mine = record.resources.setdefault(resource.id, ResourceRecord(resource))
+        stored = record.resources.setdefault(resource.id, ResourceRecord(resource))
         changed = False
         for entry in entries:
             attributes = dict(entry)
-            number = attributes["id"]
-            if mine.operations.get(number) != attributes:
-                mine.operations[number] = attributes
+            entry_id = attributes["id"]
+            if stored.operations.get(entry_id) != attributes:
+                stored.operations[entry_id] = attributes
                 if attributes.get("operation") == "migrate_to":
                     self._migrating.add((uname, resource.id))
-                if number.endswith(LAST_FAILURE):
+                if entry_id.endswith(LAST_FAILURE):
                     record.failed.add(resource.id)
                 record.highest_call_id = max(record.highest_call_id, call_id(attributes))
-                self._changed.setdefault(uname, {}).setdefault(resource.id, set()).add(number)
+                self._changed.setdefault(uname, {}).setdefault(resource.id, set()).add(entry_id)
                 changed = True
         return changed
 
     def set_lock(self, uname: str, resource_id: str, lock: str) -> None:
-        mine = self.nodes[uname].resources.get(resource_id)
-        if mine is not None and mine.lock != lock:
-            mine.lock = lock
+        stored = self.nodes[uname].resources.get(resource_id)
+        if stored is not None and stored.lock != lock:
+            stored.lock = lock
             self._changed.setdefault(uname, {}).setdefault(resource_id, set())
 
     def find(self, uname: str, resource_id: str) -> ResourceRecord | None:
@@ -288,8 +302,8 @@ class Status:
         self.nodes[uname].shutting_down = True
 
     def drop_operation(self, uname: str, resource_id: str, operation_id: str) -> bool:
-        mine = self.find(uname, resource_id)
-        if mine is None or mine.operations.pop(operation_id, None) is None:
+        stored = self.find(uname, resource_id)
+        if stored is None or stored.operations.pop(operation_id, None) is None:
             return False
         self._delete(f"{_resource_path(uname, resource_id)}/lrm_rsc_op[@id={xpath_literal(operation_id)}]")
         return True
@@ -302,20 +316,20 @@ class Status:
         return True
 
     def mark_unknown(self, uname: str, resource: Resource) -> None:
-        """Whether the node runs it is not known any more: there is an entry without operations."""
+        """Leave an entry without operations for the resource, which means that it may be active on the node."""
         self.nodes[uname].resources.setdefault(resource.id, ResourceRecord(resource))
         self.drop_operations(uname, resource.id)
         self._changed.setdefault(uname, {}).setdefault(resource.id, set())
 
     def drop_operations(self, uname: str, resource_id: str) -> None:
-        """All of a resource; its entry stays."""
+        """Delete all operations of a resource, and keep its empty entry."""
         record = self.nodes[uname].resources[resource_id]
         if record.operations:
             record.operations = {}
             self._delete(f"{_resource_path(uname, resource_id)}/lrm_rsc_op")
 
     def drop_history(self, uname: str) -> bool:
-        """Everything that ran on a node that was fenced."""
+        """Delete the whole history of a node. Return True if it had any."""
         record = self.nodes.get(uname)
         if record is None or not record.resources:
             return False
@@ -334,7 +348,7 @@ class Status:
         return True
 
     def drop_shutdown(self, uname: str) -> bool:
-        """Whether there was one to take back."""
+        """Delete the node's attribute `shutdown`. Return True if it was set."""
         record = self.nodes.get(uname)
         if record is None or not record.shutting_down:
             return False
@@ -351,11 +365,13 @@ class Status:
 
     @property
     def has_changes(self) -> bool:
-        """That are not written yet."""
+        """True if the copy has changes that `take_writes` has not returned yet."""
         return bool(self._changed or self._deleted)
 
     def take_writes(self) -> list[StatusWrite]:
-        """What is not written yet, in the order in which it must be: deletions, then one merge."""
+        """Return the writes for all changes since the last call, in the required order: deletions first, then one
+        merge.
+        """
         writes = [StatusWrite("delete-all", paths, "") for paths in _joined(self._deleted)]
         if self._changed:
             section = etree.Element("status")
@@ -372,13 +388,13 @@ class Status:
         state = etree.SubElement(section, "node_state", {"id": record.id, "uname": uname, **record.attributes})
         lrm = etree.SubElement(etree.SubElement(state, "lrm", {"id": record.id}), "lrm_resources")
         for resource_id in sorted(changed):
-            mine = record.resources.get(resource_id)
-            if mine is None:
+            stored = record.resources.get(resource_id)
+            if stored is None:
                 continue
-            element = etree.SubElement(lrm, "lrm_resource", _resource_attributes(mine))
-            for number in sorted(changed[resource_id]):
-                if number in mine.operations:
-                    etree.SubElement(element, "lrm_rsc_op", mine.operations[number])
+            element = etree.SubElement(lrm, "lrm_resource", _resource_attributes(stored))
+            for entry_id in sorted(changed[resource_id]):
+                if entry_id in stored.operations:
+                    etree.SubElement(element, "lrm_rsc_op", stored.operations[entry_id])
 
     def _delete(self, path: str) -> None:
         self._deleted[path] = None
@@ -409,7 +425,7 @@ def _resource_attributes(record: ResourceRecord) -> dict[str, str]:
 
 
 def _joined(paths: Iterable[str]) -> Iterator[str]:
-    """Many in one XPath: an operator may have the history of 1,000 resources on 32 nodes forgotten in one go."""
+    """Combine paths into few XPath unions, because one cleanup can delete the history of thousands of resources."""
     together: list[str] = []
     for path in paths:
         if len(together) == PATHS_AT_ONCE or sum(map(len, together)) + len(path) > PATHS_LENGTH:
@@ -429,7 +445,7 @@ def _resource_path(uname: str, resource_id: str) -> str:
 
 
 def xpath_literal(text: str) -> str:
-    """An XPath 1.0 expression for a string; one with both kinds of quote has to be put together."""
+    """Return an XPath 1.0 expression for a string. A string with both kinds of quote needs concat()."""
     if "'" not in text:
         return f"'{text}'"
     if '"' not in text:

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How much later than its peers a node that is cut off may know of it; docs/internals/timing.md."""
+"""How much later than its peers a partitioned node may notice the partition. See docs/internals/timing.md."""
 
 from __future__ import annotations
 
 SKEW_DEADTIMES = 2
-"""The cut-off node notices at most one deadtime later than its peers, and ccm there needs a moment: twice is enough."""
+"""A partitioned node notices at most one deadtime later than its peers. The second deadtime leaves time for its ccm."""
 
 HUNG_WORKER_MS = 1_500
-"""One of the cut-off node's workers may hang just then: its deadline of a second, then its successor's start and what
-it has to read and to be told again (half a second: 60 to 250 ms were measured, on a busy machine more)."""
+"""The delay if a worker on the partitioned node hangs at that moment: one second until it is killed, and half a second
+for its replacement to start and reload its state.
+"""

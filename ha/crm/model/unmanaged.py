@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a node that is cut off would leave running, because it is not to be managed, or has failed and blocks.
+"""The resources that a partitioned node may leave running, because they are unmanaged or a failure blocks them.
 
-Promise P1: no takeover grace covers that. Beside the unmanaged resources it is all that hangs together with one by a
-group, an order or a colocation: the stop of one may wait for that of the other. Read generously, as the chain of stops.
+No takeover grace covers such a resource. It also keeps every resource running that is connected to it by a group, an
+ordering or a colocation, because one stop may wait for the other.
+
+The scheduler's model cannot answer this, because it evaluates rules for one node and one moment, and the partitioned
+node may evaluate them differently. Here a setting counts if any rule could make it apply.
 """
 
 from __future__ import annotations
@@ -20,14 +23,14 @@ ENDS = ("first", "then", "rsc", "with-rsc")
 
 
 def left_running(configuration: etree._Element, tied: Mapping[str, frozenset[str]]) -> frozenset[str]:
-    """Ids of primitives."""
+    """Return the ids of the primitives that may be unmanaged, together with those connected to them."""
     known, defaults = templates(configuration), configuration.find("rsc_defaults")
     found = [part.get("id", "") for part in _primitives(configuration) if _is_unmanaged(part, known, defaults)]
     return frozenset[str]().union(*{tied[name] for name in found})
 
 
 def blocking_operations(configuration: etree._Element) -> frozenset[tuple[str, str]]:
-    """Those with on-fail=block, by their primitive and their name; "" for any."""
+    """Return the primitive id and name of each operation with on-fail=block. The name "" stands for all operations."""
     known = templates(configuration)
     by_default = [""] if any(map(_blocks, configuration.iterfind("op_defaults"))) else []
     return frozenset(
@@ -40,7 +43,7 @@ def blocking_operations(configuration: etree._Element) -> frozenset[tuple[str, s
 
 
 def stops_that_may_fail(configuration: etree._Element) -> frozenset[str]:
-    """Ids of primitives whose stop has on-fail=ignore. Without fencing any other one that fails blocks."""
+    """Return the primitives whose stop has on-fail=ignore. Without fencing, any other failed stop blocks."""
     known, found = templates(configuration), set()
     for part in _primitives(configuration):
         stop = part.find(STOP)
@@ -52,7 +55,10 @@ def stops_that_may_fail(configuration: etree._Element) -> frozenset[str]:
 
 
 def _tasks(operation: etree._Element) -> list[str]:
-    """Whose reaction it sets: a demotion takes that of the promoted role's monitor, and "migrate" is both ends."""
+    """Return the operations to which the on-fail of this <op> applies.
+
+    A demote inherits it from the monitor of the promoted role, and "migrate" stands for both halves of a migration.
+    """
     name = operation.get("name", "")
     if name == "monitor" and operation.get("role", "").lower() in ("promoted", "master"):
         return [name, "demote"]
@@ -64,7 +70,9 @@ def _primitives(configuration: etree._Element) -> Iterator[etree._Element]:
 
 
 def ties(configuration: etree._Element) -> dict[str, frozenset[str]]:
-    """For each primitive: itself, and all primitives that hang together with it."""
+    """Return for each primitive its connected component: itself, and all primitives linked to it by groups or
+    constraints.
+    """
     tops, home = {top.get("id", ""): top for top in outermost(configuration)}, homes(configuration)
     together = {name: [name] for name in tops}
     for ends in _links(configuration):
@@ -87,15 +95,15 @@ def _blocks(holder: etree._Element) -> bool:
 
 
 def _is_unmanaged(primitive: etree._Element, known: dict[str, etree._Element], defaults: etree._Element | None) -> bool:
-    """For the scheduler whatever is not true is false."""
+    """Return True if the primitive may be unmanaged or in maintenance. An invalid is-managed counts as false."""
     managed = _nearest(meta_values(primitive, "is-managed", known, defaults))
     in_maintenance = _nearest(meta_values(primitive, "maintenance", known, defaults))
     return not all(is_true(word) or word.lower() == "default" for word in managed) or any(map(is_true, in_maintenance))
 
 
-def _nearest(told: Iterator[list[str]]) -> list[str]:
-    """The words of the first who tells any."""
-    known = ([word for word in words if word.lower() != "#default"] for words in told)
+def _nearest(levels: Iterator[list[str]]) -> list[str]:
+    """Return the values from the first level of inheritance that sets any."""
+    known = ([word for word in words if word.lower() != "#default"] for words in levels)
     return next(filter(None, known), [])
 
 

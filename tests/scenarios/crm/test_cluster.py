@@ -173,7 +173,7 @@ def test_a_clean_leave_needs_no_fence_and_no_grace() -> None:
 
 
 def test_a_node_leaves_only_when_its_lrm_says_so_too() -> None:
-    """The DC may have lost sight of a start; a goodbye would be believed by all (P1)."""
+    """The DC may have lost sight of a start; a leave message would be believed by all."""
     world = cluster("n1", "n2", "n3")
     started = world.nodes["n1"].lrm["A"]["start", 0]
     world.nodes["n3"].lrm["A"] = {("start", 0): replace(started, user_data="9:9:0:x", call_id=9)}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The crmd of any node may be killed between any two of its effects (P4): nothing restarts, nothing runs twice.
+"""The crmd of any node may be killed between any two of its effects: nothing restarts, nothing runs twice.
 
 Each case replays one story and kills one crmd before its n-th effect; rmd starts it again 20 ms later.
 """

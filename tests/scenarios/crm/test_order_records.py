@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What may be active somewhere is in the status before an agent begins, where no fencing makes up for it (P1)."""
+"""Without fencing, a start is recorded in the status before its agent runs (guarantee: single instance)."""
 
 from __future__ import annotations
 

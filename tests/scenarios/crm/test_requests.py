@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What programs ask of the cluster, by any node, and neighbours that are mute, slow or start anew."""
+"""Requests of programs through any node, and local workers that are silent, slow or restarted."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ def test_a_lost_node_that_is_not_confirmed_down_cannot_be_removed_or_cleaned_up(
     world.replies.clear()
     world.ask("n1", crm.Cleanup(request_id="2", only_failed=False))
     assert done(world).rc == 0
-    assert world.operations("n3", "A"), "what it may still run is not forgotten (P1)"
+    assert world.operations("n3", "A"), "what it may still run is not forgotten"
 
 
 def test_clean_up_of_failures_leaves_what_is_well_alone() -> None:

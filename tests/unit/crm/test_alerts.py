@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which alerts arise from what, and who is called with which words."""
+"""Which events cause alerts, and which agents are called with which variables."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How long a crmd that is not DC keeps in mind that a node was fenced."""
+"""How long a crmd that is not the DC remembers that a node was fenced."""
 
 from __future__ import annotations
 

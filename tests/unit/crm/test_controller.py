@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One crmd alone: its states, what it refuses, and garbage from programs and peers."""
+"""One crmd alone: its states, the election, and invalid messages from programs and peers."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the DC writes down of a resource."""
+"""How the DC records the operations of a resource."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""From when on a node counts as lost: the last moment at which any member may have had it in its view."""
+"""The time from which a node counts as lost."""
 
 from __future__ import annotations
 

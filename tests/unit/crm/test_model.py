@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The crmd's values: operation history, the status section, changes, traits."""
+"""The crmd's values: operation history, the status section, changes and agent metadata."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""When the policy engine is asked: at once, but not for each of a stream of changes."""
+"""The scheduler runs at once after a change, but not for each change of a stream."""
 
 from __future__ import annotations
 

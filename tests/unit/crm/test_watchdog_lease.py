@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""When the crmd says that its node's watchdog may be petted, and when it keeps silent."""
+"""When the crmd renews the watchdog lease, and when it lets the lease expire."""
 
 from __future__ import annotations
 

@@ -92,7 +92,7 @@ class Timeline:
         self._affected[resource_id] = promoted or self._affected.get(resource_id, False)
 
     def close(self) -> None:
-        """Leave the rest of the recovery to the node that is the DC."""
+        """Stop tracking the recovery, because another node is the DC and logs the rest of it."""
         self._recovery = Recovery.NONE
 
     # The phases ------------------------------------------------------------------------------------------------------
@@ -104,7 +104,7 @@ class Timeline:
             self._add("view-agreed", detail, event)
 
     def on_decision(self, generation: int, detail: str, *, has_work: bool) -> None:
-        """The last run of the scheduler, which finds nothing more to do, is not a phase."""
+        """Log a scheduler run as a phase, except the final run that finds nothing more to do."""
         is_last_run = not has_work and bool(self.phases) and self.phases[-1].what in ("fenced", "started")
         if self._recovery is Recovery.RUNNING and not is_last_run:
             self._add("decided", detail, log_events.RecoveryDecided(self._context.unix_ms(), generation, has_work))
