@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from ha.cib.language.node_names import node_key
 from ha.client.rehearsal.model import Reason
-from ha.crm.core.fencing import DEFAULT_TIMEOUT_MS
+from ha.crm.core.dc.fencing import DEFAULT_TIMEOUT_MS
 from ha.crm.model.configuration import Configuration
 from ha.crm.model.self_fencing import wait_of
 from ha.machine import Outbox

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Writes the loss of nodes into a CIB, as ccm and the controller would before the scheduler sees it.
 
-The rules are those of `ha.ccm.core.quorum`, `ha.crm.core.fencing` and `ha.crm.core.takeover_grace`.
+The rules are those of `ha.ccm.core.quorum`, `ha.crm.core.dc.fencing` and `ha.crm.core.takeover.verdict`.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from ha.cib.language.values import is_true
 from ha.client.rehearsal.fencing import Fence, Fencer
 from ha.client.rehearsal.model import Reason
 from ha.client.rehearsal.source import Settings
-from ha.crm.core.fencing import RANK_DELAY_DEADTIMES
+from ha.crm.core.dc.fencing import RACE_DELAY_DEADTIMES
 from ha.crm.model.configuration import Configuration
 from ha.pe.core.status.failcounts import base_name
 from ha.pe.simulate.edited_cib import EditedCib
@@ -90,7 +90,7 @@ class Membership:
         fence = loss.fences[peer] = self._fencer.fence(peer, survivors, [peer], quorate=False)
         if isinstance(fence, Reason):
             return False
-        race_ms = RANK_DELAY_DEADTIMES * self._settings.timing.deadtime_ms
+        race_ms = RACE_DELAY_DEADTIMES * self._settings.timing.deadtime_ms
         loss.wait_ms = fence.bound_ms + max(race_ms, self._configuration.priority_fencing_delay_ms)
         cib.set_node(peer, up=False)
         cib.forget_node(peer)
