@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The classic configuration files of Heartbeat: a directive a line, with its value; `#` begins a comment.
+"""Reads Heartbeat's classic configuration files: one directive and its value per line, with `#` for comments.
 
-ha.cf itself has a richer language (`ha.heartbeat.model`); what others need of it, they read so.
+`ha.heartbeat.model` parses the full syntax of ha.cf. Modules that need only a few of its directives use this reader.
 """
 
 from __future__ import annotations
@@ -31,12 +31,12 @@ class Directive(Struct, frozen=True):
 
     @property
     def last_word(self) -> Directive:
-        """The same with only the last word as its value: Heartbeat reads further words in ha.cf as repetitions."""
+        """This directive with only the last word of its value. In ha.cf, each further word overrides the one before."""
         return Directive(self.name, self.value.split()[-1] if self.value else "", self.where)
 
 
 def directives(text: str, source: str) -> Iterator[Directive]:
-    """`name value` lines of a classic Heartbeat file; `#` begins a comment. `source` names the file in errors.
+    """Yield the `name value` lines of a file, without comments. `source` names the file in errors.
 
     Raises ConfigError for a text over MAX_CONFIG_BYTES.
     """

@@ -1,20 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The contract between what decides and what acts.
+"""The interface between the code that decides (cores) and the code that acts (shells).
 
-Every module of the cluster manager decides in a Machine: a pure object that is given one event and the present
-moment, and returns the effects it wants. It reaches no clock, socket, file, process or source of chance. A shell
-(`ha.shell` in production, `ha.sim` under virtual time) owns the world: it turns what happens into events and carries
-the effects out. The same cores run in both.
+Every module of the cluster manager makes its decisions in a Machine: an object that takes one event and the current
+time, and returns a list of effects. It has no access to a clock, socket, file, process or source of random numbers. A
+shell turns what happens into events, and carries out the effects. `ha.shell` does so in production and `ha.sim` under
+virtual time, with the same cores.
 
-Rules of this file
+Rules:
 
-* Effects are carried out in the order of the list, and the lists in the order of the steps. That order is the
-  safety argument: what is listed after a `Persist` is not carried out before the data is on stable storage.
-* A crash may fall between any two effects.
-* Messages to a worker of the same node, and to another node, arrive in the order sent while both ends and both
-  heartbeat workers live. A restarted worker or heartbeat may lose what was under way: whoever needs an answer
-  repeats its request by a timer, and every request can be repeated without harm.
-* An event that a core does not expect is either named in its tables as ignored, or a broken invariant.
+* Effects are carried out in the order of the list, and lists in the order of the steps. Safety depends on this order:
+  an effect that follows a `Persist` is not carried out until the data is on stable storage.
+* A worker may crash between any two effects.
+* Messages to a worker on the same or another node arrive in the order sent, as long as both ends and both heartbeat
+  workers stay alive. A restart may lose messages in flight. A core that needs an answer therefore retries on a timer,
+  and every request must be idempotent.
+* A core either ignores an unexpected event explicitly, or fails an assertion.
 
 Prior art: etcd's raft (`Ready`), h11, TigerBeetle's state machine.
 """
@@ -29,13 +29,13 @@ import msgspec
 from ha.log_events import LogEvent
 
 Instant: TypeAlias = int
-"""Milliseconds of CLOCK_BOOTTIME. Deadlines and leases are reckoned in it and in nothing else."""
+"""A time in milliseconds of CLOCK_BOOTTIME. All deadlines and leases use this clock."""
 
 
 class Message(msgspec.Struct, frozen=True, kw_only=True, tag_field="t"):
-    """What one module says to another. Each module's `msg` derives its own base with a tag such as `cib.Write`.
+    """Base of all messages between modules. Each module's `msg` derives its own base, with tags such as `cib.Write`.
 
-    Decoding ignores unknown fields and refuses unknown types (`ha.ipc.codec`).
+    Decoding ignores unknown fields and rejects unknown types (`ha.ipc.codec`).
     """
 
 
@@ -43,123 +43,127 @@ class Message(msgspec.Struct, frozen=True, kw_only=True, tag_field="t"):
 
 
 class Local(msgspec.Struct, frozen=True, order=True):
-    """A worker of this node, by its module's name: `cib`, `crmd`, `lrmd`, `rmd` ..."""
+    """The address of a worker on this node, by module name: `cib`, `crmd`, `lrmd`, `rmd` ..."""
 
     module: str
 
 
 class Remote(msgspec.Struct, frozen=True, order=True):
-    """A module on a named node, reached through heartbeat. One's own node may be named: heartbeat loops it back."""
+    """The address of a module on a named node, reached through heartbeat. Messages to the local node are looped back."""
 
     node: str
     module: str
 
 
 class Everyone(msgspec.Struct, frozen=True, order=True):
-    """A module on every node that heartbeat knows, this one included, in one order per sender."""
+    """The broadcast address of a module on all nodes that heartbeat knows, including this one. Delivery is FIFO per
+    sender.
+    """
 
     module: str
 
 
 class Members(msgspec.Struct, frozen=True, order=True):
-    """A module on every member of the view, this one included, reached through ccm: in one order per sender, and those
-    that go together into the next view have heard the same before it (docs/internals/cluster-layer.md)."""
+    """The multicast address of a module on all members of the view, including this node, reached through ccm.
+
+    Delivery is FIFO per sender. Members that enter the next view together have received the same messages before it
+    (docs/internals/cluster-layer.md).
+    """
 
     module: str
 
 
 class Client(msgspec.Struct, frozen=True, order=True):
-    """One connection of a program (`cibadmin`, `crm_mon` ...). `serial` is never used twice by one worker.
-
-    `program` is what the peer calls itself; `uid`, `gid` and `pid` are what the kernel says of it (SO_PEERCRED).
-    """
+    """The address of one connection from a client program, such as `cibadmin` or `crm_mon`."""
 
     program: str
+    """The name that the client claims. It is not verified."""
     serial: int
+    """Identifies the connection. One worker process never reuses a serial."""
     uid: int
+    """Like `gid` and `pid`, as reported by the kernel (SO_PEERCRED)."""
     gid: int = -1
     pid: int = 0
 
 
 class Wire(msgspec.Struct, frozen=True, order=True):
-    """A communication medium of the node (only heartbeat uses it), and where on it.
-
-    `medium` names the link as ha.cf does (`ucast lo`, `bcast eth0` ...); `peer` is the medium's own notation of the
-    other end, such as `127.0.0.1:6941`, empty for all who listen.
-    """
+    """The address of a peer on a communication medium. Only heartbeat uses it."""
 
     medium: str
+    """The link as ha.cf names it: `ucast lo`, `bcast eth0` ..."""
     peer: str = ""
+    """The other end in the medium's notation, such as `127.0.0.1:6941`. Empty for a broadcast."""
 
 
 Address: TypeAlias = Local | Remote | Everyone | Members | Client | Wire
 
 
 class Packet(Message, frozen=True, kw_only=True, tag="wire.Packet"):
-    """Bytes as they travel on a Wire. `confirmed`: earlier ones to that peer are known to have arrived."""
+    """The raw bytes that are sent or received on a Wire."""
 
     data: bytes
     confirmed: bool = False
+    """Earlier packets to this peer are known to have arrived."""
 
 
 # Events --------------------------------------------------------------------------------------------------------------
 
 
 class Started(msgspec.Struct, frozen=True):
-    """The first event of every machine.
-
-    `incarnation` is unique to this run of the worker. `seed` feeds what chance the core needs (`random.Random(seed)`).
-    `persisted` holds the last durable data of every name that earlier incarnations gave to `Persist`.
-    """
+    """The first event that every core receives."""
 
     incarnation: str
+    """Unique to this run of the worker."""
     seed: int
+    """The seed for any random numbers that the core needs: `random.Random(seed)`."""
     persisted: Mapping[str, bytes] = {}
+    """The latest durable data, by name, that earlier runs of the worker wrote with `Persist`."""
 
 
 class Wall(msgspec.Struct, frozen=True):
-    """The wall clock, as milliseconds to add to an Instant to get Unix time. Sent after Started and on every change.
+    """Reports the offset of the wall clock: add it to an Instant to get Unix time in milliseconds.
 
-    It decides no lease and no deadline: logs, date rules and failure-timeout are its only uses.
+    It follows Started and every jump of the clock. Only logs, date rules and failure-timeout may use it; leases and
+    deadlines may not.
     """
 
     offset_ms: int
 
 
 class Connected(msgspec.Struct, frozen=True):
-    """The link to a worker of this node stands, after start or after its restart; nothing said before counts."""
+    """The link to a worker on this node is established, at start or after a restart. Earlier messages may be lost."""
 
     peer: Local
 
 
 class Lost(msgspec.Struct, frozen=True):
-    """A worker of this node or a program hung up. A worker comes back: Connected tells when."""
+    """A worker on this node or a client has disconnected. For a worker, Connected follows when it has been restarted."""
 
     peer: Local | Client
 
 
 class Received(msgspec.Struct, frozen=True):
-    """A validated message. `sender` is authentic: the kernel vouches for Local and Client, authkeys for Remote."""
+    """A validated message has arrived. The sender is authenticated: Local and Client by the kernel, Remote by authkeys."""
 
     sender: Local | Remote | Client | Wire
     message: Message
 
 
 class Fired(msgspec.Struct, frozen=True):
-    """An armed timer has run out. Each Arm fires at most once; a timer that was re-armed fires for the last Arm."""
+    """A timer has expired. It fires at most once, for its latest Arm."""
 
     timer: str
 
 
 class Finished(msgspec.Struct, frozen=True):
-    """An Execute or Fence has ended. `outcome` is what the adapter documents for the request's type."""
+    """An Execute or Fence has completed. The type of the request documents its `outcome`."""
 
     operation: str
     outcome: object
 
 
 class Stopping(msgspec.Struct, frozen=True):
-    """The worker was asked to end (SIGTERM). The effects of this step are its last words."""
+    """The worker has received SIGTERM. It carries out the effects of this step, and exits."""
 
 
 Event: TypeAlias = Started | Wall | Connected | Lost | Received | Fired | Finished | Stopping
@@ -174,7 +178,7 @@ class Send(msgspec.Struct, frozen=True):
 
 
 class Reply(msgspec.Struct, frozen=True):
-    """Say something to a program that is connected; without effect when it has hung up."""
+    """Send a message to a connected client. It is dropped if the client has disconnected."""
 
     to: Client
     message: Message
@@ -192,28 +196,30 @@ class Disarm(msgspec.Struct, frozen=True):
 
 
 class Persist(msgspec.Struct, frozen=True):
-    """Replace the durable data of `name` (a file name without a path). Every later effect waits until it is safe.
-
-    `plain`: the file has nothing but the data, as other programs read it. Otherwise it is faster, and needs no room.
-    """
+    """Durably replace the data stored under `name`. All later effects wait until it is on stable storage."""
 
     name: str
+    """A file name without a directory."""
     data: bytes
     plain: bool = False
+    """Write only the data, so that other programs can read the file. The default is faster, and works on a full disk.
+    """
 
 
 class Keep(msgspec.Struct, frozen=True):
-    """Write the file `name`, with nothing in it but the data, when the disk has time for it: nothing waits. Of what is
-    not written yet the newest counts. For what is told again if it is lost."""
+    """Write a plain file in the background, without holding back later effects.
+
+    Of several pending writes to one name, only the newest is made. Use it for data that can be recovered if it is lost.
+    """
 
     name: str
     data: bytes
 
 
 class Execute(msgspec.Struct, frozen=True):
-    """Have an adapter do something that takes time. The adapter is found by the type of `request`.
+    """Start a slow operation in the I/O adapter that serves the type of `request`.
 
-    Ends in exactly one Finished with the same `operation`, unless the worker dies first.
+    Exactly one Finished with the same `operation` follows, unless the worker dies first.
     """
 
     operation: str
@@ -221,7 +227,7 @@ class Execute(msgspec.Struct, frozen=True):
 
 
 class Fence(msgspec.Struct, frozen=True):
-    """Have a fence agent run: an Execute of its own kind, so that tests and checkers can see every one."""
+    """Run a fence agent. It works like Execute, and is a separate type so that tests and checkers can observe fencing."""
 
     operation: str
     request: object
@@ -235,19 +241,19 @@ Level: TypeAlias = Literal["debug", "info", "notice", "warning", "error", "criti
 
 
 class Note(msgspec.Struct, frozen=True):
-    """A fact for the log: one line an operator can act on, state changes as "old => new"."""
+    """Write one line to the log. An operator should be able to act on it; write state changes as "old => new"."""
 
     level: Level
     text: str
     event: LogEvent | None = None
-    """What programs read of this line; they never parse `text`."""
+    """The same fact for programs, which never parse `text`."""
 
 
 Effect: TypeAlias = Send | Reply | Arm | Disarm | Persist | Keep | Execute | Fence | Tickle | Note
 
 
 class Machine(Protocol):
-    """A pure decider. `step` is total over events; `now` never goes back from one step to the next."""
+    """A core: it decides, and does no I/O. `step` accepts every event, and `now` never decreases between steps."""
 
     def step(self, event: Event, now: Instant) -> list[Effect]: ...
 

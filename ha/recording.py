@@ -1,15 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Events and effects as bytes: what a shell writes down, the simulator can replay (`ha.sim.replay`).
+"""The format in which a shell records a core's events and effects, for replay by `ha.sim.replay`.
 
 A recording is a sequence of frames, each a 4-byte big-endian length and a MessagePack body. The first frame is the
-Header; every other one a Step: the Instant, the event, and the effects the machine returned. It is written by the
-shell when HA_RECORD names a directory, and it is complete up to the last whole frame: a process that dies loses at most
-the step it died in.
+Header, and every later one a Step. The shell writes it when HA_RECORD names a directory. It is valid up to its last
+complete frame, so a worker that dies loses at most its current step.
 
-Values travel with the dotted name of their type, because requests and outcomes belong to the modules' own models. Only
-msgspec Structs and enumerations defined below `ha` are read back: a recording can name nothing else.
-
-Pure: no file is touched here.
+Each value is stored with the dotted name of its type, because every module defines its own requests and outcomes. For
+safety, the reader constructs only msgspec Structs and enumerations from the package `ha`.
 """
 
 from __future__ import annotations
@@ -24,22 +21,22 @@ import msgspec
 from ha.machine import Effect, Event, Instant
 
 FORMAT = 1
-"""Grows when an older reader could no longer understand a recording."""
+"""The format version. Increase it when an older reader could no longer read a recording."""
 
 LENGTH_BYTES = 4
 MAX_FRAME_BYTES = 96 * 1024 * 1024
-"""One step with a CIB of the greatest size in its event and its effects. Longer: not a recording of ours."""
+"""Enough for a step with a CIB of the maximum size in its event and its effects. A longer frame is invalid."""
 
 MAX_DEPTH = 60
-"""Nesting of values: messages within messages stay far below it."""
+"""The limit on the nesting of values. Real messages stay far below it."""
 
 
 class RecordingError(ValueError):
-    """The bytes are no recording of ours; the text says where they went wrong."""
+    """A recording is invalid, or a value cannot be recorded."""
 
 
 class Header(msgspec.Struct, frozen=True):
-    """Whose steps follow. `settings` are the keyword arguments that the core's `build` was called with."""
+    """Identifies the recorded worker. `settings` are the keyword arguments of its core's `build` function."""
 
     worker: str
     node: str
@@ -54,7 +51,7 @@ class Step(msgspec.Struct, frozen=True):
 
 
 def frame(entry: Header | Step) -> bytes:
-    """Raises RecordingError for a value of a type that could not be read back."""
+    """Encode one entry with its length. Raises RecordingError for a value of a type that could not be read back."""
     body = msgspec.msgpack.encode(_pack(entry, 0))
     if len(body) > MAX_FRAME_BYTES:
         raise RecordingError(f"a step of {len(body)} bytes is over the limit of {MAX_FRAME_BYTES}")
@@ -62,7 +59,7 @@ def frame(entry: Header | Step) -> bytes:
 
 
 def read(data: bytes) -> Iterator[Header | Step]:
-    """Every whole frame of a recording; a last one that was cut short is left out. Raises RecordingError."""
+    """Yield the entries of a recording, skipping a truncated last frame. Raises RecordingError."""
     offset = 0
     while offset + LENGTH_BYTES <= len(data):
         length = int.from_bytes(data[offset : offset + LENGTH_BYTES])

@@ -22,7 +22,7 @@ _WIDE_ENCODINGS = (
 
 
 class ConfigError(ValueError):
-    """A configuration file cannot be obeyed: the text gives file, line and mistake."""
+    """A configuration file is invalid or unreadable. The message gives the file, the line and the mistake."""
 
 
 def decoded(data: bytes, source: str, max_bytes: int = MAX_CONFIG_BYTES, *, comment: str | None = HASH_COMMENT) -> str:

@@ -50,7 +50,7 @@ def memfd_create(name: str, flags: int = MFD_CLOEXEC) -> int:
 
 def _call_libc(function: str, *arguments: int | bytes) -> int:
     """Call a function of the C library, and raise OSError if it fails."""
-    import ctypes  # costs milliseconds, and most builds of Python never get here
+    import ctypes  # optional in CPython, and most builds never get here
 
     if any(isinstance(value, int) and not -(2**31) <= value < 2**31 for value in arguments):
         raise OverflowError(f"{function}: an argument does not fit a C int")  # truncated, a pid would be another's

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Files that are replaced as a whole: a reader sees the old one or the new one, never a mixture, nor does a power cut.
-Configuration files are read as a whole, too.
+"""Atomic replacement of files, and reading of whole configuration files.
 
-Source: rename(2) is atomic; the folder itself must be synced for the new name to last (fsync(2)).
+A reader sees either the old contents or the new, even after a power cut. rename(2) is atomic, but the new name is
+durable only when the directory has been synced too (fsync(2)).
 """
 
 from __future__ import annotations
@@ -14,20 +14,21 @@ from pathlib import Path
 from ha.saved_text import HASH_COMMENT, MAX_CONFIG_BYTES, ConfigError, decoded
 
 SUFFIX = ".new"
-"""Of the file beside the target in which the new contents are collected."""
+"""The suffix of the temporary file that is written next to the target."""
 
 
 def replace(target: Path, data: bytes, *, mode: int = 0o600, durable: bool = True) -> None:
-    """With `durable` data and name are on stable storage on return; without it a power cut may bring the old file back.
+    """Atomically replace the target with a file that contains `data`.
 
-    Of two writers at a time the last one wins. The target keeps nothing of its former owner and mode. Raises OSError;
-    then the target is as it was.
+    With `durable`, the file is on stable storage on return; without it, a power cut may bring the old file back. Of two
+    concurrent writers, the last one wins. The former owner and mode are not kept. Raises OSError, and then leaves the
+    target unchanged.
     """
     temporary = target.with_name(f"{target.name}.{os.getpid()}{SUFFIX}")
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW | os.O_CLOEXEC, mode)
     try:
         try:
-            os.fchmod(descriptor, mode)  # whatever the umask says
+            os.fchmod(descriptor, mode)  # regardless of the umask
             write_all(descriptor, data)
             if durable:
                 os.fsync(descriptor)
@@ -43,8 +44,11 @@ def replace(target: Path, data: bytes, *, mode: int = 0o600, durable: bool = Tru
 
 
 def exists(path: Path) -> bool:
-    """Raises OSError where that cannot be found out. From Python 3.14 on `Path.exists` says no then, and what lies on
-    a failing disk would count as never written."""
+    """Return True if the path exists. Raises OSError if that cannot be determined.
+
+    Since Python 3.14, `Path.exists` returns False in that case, so a file on a failing disk would count as never
+    written.
+    """
     try:
         path.stat()
     except (FileNotFoundError, NotADirectoryError):
@@ -59,7 +63,7 @@ def write_all(descriptor: int, data: bytes) -> None:
 
 
 def sync_folder(folder: Path) -> None:
-    """The names in it are on stable storage. Raises OSError."""
+    """Flush the entries of a directory to stable storage. Raises OSError."""
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         os.fsync(descriptor)
@@ -68,13 +72,14 @@ def sync_folder(folder: Path) -> None:
 
 
 def drop_oldest(newest: Path, pattern: str, kept: int) -> None:
-    """Of the files like `pattern` beside `newest`, which was just written, `kept` stay. Raises OSError.
+    """Delete all but the `kept` newest files that match `pattern` in the directory of `newest`. Raises OSError.
 
-    Those with a later date than it were written before the clock was set back: they are the oldest.
+    `newest` has just been written. Files with a later date were written before the clock was set back, and count as the
+    oldest.
     """
     now_ns, dated = newest.stat().st_mtime_ns, []
     for path in newest.parent.glob(pattern):
-        with contextlib.suppress(FileNotFoundError):  # another thread makes room, too
+        with contextlib.suppress(FileNotFoundError):  # another thread is deleting files too
             written_ns = path.stat().st_mtime_ns
             dated.append((written_ns <= now_ns, written_ns, path == newest, path))
     for *_, path in sorted(dated)[:-kept]:

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""logd: takes every worker's log lines and is never waited for. Files, syslog, JSON lines on request."""
+"""logd collects the log lines of all workers, and writes them to files or syslog. No worker ever waits for it."""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The process: reads ha.cf's and logd.cf's words on logs, builds core and adapters, runs them in the shell."""
+"""The logd process: reads the log settings from ha.cf and logd.cf, and runs the core with its adapters."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from ha.shell import BeatTimes, run_worker
 from ha.whole_file import config_text
 
 FORMAT_VARIABLE = "HA_LOG_FORMAT"
-"""text or json; goes before the configuration files."""
+"""An environment variable, text or json, that overrides the configuration files."""
 
 EXIT_CONFIG = 78  # sysexits.h: EX_CONFIG
 
@@ -56,7 +56,7 @@ def targets(root: Root, settings: Settings) -> dict[Target, File | Syslog]:
 
 
 def read_settings(root: Root) -> Settings:
-    """ha.cf, then logd.cf, then HA_LOG_FORMAT; later ones go before. Raises ConfigError."""
+    """Read ha.cf, logd.cf and HA_LOG_FORMAT, each overriding the one before. Raises ConfigError."""
     settings = read_ha_cf(config_text(root.ha_cf), str(root.ha_cf), Settings())
     path = root.config_dir / "logd.cf"
     settings = read_logd_cf(config_text(path), str(path), settings)

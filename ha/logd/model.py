@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What the log is to look like: ha.cf, logd.cf, and the lines themselves.
+"""The log settings of ha.cf and logd.cf, the formats of log lines, and the requests of logd's core.
 
 Sources: ha.cf(5) and logd.cf of Heartbeat 3.0.6 (logfile, debugfile, logfacility, debug; logmode, entity ...);
-`logformat json` is our addition. RFC 5424 for syslog's numbers, RFC 3339 for time.
+`logformat json` is an extension. RFC 5424 for syslog's numbers, RFC 3339 for time.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from ha.logd.msg import Record
 from ha.machine import Level
 
 MAX_LINE_CHARACTERS = 8_192
-"""A longer text is cut, and says so."""
+"""A longer text is truncated, and its full length is appended."""
 
 MAX_NAME_CHARACTERS = 64
 
@@ -46,12 +46,12 @@ FACILITIES: dict[str, int] = {
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """Paths are those of the files, still without the node's root; "" for none."""
+    """The log settings. File paths do not include the node's root directory, and "" disables a file."""
 
     logfile: str = "/var/log/heartbeat/ha-log"
     debugfile: str = "/var/log/heartbeat/ha-debug"
     facility: str = ""
-    """A name of FACILITIES; "" for no syslog."""
+    """A key of FACILITIES, or "" to disable syslog."""
     format: Format = "text"
     level: Level = "info"
     mode: int = 0o640
@@ -62,7 +62,7 @@ _UNUSED_OF_LOGD_CF = frozenset({"entity", "syslogprefix", "useapphbd", "sendqlen
 
 
 def read_ha_cf(text: str, source: str, settings: Settings) -> Settings:
-    """The directives of the log; all others are heartbeat's to judge. Raises ConfigError."""
+    """Return the settings updated by the log directives of ha.cf, ignoring all others. Raises ConfigError."""
     for directive in (line.last_word for line in directives(text, source) if line.value):
         value, where = directive.value, directive.where
         match directive.name:
@@ -80,7 +80,7 @@ def read_ha_cf(text: str, source: str, settings: Settings) -> Settings:
 
 
 def read_logd_cf(text: str, source: str, settings: Settings) -> Settings:
-    """Every directive is ours here: an unknown one is a mistake. Raises ConfigError."""
+    """Return the settings updated by logd.cf. Raises ConfigError, also for an unknown directive."""
     for directive in directives(text, source):
         value, where = directive.value, directive.where
         match directive.name:
@@ -129,7 +129,7 @@ def _mode(value: str, where: str) -> int:
 
 
 def stamp(at_ms: int) -> str:
-    """Unix milliseconds as RFC 3339 in UTC: the logs of all nodes sort together, whatever their time zones."""
+    """Format Unix milliseconds as RFC 3339 in UTC, so that the logs of nodes in different time zones sort together."""
     try:
         return datetime.fromtimestamp(at_ms / 1000, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
     except (OverflowError, ValueError, OSError):
@@ -137,7 +137,7 @@ def stamp(at_ms: int) -> str:
 
 
 def text_line(record: Record) -> str:
-    """One line, without its end: control characters are shown as escapes."""
+    """Format the record as one line of text, without a newline. Control characters are escaped."""
     name = printable(record.module)[:MAX_NAME_CHARACTERS]
     node = printable(record.node)[:MAX_NAME_CHARACTERS]
     line = f"{stamp(record.at_ms)} {node} {name}[{record.pid}]: {record.level}: {shortened(printable(record.text))}"
@@ -172,7 +172,7 @@ def json_line(record: Record) -> str:
 
 
 def syslog_line(record: Record, facility: str) -> str:
-    """As the local syslog socket takes it: priority, tag, text (RFC 3164, section 4.1)."""
+    """Format the record for the local syslog socket: priority, tag and text (RFC 3164, section 4.1)."""
     priority = FACILITIES[facility] * 8 + SEVERITY[record.level]
     name = printable(record.module)[:MAX_NAME_CHARACTERS]
     return f"<{priority}>ha-{name}[{record.pid}]: {record.level}: {shortened(printable(record.text))}"
@@ -195,15 +195,15 @@ class Write(msgspec.Struct, frozen=True):
 
 
 class Written(msgspec.Struct, frozen=True):
-    """All lines are with the kernel."""
+    """All lines have been passed to the kernel. They are not synced."""
 
 
 class ReopenFiles(msgspec.Struct, frozen=True):
-    """Close and open the files. Outcome: Written."""
+    """Close and reopen the log files. Outcome: Written."""
 
 
 class Collect(msgspec.Struct, frozen=True):
-    """Put this node's evidence of the last `seconds` into one archive. Outcome: Collected."""
+    """Run `ha report` for the last `seconds` on this node. Outcome: Collected."""
 
     seconds: int
     logs_only: bool
@@ -211,7 +211,7 @@ class Collect(msgspec.Struct, frozen=True):
 
 
 class Collected(msgspec.Struct, frozen=True):
-    """What `ha report -` has written, or the trouble with it, as a sentence."""
+    """The archive that `ha report` has written, or in `trouble` the reason why there is none."""
 
     archive: bytes = b""
     trouble: str = ""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One line for the log, and the orders logd takes."""
+"""logd's messages: log records, and requests for log levels and reports."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import ha.machine
 from ha.machine import Level
 
 RECORDS_SOCKET = "logd-records"
-"""Root.socket of this name takes Record as datagrams; programs dial the stream socket `logd`."""
+"""The name of the datagram socket for Record messages. Clients connect to the stream socket `logd` instead."""
 
 
 class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"logd.{name}"):
@@ -17,33 +17,32 @@ class Message(ha.machine.Message, frozen=True, kw_only=True, tag=lambda name: f"
 
 
 class Record(Message, frozen=True, kw_only=True):
-    """One line from a worker: a datagram to logd, never waited for.
-
-    `at_ms` is Unix time in milliseconds, `boot_ms` the Instant. `dropped` counts the lines lost before this one
-    because the socket was full.
-    """
+    """One log line, which a worker sends to logd as a datagram without waiting."""
 
     at_ms: int
+    """Unix time in milliseconds."""
     boot_ms: int
+    """The same moment as an Instant."""
     module: str
     node: str
     pid: int
     level: Level
     text: str
     dropped: int = 0
+    """How many lines before this one were lost because the socket was full."""
     event: dict[str, Any] | None = None
     """From `ha.log_events.fields_of`. logd stores it unchecked, because the worker may be of a later release."""
 
 
 class SetLevel(Message, frozen=True, kw_only=True):
-    """From a program: write lines of `module` ("" = all) from `level` on. Answered by Levels."""
+    """Set the lowest level that is logged for `module`, or for all modules if it is "". Answered by Levels."""
 
     module: str = ""
     level: Level
 
 
 class GetLevels(Message, frozen=True, kw_only=True):
-    """Answered by Levels."""
+    """Request the log levels and the counts of dropped lines. Answered by Levels."""
 
 
 class Levels(Message, frozen=True, kw_only=True):
@@ -52,13 +51,14 @@ class Levels(Message, frozen=True, kw_only=True):
 
 
 class Reopen(Message, frozen=True, kw_only=True):
-    """From logrotate's script (or SIGHUP): close and open the files again."""
+    """Reopen the log files after a rotation. Sent by logrotate's script, or caused by SIGHUP."""
 
 
 class GetEvidence(Message, frozen=True, kw_only=True):
-    """From a program, and from its logd to the one on `node`: what that has to show of the last `seconds`.
+    """Request a part of the `ha report` archive of `node`, covering the last `seconds`.
 
-    Answered by EvidencePart. To be repeated until that has data, and then with the offset of the next part.
+    A client sends it to the local logd, which forwards it. The client repeats it until the answer, an EvidencePart, has
+    data, and then requests the next offset.
     """
 
     request_id: str
@@ -69,12 +69,13 @@ class GetEvidence(Message, frozen=True, kw_only=True):
 
 
 class EvidencePart(Message, frozen=True, kw_only=True):
-    """`total` bytes are the archive of `ha report`, `data` is what stands at `offset`. While it is still being made
-    `total` is 0. `trouble` says why there will be none."""
+    """One part of a node's `ha report` archive: `data` holds the bytes from `offset` on."""
 
     request_id: str
     node: str
     offset: int = 0
     total: int = 0
+    """The size of the whole archive in bytes, or 0 while it is being collected."""
     data: bytes = b""
     trouble: str = ""
+    """If not empty, the reason why there will be no archive."""

@@ -1,13 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Runs one Machine as a process: owns its time, sockets, timers, durable data and log.
+"""Runs one core as a process, and provides its clock, sockets, timers, durable data and log.
 
-loop      one turn: wait, gather events, step the machine, carry out effects, beat
-links     unix-socket links to other workers and to programs
-durable   Persist: data safe on disk before any later effect; Keep: written aside
-pair_file its files: two versions in one, written in place
-threads   what may block, beside the loop
-beats     the beat to apphbd, from the loop itself
-adapters  what an io adapter must offer
+worker     the main loop: takes events, steps the core, sends heartbeats to apphbd
+effects    carries out the core's effects, in order
+loop       the event loop that adapters use: descriptors, calls, threads, log
+timers     named timers and delayed calls
+adapters   the interface of an I/O adapter
+links      Unix-socket connections to other workers and to clients
+durable    storage for Persist and Keep
+pair_file  a file format with two slots, for fast durable writes
+threads    a pool for blocking calls
+beats      heartbeats to apphbd
+long_work  heartbeats during long steps
+recorder   records all steps when HA_RECORD is set
 """
 
 from __future__ import annotations
@@ -34,8 +39,8 @@ def run_worker(
     beat: BeatTimes | None = None,
     settings: Mapping[str, Any] | None = None,
 ) -> int:
-    """Run until SIGTERM; returns the exit status. A failed assertion or unforeseen exception ends the process.
+    """Run the core until SIGTERM, and return the exit status. Any unexpected exception ends the process.
 
-    `settings` are what the machine was built from: a recording (HA_RECORD) begins with them, to be replayed by.
+    `settings` are the arguments that the core was built with. A recording (HA_RECORD) stores them for the replay.
     """
     return Worker(Loop(worker, root), machine, adapters, beat or BeatTimes(), settings or {}).run()

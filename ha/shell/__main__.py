@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One worker alone in the foreground, to look at it: python -m ha.shell ha.cib.daemon:main --root DIR."""
+"""Run a single worker in the foreground, for debugging: python -m ha.shell ha.cib.daemon:main --root DIR."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What an io adapter must offer: it touches one kind of device and decides nothing."""
+"""The interface of an I/O adapter, which performs one kind of I/O for a core and makes no decisions."""
 
 from __future__ import annotations
 
@@ -15,18 +15,18 @@ class Adapter(Protocol):
     requests: tuple[type, ...]
 
     def open(self, loop: Loop) -> None:
-        """Called once, before the machine's first event."""
+        """Prepare for requests. Called once, before the core's first event."""
 
     def execute(self, operation: str, request: object) -> None:
-        """Begin; must not block. Ends in exactly one `loop.finish(operation, outcome)`."""
+        """Start the operation without blocking. It must end in exactly one `loop.finish(operation, outcome)`."""
 
     def close(self) -> None:
-        """Called once, when the worker ends in good order."""
+        """Release resources. Called once, when the worker shuts down cleanly."""
 
 
 @runtime_checkable
 class MediumAdapter(Protocol):
-    """An adapter that also carries Packets on Wires and posts what it Received from them (heartbeat only)."""
+    """An adapter that also sends Packets on Wires, and posts those that arrive as Received. Only heartbeat has one."""
 
     def send(self, to: Wire, packet: Packet) -> None:
-        """Hand the packet to the medium; an error is the medium's to note, a lost packet the protocol's to repair."""
+        """Send the packet. Errors are logged, not raised: the protocol retransmits lost packets."""

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The worker's beat: sent by the loop after it has dealt with events, and during long steps by `long_work`.
+"""The heartbeats by which a worker shows apphbd that it is not hung.
 
-The first, which reports that the worker is ready, is a datagram to apphbd. Later ones are words in shared memory, for
-which nobody wakes up.
+The first heartbeat, which also reports the worker as ready, is a datagram. Later ones are timestamps in shared memory,
+so they wake no other process.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from ha.machine import Instant
 
 
 class BeatTimes(Struct, frozen=True):
-    """How often a worker promises to beat, when it is late, and when it is hung (design section 11: 1 s by default).
+    """The heartbeat interval of a worker, and the silences after which it counts as late and as hung.
 
-    A healthy loop is silent for no longer than the interval, so it may stand still for more than half of its deadline
-    before it is taken for hung.
+    A healthy worker is silent for at most the interval, so it can stall for more than half of its deadline without
+    being declared hung.
     """
 
     interval_ms: int = 400
@@ -40,17 +40,22 @@ PROFILE_BEATS = {
     "fast": BeatTimes(interval_ms=120, warntime_ms=210, deadline_ms=300),
     "vm": BeatTimes(),  # a pause of the whole guest stalls apphbd too, which then extends the deadlines
 }
-"""By ha.cf's `profile`, for workers whose hang must be found as fast as the profile promises."""
+"""The times for each `profile` in ha.cf, for workers whose hang must be detected as fast as that profile requires."""
 
 
 RETRY_MS = 20
-"""A beat for which the line had no room, because apphbd reads nothing just now, comes again after this, then after
-twice as long and so on: two such beats in a row must not look like a worker that hangs."""
+"""The first delay before resending a heartbeat that did not fit into the socket. It doubles with each attempt.
+
+Without retries, two dropped heartbeats in a row would look like a hang.
+"""
 
 
 class Beater:
-    """Without a line (a worker that rmd did not start) nobody is told. `page` is a descriptor; without it every beat is
-    a datagram."""
+    """Sends the heartbeats of one worker.
+
+    `line` is the socket to apphbd, or None if rmd did not start the worker. `page` is the descriptor of the shared
+    memory; without it, every heartbeat is a datagram.
+    """
 
     def __init__(self, worker: str, line: socket.socket | None, times: BeatTimes, page: int | None = None) -> None:
         self.times = times
@@ -63,18 +68,19 @@ class Beater:
         self._line = line
         self._retry_ms = RETRY_MS
         self.due: Instant = 0
-        self.welcome: Instant = 0
-        """A loop that is awake from then on beats already, so that it need not wake up for it."""
+        """When the loop must wake up for the next heartbeat."""
+        self.earliest: Instant = 0
+        """From this time on, a loop that is awake anyway sends the heartbeat early, which saves a wake-up."""
 
     def beat(self, now: Instant) -> None:
-        # Who wakes up for its beat does so at the same moment as all others of its interval.
+        # Align wake-ups, so that all workers with the same interval wake up together.
         interval_ms = self.times.interval_ms
         self.due = now + interval_ms if now < self.due else (now // interval_ms + 1) * interval_ms
         if self._pulse is not None:
             self._pulse.beat(now)
             if self._is_ready:
                 return
-        self.welcome = self.due - interval_ms // 4
+        self.earliest = self.due - interval_ms // 4
         taken = self._send(
             Beat(
                 module=self._worker,
@@ -91,21 +97,22 @@ class Beater:
             self._is_ready = True
             self._retry_ms = RETRY_MS
             if self._pulse is not None:
-                self.welcome = 0  # from now on it costs nothing
+                self.earliest = 0  # a heartbeat in shared memory is cheap enough for every turn
         else:
-            self.due = self.welcome = min(self.due, now + self._retry_ms)
+            self.due = self.earliest = min(self.due, now + self._retry_ms)
             self._retry_ms *= 2
 
     def beat_within_step(self, now: Instant) -> None:
-        """Write only the word in shared memory, which is safe from any thread."""
+        """Write only the timestamp in shared memory, which is safe from any thread."""
         if self._pulse is not None and self._is_ready:
             self._pulse.beat(now)
 
     def goodbye(self) -> None:
+        """Report a clean exit to apphbd."""
         self._send(Goodbye(module=self._worker, pid=os.getpid()))
 
     def _send(self, message: Beat | Goodbye) -> bool:
-        """False when the line is full."""
+        """Send the message to apphbd. Return False if the socket is full."""
         if self._line is None:
             return True
         try:
@@ -113,5 +120,5 @@ class Beater:
         except BlockingIOError:
             return False
         except ConnectionRefusedError:
-            return True  # rmd has ended, and with it this worker ends
+            return True  # rmd has exited, so this worker is about to exit too
         return True

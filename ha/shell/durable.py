@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Durable data of a worker: each name a file in the worker's folder whose last version survives a power cut."""
+"""The durable data of a worker: one file per name in the worker's directory, safe against power cuts."""
 
 from __future__ import annotations
 
@@ -15,20 +15,18 @@ from ha.shell.loop import Loop
 from ha.shell.pair_file import PairFile
 
 MAX_PAIR_BYTES = 5 * MAX_PERSISTED_BYTES
-"""Two places with room for twice as much."""
+"""The size limit of a pair file: two slots, each with space for twice the data."""
 
 KEEP_RETRY_MS = 1_000
-"""After a Keep that failed."""
+"""The delay before a failed Keep is retried."""
 
 
 class DurableError(RuntimeError):
-    """The state of an earlier run cannot be read; the text names the file."""
+    """The state of an earlier run cannot be read. The message names the file."""
 
 
 def load(folder: Path) -> dict[str, bytes]:
-    """Everything that was persisted, by name, in the order of the names. An absent folder is an empty state.
-
-    Raises DurableError, OSError."""
+    """Return all persisted data, sorted by name. A missing directory is an empty state. Raises DurableError, OSError."""
     if not whole_file.exists(folder) or not folder.is_dir():
         return {}
     state: dict[str, bytes] = {}
@@ -48,14 +46,14 @@ def load(folder: Path) -> dict[str, bytes]:
 
 
 class Store:
-    """Carries out Persist, one at a time."""
+    """Writes the files of Persist effects, one at a time."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._pairs: dict[str, PairFile] = {}
 
     def save(self, effect: Persist) -> None:
-        """On return the data is on stable storage. Raises OSError."""
+        """Write the data, and return when it is on stable storage. Raises OSError."""
         name, data = effect.name, effect.data
         assert "/" not in name and not name.endswith((whole_file.SUFFIX, pair_file.SUFFIX)), name
         assert len(data) <= MAX_PERSISTED_BYTES, f"{name}: {len(data)} bytes would not be read back"
@@ -69,7 +67,7 @@ class Store:
 
 
 class Keeper:
-    """Carries out Keep: one file at a time, the newest data of each, again until it works."""
+    """Writes the files of Keep effects in the background: one at a time, with the newest data, retrying on errors."""
 
     def __init__(self, loop: Loop, store: Store) -> None:
         self._loop = loop
@@ -81,23 +79,23 @@ class Keeper:
     def keep(self, effect: Keep) -> None:
         self._waiting[effect.name] = effect.data
         if not self.busy:
-            self._next()
+            self._write_next()
 
-    def _next(self) -> None:
+    def _write_next(self) -> None:
         self.busy = bool(self._waiting)
         if not self.busy:
             return
         name = next(iter(self._waiting))
         data = self._waiting.pop(name)
         save = partial(self._store.save, Persist(name, data, plain=True))
-        self._loop.threads.run(save, partial(self._written, name, data))
+        self._loop.threads.run(save, partial(self._on_written, name, data))
 
-    def _written(self, name: str, data: bytes, outcome: object) -> None:
+    def _on_written(self, name: str, data: bytes, outcome: object) -> None:
         if not isinstance(outcome, OSError):
-            self._next()
+            self._write_next()
             return
         self._waiting.setdefault(name, data)
         now = self._loop.now()
         if self._trouble.goes_on(now):
             self._loop.note("error", f"cannot write {name}: {outcome.strerror}; retrying until it succeeds")
-        self._loop.call_at(now + KEEP_RETRY_MS, self._next)
+        self._loop.call_at(now + KEEP_RETRY_MS, self._write_next)

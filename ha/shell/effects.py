@@ -39,11 +39,11 @@ from ha.shell.adapters import Adapter, MediumAdapter
 from ha.shell.links import Switchboard
 from ha.shell.loop import Loop
 
-ACTS = (Persist, Execute, Fence)
-"""Effects that change the world by themselves: what was said before has left by then."""
+EXTERNAL_EFFECTS = (Persist, Execute, Fence)
+"""Effects that change the outside world directly. Earlier messages are flushed before one of them starts."""
 
 PERSIST_RETRY_MS = 500
-"""After a failed write of durable data. The worker's effects wait meanwhile: nothing unsafe is said."""
+"""The delay before a failed Persist is retried. Later effects wait meanwhile, so nothing unsafe is sent."""
 
 
 class EffectQueue:
@@ -74,11 +74,11 @@ class EffectQueue:
         self._carry_out()
 
     def _carry_out(self) -> None:
-        """In order. What is said between two acts leaves together."""
+        """Carry out queued effects until a Persist blocks. Messages between two EXTERNAL_EFFECTS are sent as one batch."""
         self._progress.reached(ACTING, len(self._effects))
         while self._effects and self._persisting is None:
             effect = self._effects.popleft()
-            if isinstance(effect, ACTS):
+            if isinstance(effect, EXTERNAL_EFFECTS):
                 self._board.flush()
             match effect:
                 case Send(to, message):
@@ -119,12 +119,12 @@ class EffectQueue:
 
     def _persist(self, effect: Persist) -> None:
         self._persisting = effect
-        self._loop.threads.run(partial(self._store.save, effect), self._persisted)
+        self._loop.threads.run(partial(self._store.save, effect), self._on_persisted)
 
-    def _persisted(self, outcome: object) -> None:
+    def _on_persisted(self, outcome: object) -> None:
         assert self._persisting is not None
         if isinstance(outcome, OSError):
-            self._persist_failed(outcome)
+            self._retry_persist(outcome)
             return
         if self._persist_trouble.is_over():
             self._loop.note(
@@ -133,7 +133,7 @@ class EffectQueue:
         self._persisting = None
         self._carry_out()
 
-    def _persist_failed(self, error: OSError) -> None:
+    def _retry_persist(self, error: OSError) -> None:
         assert self._persisting is not None
         effect = self._persisting
         if self._persist_trouble.goes_on(self._loop.now()):

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Links over unix sockets: this worker dials some workers, listens for others and for programs.
+"""The Unix-socket connections of a worker: it connects to some workers, and accepts other workers and clients.
 
-A link is a stream with a queue of what could not be sent yet. The switchboard keeps one link per worker and one per
-program, redials for ever, and tells the loop what happened through four calls.
+The switchboard keeps one link per worker and one per client, and reconnects without limit. It posts Connected, Received
+and Lost events for the core.
 """
 
 from __future__ import annotations
@@ -35,21 +35,21 @@ from ha.machine import Client, Connected, Instant, Level, Local, Lost, Message, 
 from ha.shell.loop import Loop
 
 REDIAL_MS = 10
-"""A worker that is not there is dialled again this soon: rmd has it back in about that time."""
+"""The delay before reconnecting to an absent worker. rmd restarts a worker in about this time."""
 
 REDIAL_REFUSED_MS = 1_000
-"""One that refused this worker is given time to be replaced by a version that does not."""
+"""The delay before reconnecting to a worker that refused the link, which may be about to be upgraded."""
 
 
 class Outgoing(Struct):
-    """Frames not sent yet, and how many bytes they are."""
+    """The frames that are queued for a disconnected worker, and their total size in bytes."""
 
     frames: deque[bytes]
     size: int = 0
 
 
 class Link(MessageStream):
-    """One stream. `peer` is None until the hello is done."""
+    """One connection. `peer` is None until the handshake is complete."""
 
     def __init__(self, board: Switchboard, stream: socket.socket, *, limit: int, max_queued: int) -> None:
         super().__init__(board.loop, stream, limit=limit, max_queued=max_queued)
@@ -74,11 +74,11 @@ class Link(MessageStream):
         self.board.gone(self, reason)
 
     def misspoke(self, text: str) -> None:
-        self.board.complain(f"link to {self.name} closed: {text}")
+        self.board.log_peer_error(f"link to {self.name} closed: {text}")
 
 
 class Switchboard:
-    """All links of one worker."""
+    """Opens, accepts and identifies the links of one worker, and routes outgoing messages to them."""
 
     def __init__(self, loop: Loop, incarnation: str) -> None:
         self.worker = loop.worker
@@ -87,8 +87,8 @@ class Switchboard:
         self.loop = loop
         self.workers: dict[str, Link] = {}
         self.programs: dict[int, Link] = {}
-        self._strangers: dict[Link, Instant] = {}
-        """Who has not said Hello yet, in the order in which they came, and until when each is waited for."""
+        self._unidentified: dict[Link, Instant] = {}
+        """Accepted links that have not sent Hello yet, oldest first, with their deadlines."""
         self._dialling: set[Link] = set()
         self._waiting: dict[str, Outgoing] = {name: Outgoing(deque()) for name in DIALS.get(loop.worker, ())}
         self._sweep_is_due = False
@@ -96,7 +96,7 @@ class Switchboard:
         self._serial = 0
         self._dropped: set[str] = set()
         self._listener: Listener | None = None
-        self._complaints = Moderation("links refused or closed")
+        self._peer_errors = Moderation("links refused or closed")
 
     # Opening and closing ---------------------------------------------------------------------------------------------
 
@@ -111,29 +111,29 @@ class Switchboard:
 
     def _listen(self) -> None:
         if self.worker in PROGRAMS_MAY_DIAL or any(self.worker in heard for heard in DIALS.values()):
-            self._listener = Listener(self.root.socket(self.worker), self.loop, self._take_in, MAX_LINKS)
+            self._listener = Listener(self.root.socket(self.worker), self.loop, self._on_accepted, MAX_LINKS)
 
-    def _take_in(self, stream: socket.socket) -> None:
-        if len(self._strangers) + len(self._dialling) + len(self.programs) + len(self.workers) >= MAX_LINKS:
-            self.complain(f"refused a new link: the limit is {MAX_LINKS}")
+    def _on_accepted(self, stream: socket.socket) -> None:
+        if len(self._unidentified) + len(self._dialling) + len(self.programs) + len(self.workers) >= MAX_LINKS:
+            self.log_peer_error(f"refused a new link: the limit is {MAX_LINKS}")
             stream.close()
             return
         link = Link(self, stream, limit=MAX_HELLO_BYTES, max_queued=MAX_QUEUED_BYTES)
         until = self.loop.now() + HELLO_TIMEOUT_MS
-        self._strangers[link] = until
-        # One timer for all: of a flood of strangers nothing is left behind when they have gone.
+        self._unidentified[link] = until
+        # All links share one timer, so a flood of short connections leaves no timers behind.
         if not self._sweep_is_due:
             self._sweep_is_due = True
-            self.loop.call_at(until, self._sweep)
+            self.loop.call_at(until, self._close_silent_links)
 
-    def _sweep(self) -> None:
-        """Show those the door who have said no Hello for too long."""
+    def _close_silent_links(self) -> None:
+        """Close the links that have not sent Hello in time."""
         now = self.loop.now()
-        for link in [link for link, until in self._strangers.items() if until <= now]:
+        for link in [link for link, until in self._unidentified.items() if until <= now]:
             link.close("the peer did not send Hello")
-        self._sweep_is_due = bool(self._strangers)
-        if self._strangers:
-            self.loop.call_at(next(iter(self._strangers.values())), self._sweep)
+        self._sweep_is_due = bool(self._unidentified)
+        if self._unidentified:
+            self.loop.call_at(next(iter(self._unidentified.values())), self._close_silent_links)
 
     def _dial(self, name: str) -> None:
         stream = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
@@ -148,15 +148,15 @@ class Switchboard:
         self._dialling.add(link)
         link.send(Hello(protocol=PROTOCOL, kind="worker", name=self.worker, incarnation=self.incarnation))
 
-    # What arrives ----------------------------------------------------------------------------------------------------
+    # Receiving -------------------------------------------------------------------------------------------------------
 
     def arrived(self, link: Link, message: Message) -> None:
         if link.peer is not None:
             self._post_received(link.peer, message)
         elif link.dialled:
-            self._welcomed(link, message)
+            self._on_welcome(link, message)
         else:
-            self._introduced(link, message)
+            self._on_hello(link, message)
 
     def _post_received(self, peer: Local | Client, message: Message) -> None:
         if isinstance(message, Deliver) and peer in ground.CARRIERS:
@@ -170,7 +170,7 @@ class Switchboard:
         else:
             self.loop.post(Received(peer, message))
 
-    def _welcomed(self, link: Link, message: Message) -> None:
+    def _on_welcome(self, link: Link, message: Message) -> None:
         if not isinstance(message, Welcome):
             reason = (
                 message.reason if isinstance(message, Refused) else f"expected Welcome, got {type(message).__name__}"
@@ -179,12 +179,12 @@ class Switchboard:
             link.redial_ms = REDIAL_REFUSED_MS
             link.close(reason)
             return
-        self._become_worker(link, link.dialled)
+        self._register_worker(link, link.dialled)
 
-    def _introduced(self, link: Link, message: Message) -> None:
+    def _on_hello(self, link: Link, message: Message) -> None:
         reason = self._refusal(link, message)
         if reason:
-            self.complain(f"refused a link: {reason}")
+            self.log_peer_error(f"refused a link: {reason}")
             link.send(Refused(reason=reason))
             link.close()
             return
@@ -194,11 +194,11 @@ class Switchboard:
             return  # it hung up without waiting for an answer
         if message.kind == "worker":
             link.reader.limit = MAX_FRAME_BYTES
-            self._become_worker(link, message.name)
+            self._register_worker(link, message.name)
         else:
             link.reader.limit = MAX_FRAME_BYTES if self.worker == "cib" else MAX_PROGRAM_FRAME_BYTES
             link.max_queued = MAX_PROGRAM_QUEUED_BYTES
-            self._become_program(link, message.name)
+            self._register_program(link, message.name)
 
     def _refusal(self, link: Link, message: Message) -> str:
         reason = refusal(message, credentials.peer_of(link.stream), self.worker)
@@ -207,8 +207,8 @@ class Switchboard:
             return f"{MAX_PROGRAM_LINKS} programs are connected already; try again"
         return reason
 
-    def _become_worker(self, link: Link, name: str) -> None:
-        self._strangers.pop(link, None)
+    def _register_worker(self, link: Link, name: str) -> None:
+        self._unidentified.pop(link, None)
         self._dialling.discard(link)
         former = self.workers.get(name)
         if former is not None:
@@ -223,8 +223,8 @@ class Switchboard:
             for data in waiting.frames:
                 link.send_frame(data)
 
-    def _become_program(self, link: Link, name: str) -> None:
-        self._strangers.pop(link, None)
+    def _register_program(self, link: Link, name: str) -> None:
+        self._unidentified.pop(link, None)
         self._dialling.discard(link)
         self._serial += 1
         peer = credentials.peer_of(link.stream)
@@ -233,8 +233,8 @@ class Switchboard:
         self.programs[self._serial] = link
 
     def gone(self, link: Link, reason: str) -> None:
-        """Called by a link that has closed."""
-        self._strangers.pop(link, None)
+        """Remove a closed link, report its loss to the core, and reconnect if this worker had opened it."""
+        self._unidentified.pop(link, None)
         self._dialling.discard(link)
         match link.peer:
             case Local(name):
@@ -244,26 +244,26 @@ class Switchboard:
             case Client(serial=serial):
                 del self.programs[serial]
                 if reason:
-                    self.complain(f"link to {link.name} closed: {reason}", "info")
+                    self.log_peer_error(f"link to {link.name} closed: {reason}", "info")
                 self.loop.post(Lost(link.peer))
         if link.dialled and self.workers.get(link.dialled) is None:
             self.loop.call_at(self.loop.now() + link.redial_ms, lambda: self._dial(link.dialled))
 
-    def complain(self, text: str, level: Level = "warning") -> None:
-        """A peer's misbehaviour; of a flood the first few are told, and then how many there were."""
+    def log_peer_error(self, text: str, level: Level = "warning") -> None:
+        """Log a peer's protocol error, subject to a rate limit."""
         self.summarize()
-        if self._complaints.admits(self.loop.now()):
+        if self._peer_errors.admits(self.loop.now()):
             self.loop.note(level, text)
 
     def summarize(self) -> None:
-        """Now and then, so that the last lines of a flood are counted too."""
-        if left_out := self._complaints.summary(self.loop.now()):
+        """Log how many lines the rate limit has suppressed. Called periodically, so that the end of a flood is counted."""
+        if left_out := self._peer_errors.summary(self.loop.now()):
             self.loop.note("warning", left_out)
 
-    # What is sent ----------------------------------------------------------------------------------------------------
+    # Sending ---------------------------------------------------------------------------------------------------------
 
     def to_worker(self, name: str, message: Message) -> None:
-        """Send, or keep for when the link stands; beyond the limit the newest are dropped and that is noted once."""
+        """Send the message, or queue it until the worker connects. A full queue drops new messages, and logs that once."""
         link = self.workers.get(name)
         if link is not None:
             link.send(message)
@@ -282,7 +282,7 @@ class Switchboard:
         waiting.size += len(data)
 
     def flush(self) -> None:
-        """Hand what was sent since the last time to the kernel."""
+        """Write the batched messages of all links to their sockets."""
         if self._gathering:
             gathered = self._gathering.copy()
             self._gathering.clear()

@@ -37,7 +37,7 @@ def peak_memory_mb() -> int:
 
 
 class LongWork:
-    """`beat` is called from another thread. `memory_mb` returns the size of the process."""
+    """Sends heartbeats from a thread during a long step. `memory_mb` returns the size of the process."""
 
     def __init__(self, beat: Callable[[], None], memory_mb: Callable[[], int] = peak_memory_mb) -> None:
         self._beat = beat
@@ -46,7 +46,7 @@ class LongWork:
         self._worked_ms = 0
 
     def on_loop_beat(self) -> None:
-        """Renew the allowance: the loop has come round."""
+        """Renew the allowance, because the main loop has sent a heartbeat."""
         self._worked_ms = 0
 
     def on_tick(self) -> None:

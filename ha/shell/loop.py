@@ -28,7 +28,7 @@ from ha.shell.threads import Threads
 from ha.shell.timers import Timers
 
 MAX_SKEW_MS = 1_000
-"""Processors may disagree on the time, on a virtual machine that has moved to another host, say."""
+"""How far the clocks of two processors may differ, as they do after a virtual machine has migrated."""
 
 IO_THREADS = 4
 
@@ -60,7 +60,7 @@ class Loop:
     # For adapters ----------------------------------------------------------------------------------------------------
 
     def now(self) -> Instant:
-        """Never goes back (a clock that did, by more than processors disagree, ends the worker)."""
+        """Return the current time, which never decreases. A clock that goes back by MAX_SKEW_MS ends the worker."""
         now = boot_time_ms()
         assert now > self._last_now - MAX_SKEW_MS, f"CLOCK_BOOTTIME went back from {self._last_now} to {now}"
         self._last_now = max(self._last_now, now)
@@ -70,7 +70,7 @@ class Loop:
         return time.time_ns() // 1_000_000 - boot_time_ms()
 
     def post(self, event: Event) -> None:
-        """From the loop's own thread."""
+        """Queue an event for the core. Call it only from the loop's thread."""
         self.events.append(event)
 
     def post_threadsafe(self, event: Event) -> None:
@@ -81,7 +81,7 @@ class Loop:
         try:
             os.write(self.wake_fd, b"!")
         except BlockingIOError:
-            return  # the pipe is full of wake-ups already
+            return  # the pipe is full, so the loop will wake up anyway
 
     def finish(self, operation: str, outcome: object) -> None:
         self.post(Finished(operation, outcome))
@@ -98,7 +98,7 @@ class Loop:
         self._reselect(fd)
 
     def watch_writable(self, fd: int, on_writable: Callable[[], None] | None) -> None:
-        """None ends the watch."""
+        """Call `on_writable` whenever the descriptor can be written to. None stops that."""
         if on_writable is None:
             if self._writers.pop(fd, None) is None:
                 return
@@ -123,7 +123,7 @@ class Loop:
         """Wait for a descriptor or a timer, at most until `until`, and run what is ready. Return the time."""
         timeout_ms = 0 if self.events else max(0, self.timers.next_deadline(until) - self.now())
         for descriptor, ready in self._epoll.poll(timeout_ms / 1000):
-            # An error or a hang-up is for both: reading and writing tell what it is.
+            # Errors and hang-ups go to both handlers, which learn the cause by reading or writing.
             if ready & ~select.EPOLLOUT and (reader := self._readers.get(descriptor)):
                 reader()
             if ready & ~select.EPOLLIN and (writer := self._writers.get(descriptor)):
@@ -160,5 +160,5 @@ class Loop:
                 self._epoll.modify(fd, events)
         elif known:
             del self._watched[fd]
-            with contextlib.suppress(OSError):  # closed already: then the kernel has forgotten it
+            with contextlib.suppress(OSError):  # the kernel has already removed a closed descriptor
                 self._epoll.unregister(fd)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Writes down what a machine was given and what it wanted (`ha.recording`), when HA_RECORD names a directory."""
+"""Records the events and effects of a core (`ha.recording`), when HA_RECORD names a directory."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from ha import recording
 from ha.machine import Effect, Event, Instant
 
 MAX_RECORDING_BYTES = 1024 * 1024 * 1024
-"""A recording that grows beyond this ends there: it is for a test or an incident, not for a life."""
+"""Recording stops at this size. It is meant for a test or an incident, not for permanent use."""
 
 
 class Recorder:
-    """One file per worker process: NODE-WORKER-PID.recording."""
+    """Writes one file per worker process: NODE-WORKER-PID.recording."""
 
     def __init__(self, folder: Path, worker: str, node: str, settings: Mapping[str, Any]) -> None:
         folder.mkdir(parents=True, exist_ok=True)
-        # The settings hold what the worker knows, the cluster's keys among them: nobody else may read them.
+        # The settings include the cluster's keys, so only the owner may read the file.
         path = folder / f"{node}-{worker}-{os.getpid()}.recording"
         self._file = open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600), "wb", buffering=0)  # noqa: SIM115
         self._left = MAX_RECORDING_BYTES
@@ -46,5 +46,5 @@ class Recorder:
         try:
             self._file.write(frame)
         except OSError as error:
-            self._left = -1  # a recording that fills the disk must not end the worker, and each successor
+            self._left = -1  # a recording that fills the disk must not crash the worker after every restart
             print(f"stopped recording: {error.strerror}", file=sys.stderr)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""I/O threads: calls that may block run beside the loop, which is told what came of each.
+"""A thread pool that runs blocking calls, and delivers their results on the loop's thread.
 
-A plain queue, and not concurrent.futures: a future costs 20 futex calls, more than most of these calls themselves.
+It uses a plain queue, because a future of concurrent.futures costs 20 futex calls, more than most of these calls do.
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ Done: TypeAlias = Callable[[object], None]
 
 
 class Threads:
-    """Up to `limit` threads, each begun when all others are busy; with one, calls run in their order.
+    """A pool of up to `limit` threads, each started when all others are busy. With one thread, calls run in order.
 
-    Used from the loop's thread alone. `on_loop` has that thread make a call, and may be called from any.
+    Only the loop's thread may use it. `on_loop` must be thread-safe, and run its argument on the loop's thread.
     """
 
     def __init__(self, name: str, limit: int, on_loop: Callable[[Callable[[], None]], None]) -> None:
@@ -28,24 +28,26 @@ class Threads:
         self._on_loop = on_loop
         self._calls: SimpleQueue[tuple[Call, Done] | None] = SimpleQueue()
         self._threads: list[Thread] = []
-        self._under_way = 0
+        self._pending = 0
 
     def run(self, call: Call, done: Done) -> None:
-        """`done` gets, on the loop, what the call returns or the OSError that it raises. Any other exception is a
-        broken invariant: it is raised on the loop, and ends the worker."""
-        self._under_way += 1
+        """Run `call` in a thread, then call `done` on the loop with its result or with the OSError that it raised.
+
+        Any other exception is a bug: it is raised again on the loop, and ends the worker.
+        """
+        self._pending += 1
         self._calls.put((call, done))
-        if len(self._threads) < min(self._under_way, self._limit):
+        if len(self._threads) < min(self._pending, self._limit):
             thread = Thread(target=self._serve, name=self._name, daemon=True)
             thread.start()
             self._threads.append(thread)
 
-    def close(self, patience_s: float = 0) -> None:
-        """The threads end after the calls that they were given; each is waited for so long."""
+    def close(self, timeout_s: float = 0) -> None:
+        """Let the threads exit after their pending calls, and wait up to `timeout_s` for each."""
         for _ in self._threads:
             self._calls.put(None)
         for thread in self._threads:
-            thread.join(patience_s)
+            thread.join(timeout_s)
 
     def _serve(self) -> None:
         while (work := self._calls.get()) is not None:
@@ -61,7 +63,7 @@ class Threads:
             return partial(_raise, error)
 
     def _ended(self, done: Done, outcome: object) -> None:
-        self._under_way -= 1
+        self._pending -= 1
         done(outcome)
 
 

@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""One worker's loop: wait, gather events, step the machine, carry out its effects, beat.
+"""The main loop of a worker: wait for events, step the core, carry out its effects, send a heartbeat to apphbd.
 
-Rules of this file
+Rules:
 
-* One thread steps the machine. I/O threads only run what Persist and `in_thread` give them.
-* Effects are carried out in order; a Persist holds back all later ones, of later steps too, until it is durable.
-* The beat is sent by the loop itself, between events that have come and after the queue is drained: a wedged machine
-  does not beat. A step that computes on much data does (`long_work`).
-* An unforeseen exception ends the process with a trace: rmd starts it again.
+* Only one thread steps the core. I/O threads run only durable writes and the calls of `Loop.in_thread`.
+* The main loop itself sends the heartbeat, between external events and when the queue is empty, so a stuck core is
+  detected. `long_work` covers steps that are long because they process much data.
+* An unexpected exception ends the process with a traceback, and rmd restarts it.
 """
 
 from __future__ import annotations
@@ -45,22 +44,22 @@ from ha.shell.loop import Loop, boot_time_ms
 from ha.shell.recorder import Recorder
 
 SLOW_STEP_MS = 50
-"""A step of the machine that took longer is logged with its event (design section 3)."""
+"""A step that takes longer is logged with its event."""
 
 WALL_STEP_MS = 10
-"""The wall clock is told again when it has moved against the boot clock by this much."""
+"""The core gets a new Wall event when the wall clock has moved by this much against the boot clock."""
 
-WALL_LOOK_MS = 250
-"""How often that is looked at."""
+WALL_CHECK_MS = 250
+"""How often the two clocks are compared."""
 
 MAX_LINES_FOR_PROGRAMS = 200
-"""Notes in a period that the steps for programs' messages may lead to, errors apart: no program can flood the log."""
+"""How many log lines below "error" the requests of clients may cause per period, so that none floods the log."""
 
 SUMMARY_MS = 2_000
-"""How often the loop looks whether notes were left out that nobody has counted yet."""
+"""How often the number of suppressed log lines is reported."""
 
-LAST_WORDS_MS = 300
-"""How long a stopping worker waits for its last Persist and sends to go out."""
+SHUTDOWN_FLUSH_MS = 300
+"""How long a stopping worker waits for its last writes, and for the messages behind them."""
 
 
 class Worker:
@@ -83,15 +82,15 @@ class Worker:
         self._stopping = False
 
     def run(self) -> int:
-        """Until SIGTERM or SIGINT; returns the exit status."""
+        """Run until SIGTERM or SIGINT, and return the exit status."""
         previous = {number: signal.signal(number, self._on_signal) for number in (signal.SIGTERM, signal.SIGINT)}
         wakeup = signal.set_wakeup_fd(self._loop.wake_fd, warn_on_full_buffer=False)
         try:
             self._open()
             with self._long_work.ticking() if self._loop.worker in WORKERS else contextlib.nullcontext():
                 while not self._stopping:
-                    self._turn()
-            self._say_last_words()
+                    self._run_once()
+            self._shut_down()
         finally:
             signal.set_wakeup_fd(wakeup)
             for number, handler in previous.items():
@@ -105,10 +104,10 @@ class Worker:
         self._loop.events.appendleft(Started(self._incarnation, int.from_bytes(os.urandom(7)), persisted))
         self._check_wall()
         self._board.open()
-        # The first beat says that the worker is ready: its sockets stand.
+        # The first heartbeat reports the worker as ready, so its sockets must be open by now.
         self._beater.beat(self._loop.now())
 
-    def _turn(self) -> None:
+    def _run_once(self) -> None:
         now = self._loop.poll(self._beater.due)
         if self._loop.events:
             self._drain()
@@ -117,33 +116,33 @@ class Worker:
         self._loop.flush_log()
         self._beat(now)
         if now >= self._wall_at:
-            self._wall_at = now + WALL_LOOK_MS
+            self._wall_at = now + WALL_CHECK_MS
             self._check_wall()
         if now >= self._summary_at:
             self._summary_at = now + SUMMARY_MS
-            self._summarize(now)
+            self._log_suppressed(now)
             self._board.summarize()
 
     def _beat(self, now: Instant) -> None:
-        if now >= self._beater.welcome:
+        if now >= self._beater.earliest:
             self._beater.beat(now)
             self._long_work.on_loop_beat()
 
     def _drain(self) -> None:
-        """What has come, and what it leads to.
+        """Step the core until the event queue is empty.
 
-        Between the events that have come the worker beats: much to do is no hang. A machine that keeps itself busy has
-        no such excuse.
+        Heartbeats are sent between the events that were queued at the start, because a busy worker is not hung. Events
+        that the core itself causes earn no heartbeat, so a core in an endless cycle of steps is detected.
         """
-        come = len(self._loop.events)
+        external = len(self._loop.events)
         while self._loop.events:
             event = self._loop.events.popleft()
-            come -= 1
+            external -= 1
             if isinstance(event, Fired):
                 if not self._loop.timers.take_expired(event.timer):
-                    continue  # disarmed or armed anew by an event of this very turn
+                    continue  # an earlier event in the queue has disarmed or re-armed it
                 if self._effects.will_change_timer(event.timer):
-                    continue  # the same, but that waits behind a Persist
+                    continue  # likewise, but that effect is waiting behind a Persist
             now = self._loop.now()
             self._beater.progress.deciding(event, len(self._loop.events))
             effects = self._machine.step(event, now)
@@ -151,31 +150,31 @@ class Worker:
                 self._recorder.step(now, event, effects)
             ended = self._loop.now()
             took_ms = ended - now
-            if come > 0:
+            if external > 0:
                 self._beat(ended)
             if took_ms > SLOW_STEP_MS:
                 self._loop.note("warning", f"slow step: {took_ms} ms for {describe(event)}")
             if isinstance(event, Received) and isinstance(event.sender, Client):
-                effects = self._moderated(effects, now)
+                effects = self._limit_log_lines(effects, now)
             self._effects.submit(effects)
 
-    def _moderated(self, effects: list[Effect], now: Instant) -> list[Effect]:
-        """Without the notes that would flood the log."""
-        self._summarize(now)
+    def _limit_log_lines(self, effects: list[Effect], now: Instant) -> list[Effect]:
+        """Return the effects without the log lines that exceed the rate limit for clients' requests."""
+        self._log_suppressed(now)
         return [
             effect
             for effect in effects
             if not isinstance(effect, Note) or effect.level in {"error", "critical"} or self._programs_lines.admits(now)
         ]
 
-    def _summarize(self, now: Instant) -> None:
+    def _log_suppressed(self, now: Instant) -> None:
         if left_out := self._programs_lines.summary(now):
             self._loop.note("warning", left_out)
 
-    def _say_last_words(self) -> None:
+    def _shut_down(self) -> None:
         self._loop.post(Stopping())
         self._drain()
-        deadline = self._loop.now() + LAST_WORDS_MS
+        deadline = self._loop.now() + SHUTDOWN_FLUSH_MS
         while self._effects.is_writing and self._loop.now() < deadline:
             self._loop.poll_readers(deadline)
         for adapter in self._adapters:
@@ -196,7 +195,7 @@ class Worker:
 
 
 def describe(event: Event) -> str:
-    """An event in a few words, for the log."""
+    """Return a short description of the event, for the log."""
     match event:
         case Received(sender, message):
             return f"{type(message).__name__} from {sender}"

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""logd decides which line goes where, and shows other nodes what this one has to show.
+"""logd's core.
 
-logd      the Machine: lines, levels, what is dropped and said about it
-evidence  a node's evidence on its way to programs of other nodes
+logd      routes log lines to their targets, applies log levels, and counts dropped lines
+evidence  transfers this node's `ha report` archive to clients on other nodes
 """
 
 from __future__ import annotations

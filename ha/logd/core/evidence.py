@@ -1,17 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The evidence of a node on its way to a program on another one.
+"""Transfers a node's `ha report` archive to a client on another node.
 
-    program ──► its logd ══► the logd there ──► `ha report`, whose archive is kept
-       ▲                            │
-       └────────── one part after the other, each asked for ◄┘
+The client asks its local logd, which forwards the request to the logd of the other node. That logd runs `ha report`,
+keeps the archive in memory, and sends one part for each request.
 
-Rules of this file
+Rules:
 
-* Every request can be repeated: while the archive is being made the answer is "not yet", later it is the same part.
-  The first part is sent when it is there.
-* A node makes few archives at once, of limited size, and forgets one that was handed over when another is wanted, or
-  that nobody asks for any more.
-* Who may ask is decided before it comes here: programs by the socket's credentials, other nodes by the cluster's keys.
+* Every request can be repeated. While the archive is being collected, the answer is an empty part. The first part is
+  sent as soon as it exists.
+* Archives are limited in number and size. One is discarded when it is no longer requested, or when it has been sent
+  completely and its place is needed.
+* Requests are authenticated before they get here: clients by socket credentials, other nodes by the cluster's keys.
 """
 
 from __future__ import annotations
@@ -23,73 +22,74 @@ from ha.logd.msg import EvidencePart, GetEvidence
 from ha.machine import Client, Execute, Instant, Message, Outbox, Remote
 
 PART_BYTES = 256 * 1024
-"""Other messages pass between two parts."""
+"""The size of a part. It is small enough not to delay other messages between the nodes."""
 MAX_ARCHIVES = 4
-"""Made or kept at once. One more is refused with the reason."""
+"""How many archives may exist at once. A further request is refused."""
 MAX_ARCHIVE_BYTES = 16 * 1024 * 1024
 KEPT_MS = 30_000
-"""An archive that nobody has asked for since is forgotten."""
-MAX_ASKING = 1_000
-"""Requests of programs of this node that wait for others' answers. The oldest is forgotten, and repeated by its
-program."""
-FORGET = "evidence/forget"
+"""An archive that has not been requested for this long is discarded."""
+MAX_REQUESTERS = 1_000
+"""How many requests of local clients are tracked. Beyond that the oldest is dropped, and its client repeats it."""
+EXPIRY_TIMER = "evidence/forget"
 PREFIX = "evidence/"
 
 
 class Archive(Struct):
-    """`outcome` is None while it is being made. `asked_at` is when somebody last wanted a part of it, `is_handed_over`
-    whether its end was among them."""
+    """A report that another node has requested."""
 
     asker: Remote
     request: GetEvidence
     asked_at: Instant
+    """When a part was last requested."""
     outcome: Collected | None = None
-    is_handed_over: bool = False
+    """None while the report is being collected."""
+    is_fully_sent: bool = False
+    """The last part, or the error, has been sent."""
 
 
 class Evidence:
     def __init__(self, outbox: Outbox) -> None:
         self._outbox = outbox
-        self.asking: dict[tuple[str, str], Client] = {}
-        """By the node that is asked, and the request's id."""
+        self.requesters: dict[tuple[str, str], Client] = {}
+        """The clients that wait for answers, by target node and request id."""
         self.archives: dict[str, Archive] = {}
-        """By the operation that makes it."""
+        """By the name of the operation that collects each."""
 
     # For programs of this node ---------------------------------------------------------------------------------------
 
-    def asked(self, program: Client, request: GetEvidence) -> None:
+    def on_client_request(self, program: Client, request: GetEvidence) -> None:
         key = request.node, request.request_id
-        self.asking.pop(key, None)
-        while len(self.asking) >= MAX_ASKING:
-            del self.asking[next(iter(self.asking))]
-        self.asking[key] = program
+        self.requesters.pop(key, None)
+        while len(self.requesters) >= MAX_REQUESTERS:
+            del self.requesters[next(iter(self.requesters))]
+        self.requesters[key] = program
         self._outbox.send(Remote(request.node, "logd"), request)
 
-    def hung_up(self, program: Client) -> None:
-        self.asking = {key: who for key, who in self.asking.items() if who != program}
+    def on_client_lost(self, program: Client) -> None:
+        self.requesters = {key: who for key, who in self.requesters.items() if who != program}
 
     # For other nodes -------------------------------------------------------------------------------------------------
 
-    def heard(self, peer: Remote, message: Message) -> None:
-        """From the logd of a node. Nothing else is taken from there: no lines and no orders."""
+    def on_remote_message(self, peer: Remote, message: Message) -> None:
+        """Handle a request or an answer from another node's logd. All other remote messages are ignored."""
         if peer.module == "logd" and isinstance(message, GetEvidence):
-            self._wanted(peer, message)
+            self._on_remote_request(peer, message)
         elif peer.module == "logd" and isinstance(message, EvidencePart) and message.node == peer.node:
-            program = self.asking.get((peer.node, message.request_id))
+            program = self.requesters.get((peer.node, message.request_id))
             if program is not None:
                 self._outbox.reply(program, message)
 
-    def _wanted(self, asker: Remote, request: GetEvidence) -> None:
+    def _on_remote_request(self, asker: Remote, request: GetEvidence) -> None:
         operation = f"{PREFIX}{asker.node}/{request.request_id}"
         archive = self.archives.get(operation)
         if archive is not None:
-            self._answer(archive, request)
+            self._send_part(archive, request)
             return
         if request.offset:
             self._outbox.send(asker, _refusal(request, "the collected report has expired; try again"))
             return
         if len(self.archives) >= MAX_ARCHIVES:
-            self.archives = {name: kept for name, kept in self.archives.items() if not kept.is_handed_over}
+            self.archives = {name: kept for name, kept in self.archives.items() if not kept.is_fully_sent}
         if len(self.archives) >= MAX_ARCHIVES:
             reason = f"{MAX_ARCHIVES} other requests are pending; try again in a minute"
             self._outbox.send(asker, _refusal(request, reason))
@@ -97,28 +97,28 @@ class Evidence:
         self.archives[operation] = Archive(asker, request, self._outbox.now)
         self._outbox.emit(Execute(operation, Collect(max(0, request.seconds), request.logs_only, MAX_ARCHIVE_BYTES)))
         self._outbox.send(asker, _part(request, None))
-        self._outbox.arm_in(FORGET, KEPT_MS)
+        self._outbox.arm_in(EXPIRY_TIMER, KEPT_MS)
 
-    def collected(self, operation: str, outcome: Collected) -> None:
+    def on_collected(self, operation: str, outcome: Collected) -> None:
         archive = self.archives[operation]
         archive.outcome = outcome
-        self._answer(archive, archive.request)
+        self._send_part(archive, archive.request)
 
-    def _answer(self, archive: Archive, request: GetEvidence) -> None:
+    def _send_part(self, archive: Archive, request: GetEvidence) -> None:
         archive.asked_at = self._outbox.now
         part = _part(request, archive.outcome)
-        archive.is_handed_over |= bool(part.trouble) or 0 < part.total <= part.offset + len(part.data)
+        archive.is_fully_sent |= bool(part.trouble) or 0 < part.total <= part.offset + len(part.data)
         self._outbox.send(archive.asker, part)
 
-    def forget(self) -> None:
-        """Those that are not being made: that ends by itself."""
+    def expire_archives(self) -> None:
+        """Discard the archives that have not been requested for KEPT_MS, except those still being collected."""
         self.archives = {
             operation: archive
             for operation, archive in self.archives.items()
             if archive.outcome is None or self._outbox.now - archive.asked_at < KEPT_MS
         }
         if self.archives:
-            self._outbox.arm_in(FORGET, KEPT_MS)
+            self._outbox.arm_in(EXPIRY_TIMER, KEPT_MS)
 
 
 def _part(request: GetEvidence, outcome: Collected | None) -> EvidencePart:

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Which line goes where, in what form, and what becomes of those that cannot be written.
+"""Routes log lines to their targets, and accounts for lines that cannot be written.
 
-Rules of this file
+Rules:
 
-* Each target (log file, debug file, syslog) has one write under way and one queue behind it: what comes meanwhile is
-  one batch. A queue has a limit; beyond it new lines are dropped and counted.
-* A write that fails loses its lines; they are counted, and the count is written when the target works again.
-* logd says what it has to say about itself in its own lines, never in a Note: that would come back to it.
+* Each target (log file, debug file, syslog) has at most one write in flight. Lines that arrive meanwhile are queued,
+  and form the next batch. When the queue is full, new lines are dropped and counted.
+* A failed write loses its lines. Their number is logged when the target works again.
+* logd queues its own log lines directly. A Note effect would be sent back to logd.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
-from ha.logd.core.evidence import FORGET, Evidence
+from ha.logd.core.evidence import EXPIRY_TIMER, Evidence
 from ha.logd.model import (
     LEVELS,
     SEVERITY,
@@ -50,38 +50,38 @@ from ha.machine import (
 )
 
 MAX_QUEUED_LINES = 20_000
-"""Waiting for one target. Beyond: dropped and counted."""
+"""The limit of one target's queue. Further lines are dropped and counted."""
 
 MAX_QUEUED_CHARACTERS = 16 * 1024 * 1024
 
 MAX_BATCH_LINES = 2_000
 
 MAX_MODULES = 200
-"""Modules with a level or a count of their own; a name beyond that shares the level of all."""
+"""How many modules may have their own level or drop count. Further modules use the default level."""
 
 MAX_COUNT = 2**63 - 1
-"""Of dropped lines, whatever a sender claims: a greater number could not be put into a message."""
+"""The cap on a count of dropped lines. Senders can claim any number, and a greater one could not be encoded."""
 
 GATHER_MS = 50
-"""After a write, lines below "error" wait so long for others: a recovery says much, and needs the processors."""
+"""After a write, lines below "error" are batched for this long. A failover logs much, and needs the CPU itself."""
 
 RETRY_MS = 1_000
-"""After a failed write the target is tried again by the next line, or by this."""
+"""The delay before a failed target is retried, unless a new line retries it sooner."""
 
 
 class Outlet(Struct):
-    """One target's queue."""
+    """The queue and the error state of one target."""
 
     target: Target
     queue: list[str] = []
     characters: int = 0
-    under_way: int = 0
-    """Lines of the write that has not finished; 0: none."""
+    in_flight: int = 0
+    """The number of lines in the write in flight, or 0 if there is none."""
     gathers_until: Instant = 0
     dropped: int = 0
     lost: int = 0
     trouble: str = ""
-    """The error of the last write, "" when it worked."""
+    """The error of the last write, or "" if it succeeded."""
 
 
 class Logd:
@@ -106,52 +106,52 @@ class Logd:
         self._outbox.begin(now)
         match event:
             case Received(sender=Remote() as peer, message=message):
-                self._evidence.heard(peer, message)
+                self._evidence.on_remote_message(peer, message)
             case Received(message=Record() as record):
-                self._take(record)
-            case Received(sender=Client() as program, message=SetLevel() as order):
-                self._set_level(order, program)
+                self._on_record(record)
+            case Received(sender=Client() as program, message=SetLevel() as request):
+                self._set_level(request, program)
                 self._outbox.reply(program, self._state())
             case Received(sender=Client() as program, message=GetLevels()):
                 self._outbox.reply(program, self._state())
             case Received(message=Reopen()):
                 self._outbox.emit(Execute("reopen", ReopenFiles()))
             case Received(sender=Client() as program, message=GetEvidence() as request):
-                self._evidence.asked(program, request)
+                self._evidence.on_client_request(program, request)
             case Finished(operation, Collected() as outcome):
-                self._evidence.collected(operation, outcome)
-            case Fired(timer) if timer == FORGET:
-                self._evidence.forget()
+                self._evidence.on_collected(operation, outcome)
+            case Fired(timer) if timer == EXPIRY_TIMER:
+                self._evidence.expire_archives()
             case Received(sender=Local("heartbeat")):
-                pass  # which logd came and went on other nodes: programs repeat what was not answered
+                pass  # the status of other nodes' logd does not matter: clients repeat unanswered requests
             case Finished("reopen"):
                 pass
             case Finished(operation, outcome):
-                self._written(self._outlet(operation), outcome)
+                self._on_written(self._outlet(operation), outcome)
             case Fired(timer):
-                self._push(self._outlet(timer))
+                self._write_when_due(self._outlet(timer))
             case Wall(offset_ms):
                 self._offset_ms = offset_ms
             case Started():
                 for warning in self._settings.warnings:
-                    self._say("warning", warning)
+                    self._log_own("warning", warning)
             case Received(sender=sender, message=message):
-                self._say("warning", f"ignoring unexpected {type(message).__name__} from {sender}")
+                self._log_own("warning", f"ignoring unexpected {type(message).__name__} from {sender}")
             case Stopping():
-                self._push_all()
+                self._flush_all()
             case Lost(Client() as program):
-                self._evidence.hung_up(program)
+                self._evidence.on_client_lost(program)
             case Connected() | Lost():
                 pass
         return self._outbox.take()
 
     # Lines -----------------------------------------------------------------------------------------------------------
 
-    def _take(self, record: Record) -> None:
+    def _on_record(self, record: Record) -> None:
         if record.dropped:
             self._count(record.module, record.dropped)
             text = f"{record.dropped} lines of {record.module} were dropped: its queue was full"
-            self._say("warning", text)
+            self._log_own("warning", text)
         if LEVELS.index(record.level) >= LEVELS.index(self._levels.get(record.module, self._level)):
             self._route(record)
 
@@ -163,7 +163,7 @@ class Logd:
                 self._queue(outlet, self._line(record, target))
                 if record.level in ("error", "critical"):
                     outlet.gathers_until = 0
-                self._push(outlet)
+                self._write_when_due(outlet)
 
     def _line(self, record: Record, target: Target) -> str:
         if target == "syslog":
@@ -177,8 +177,9 @@ class Logd:
         outlet.queue.append(line)
         outlet.characters += len(line)
 
-    def _push(self, outlet: Outlet) -> None:
-        if outlet.under_way:
+    def _write_when_due(self, outlet: Outlet) -> None:
+        """Start the next write, unless one is in flight or lines are still being batched."""
+        if outlet.in_flight:
             return
         if self._outbox.now < outlet.gathers_until and 0 < len(outlet.queue) < MAX_BATCH_LINES:
             self._outbox.arm_at(outlet.target, outlet.gathers_until)
@@ -186,38 +187,38 @@ class Logd:
             self._write(outlet)
 
     def _write(self, outlet: Outlet) -> None:
-        lines = [*self._confession(outlet), *outlet.queue[:MAX_BATCH_LINES]]
+        lines = [*self._loss_reports(outlet), *outlet.queue[:MAX_BATCH_LINES]]
         if not lines:
             return
         del outlet.queue[:MAX_BATCH_LINES]
         outlet.characters = sum(map(len, outlet.queue))
-        outlet.under_way, outlet.gathers_until = len(lines), self._outbox.now + GATHER_MS
+        outlet.in_flight, outlet.gathers_until = len(lines), self._outbox.now + GATHER_MS
         self._outbox.disarm(outlet.target)
         self._outbox.emit(Execute(outlet.target, Write(outlet.target, tuple(lines))))
 
-    def _push_all(self) -> None:
-        """Last words: behind the write that is under way, whatever its outcome will be."""
+    def _flush_all(self) -> None:
+        """Write all queued lines at shutdown, without waiting for the write in flight."""
         for outlet in self._outlets.values():
             while outlet.queue:
                 self._write(outlet)
 
-    def _confession(self, outlet: Outlet) -> list[str]:
-        """What is missing in the target, said at the place where it is missing."""
+    def _loss_reports(self, outlet: Outlet) -> list[str]:
+        """Return lines that report how many lines were lost or dropped, to be written where those are missing."""
         lines = []
         if outlet.lost:
             text = f"{outlet.lost} lines were lost: {outlet.trouble or 'the target could not be written'}"
-            lines.append(self._line(self._own("error", text), outlet.target))
+            lines.append(self._line(self._own_record("error", text), outlet.target))
         if outlet.dropped:
             text = f"{outlet.dropped} lines were dropped: they arrived faster than they could be written"
-            lines.append(self._line(self._own("warning", text), outlet.target))
+            lines.append(self._line(self._own_record("warning", text), outlet.target))
             self._count("logd", outlet.dropped)
             outlet.dropped = 0
         return lines
 
-    def _written(self, outlet: Outlet, outcome: object) -> None:
-        lines, outlet.under_way = outlet.under_way, 0
+    def _on_written(self, outlet: Outlet, outcome: object) -> None:
+        lines, outlet.in_flight = outlet.in_flight, 0
         if isinstance(outcome, OSError):
-            # The line that told of earlier losses is among the lines, and is told anew.
+            # Do not count the line that reported earlier losses: it will be written again.
             outlet.lost += lines - (1 if outlet.lost else 0)
             outlet.trouble = outcome.strerror or type(outcome).__name__
             self._outbox.arm_in(outlet.target, RETRY_MS)
@@ -226,7 +227,7 @@ class Logd:
             self._count("logd", outlet.lost)
             outlet.lost = 0
             outlet.trouble = ""
-        self._push(outlet)
+        self._write_when_due(outlet)
 
     def _outlet(self, name: str) -> Outlet:
         for target, outlet in self._outlets.items():
@@ -236,19 +237,19 @@ class Logd:
 
     # Levels and counts -----------------------------------------------------------------------------------------------
 
-    def _set_level(self, order: SetLevel, program: Client) -> None:
-        if not order.module:
-            former, self._level = self._level, order.level
+    def _set_level(self, request: SetLevel, program: Client) -> None:
+        if not request.module:
+            former, self._level = self._level, request.level
             self._levels.clear()
             what = "every module"
-        elif order.module in self._levels or len(self._levels) < MAX_MODULES:
-            former = self._levels.get(order.module, self._level)
-            self._levels[order.module] = order.level
-            what = order.module
+        elif request.module in self._levels or len(self._levels) < MAX_MODULES:
+            former = self._levels.get(request.module, self._level)
+            self._levels[request.module] = request.level
+            what = request.module
         else:
             return
         who = f"{program.program}, uid {program.uid}"
-        self._say("notice", f"level of {what}: {former} => {order.level} ({who})")
+        self._log_own("notice", f"level of {what}: {former} => {request.level} ({who})")
 
     def _state(self) -> Levels:
         return Levels(levels={"": self._level, **self._levels}, dropped=dict(self._dropped))
@@ -257,12 +258,12 @@ class Logd:
         if module in self._dropped or len(self._dropped) < MAX_MODULES:
             self._dropped[module] = max(0, min(self._dropped.get(module, 0) + number, MAX_COUNT))
 
-    # logd's own words ------------------------------------------------------------------------------------------------
+    # logd's own lines ------------------------------------------------------------------------------------------------
 
-    def _say(self, level: Level, text: str) -> None:
-        self._route(self._own(level, text))
+    def _log_own(self, level: Level, text: str) -> None:
+        self._route(self._own_record(level, text))
 
-    def _own(self, level: Level, text: str) -> Record:
+    def _own_record(self, level: Level, text: str) -> Record:
         assert level in SEVERITY, level
         now = self._outbox.now
         at_ms = now + self._offset_ms

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The files and the syslog. Written by I/O threads: a full or slow disk never holds up the loop.
+"""Writes to the log files and to syslog. I/O threads do the writing, so a full or slow disk never blocks the loop.
 
-A file that was renamed or removed (rotation) is noticed before each batch by its inode and opened again.
+Before each batch, the inode of a file is compared with that of its path. A rotated file is then reopened.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from ha.logd.model import ReopenFiles, Target, Write, Written
 from ha.shell import Loop
 
 LAST_LINES_S = 1.0
-"""How long a stopping logd waits for writes that are under way."""
+"""How long a stopping logd waits for writes in flight."""
 
 
 class File:
-    """An append-only file by name. Each method is called by one thread at a time."""
+    """An append-only log file that is reopened when it has been renamed or removed."""
 
     def __init__(self, path: Path, mode: int) -> None:
         self.path = path
@@ -30,7 +30,7 @@ class File:
         self._lock = threading.Lock()
 
     def write(self, lines: tuple[str, ...]) -> Written:
-        """Raises OSError; then none or some of the lines are in the file, never a part of a line without its end."""
+        """Append the lines. Raises OSError; some lines may then have been written, but never a partial line."""
         data = "".join(f"{line}\n" for line in lines).encode("utf-8", "backslashreplace")
         with self._lock:
             self._open()
@@ -38,7 +38,7 @@ class File:
             try:
                 self._write_all(data)
             except OSError:
-                # A torn line would be read as a forged one: take back what went in.
+                # Undo the write: a partial line would merge with the next one, and look forged.
                 if stat.S_ISREG(os.fstat(self._descriptor).st_mode):
                     os.ftruncate(self._descriptor, start)
                 raise
@@ -105,7 +105,7 @@ class Outlets:
 
     def __init__(self, targets: dict[Target, File | Syslog]) -> None:
         self._targets = targets
-        self._under_way = 0
+        self._in_flight = 0
         self._idle = threading.Condition()
 
     def open(self, loop: Loop) -> None:
@@ -115,7 +115,7 @@ class Outlets:
         match request:
             case Write(target, lines):
                 with self._idle:
-                    self._under_way += 1
+                    self._in_flight += 1
                 self._loop.in_thread(operation, self._write, target, lines)
             case ReopenFiles():
                 self._loop.in_thread(operation, self._reopen)
@@ -123,16 +123,16 @@ class Outlets:
                 raise AssertionError(request)
 
     def close(self) -> None:
-        """The last lines are waited for, but not for ever: the disk may be why the node is stopped."""
+        """Wait for the writes in flight, with a timeout: a failed disk may be the reason for the shutdown."""
         with self._idle:
-            self._idle.wait_for(lambda: self._under_way == 0, LAST_LINES_S)
+            self._idle.wait_for(lambda: self._in_flight == 0, LAST_LINES_S)
 
     def _write(self, target: Target, lines: tuple[str, ...]) -> Written:
         try:
             return self._targets[target].write(lines)
         finally:
             with self._idle:
-                self._under_way -= 1
+                self._in_flight -= 1
                 self._idle.notify_all()
 
     def _reopen(self) -> Written:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Datagrams of log lines. Only who may speak to the cluster may write its log."""
+"""Receives log lines as datagrams, from those users only who may connect to the cluster's sockets."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ha.machine import Local, Received
 from ha.shell import Loop
 
 MAX_DATAGRAMS_PER_TURN = 256
-"""Read in one turn of the loop, so that a flood of lines cannot keep logd from its beat."""
+"""The limit on reads in one turn of the loop, so that a flood of lines cannot delay logd's heartbeat."""
 
 RECEIVE_BUFFER_BYTES = 4 * 1024 * 1024
 
@@ -47,10 +47,10 @@ class Records:
         signal.signal(signal.SIGHUP, lambda number, frame: loop.post_threadsafe(Received(Local("logd"), Reopen())))
 
     def execute(self, operation: str, request: object) -> None:
-        raise AssertionError("records take no orders")
+        raise AssertionError("Records serves no requests")
 
     def close(self) -> None:
-        """What still waits in the socket is taken by the next logd's senders: they repeat nothing, lines are lost."""
+        """Close the socket. Unread lines are lost, because senders never repeat a line."""
         self._loop.unwatch(self._inbox.fileno())
         self._inbox.close()
 
@@ -67,7 +67,7 @@ class Records:
                 self._loop.post(Received(Local(record.module), record))
 
     def _record(self, data: memoryview, ancillary: list[tuple[int, int, bytes]], flags: int) -> Record | None:
-        """None for what is no line of a trusted sender."""
+        """Decode a datagram. Return None if it is not a valid Record from a trusted sender."""
         sender = sender_of(ancillary)
         if sender is None or flags & socket.MSG_TRUNC or not self._is_trusted(sender):
             return None
